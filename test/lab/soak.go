@@ -138,6 +138,15 @@ func Round(n int) Scenario {
 	}}
 }
 
+// Tidy deletes the policies that the checkers of a round wrote. Over hours they would add
+// up to thousands, and hide whether agents grow by themselves.
+func (w *World) Tidy() {
+	w.Helper()
+	w.Until(patience, "the checkers' policies to be deleted", func() error {
+		return checker.DeleteRegisters(w.Context(), w.Targets("")[0])
+	})
+}
+
 // lasting are the same replicas in every round, one in each region but one.
 func (w *World) lasting() []*replica {
 	luck, regions := w.Rand("those that live through all of it"), slices.Clone(w.regions)

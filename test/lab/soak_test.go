@@ -40,9 +40,13 @@ func TestSoak(t *testing.T) {
 	w := lab.NewWorld(t, os.Getenv(fleet.BinaryVariable), o)
 	w.Settle(60 * time.Second)
 	began := time.Now()
-	for n := first; time.Since(began) < last && !t.Failed(); n++ {
+	for n := first; time.Since(began) < last; n++ {
 		round := lab.Round(n)
-		t.Run(round.Name, func(t *testing.T) { w.Play(t, round) })
+		// One round that fails does not cost the hours after it, if the world is whole again.
+		if !t.Run(round.Name, func(t *testing.T) { w.Play(t, round) }) && w.Whole(time.Minute) != nil {
+			break
+		}
+		w.Tidy()
 	}
 	w.End()
 }

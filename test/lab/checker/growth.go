@@ -256,7 +256,7 @@ func (g *Growth) Report() Report {
 	defer g.mu.Unlock()
 	var l ledger
 	judged := 0
-	worst := trend{}
+	var worst, oldest trend
 	for _, life := range g.lives {
 		t, ok := trendOf(life, g.opt.WarmUp, g.opt.Least)
 		if !ok {
@@ -264,11 +264,20 @@ func (g *Growth) Report() Report {
 		}
 		judged++
 		l.add(judgeTrend(t, g.opt.Bounds, time.Now())...)
-		worst.goroutines, worst.bytes, worst.watched = max(worst.goroutines, t.goroutines), max(worst.bytes, t.bytes), max(worst.watched, t.watched)
+		worst.goroutines, worst.bytes = max(worst.goroutines, t.goroutines), max(worst.bytes, t.bytes)
+		if t.watched > oldest.watched {
+			oldest = t
+		}
 	}
 	return l.into(Report{
 		Checker: "growth", Checked: count("agents judged", judged),
 		Worst: Figure{"memory", worst.bytes / (1 << 20), "MiB a minute"},
-		More:  []Figure{{"goroutines", worst.goroutines, "a minute"}, count("samples", g.reads), seconds("longest watched", worst.watched)},
+		More: []Figure{
+			{"goroutines", worst.goroutines, "a minute"}, count("samples", g.reads),
+			// The steepest lives are short ones that still warm up; a leak shows in the longest.
+			seconds("longest watched", oldest.watched),
+			{"its memory in the later half", 60 * oldest.later.bytes / (1 << 20), "MiB an hour"},
+			{"its goroutines in the later half", 60 * oldest.later.goroutines, "an hour"},
+		},
 	})
 }

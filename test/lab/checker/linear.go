@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,7 +111,7 @@ func (c *Linearizability) client(ctx context.Context, id int) {
 	for wait.For(ctx, time.Duration(rng.ExpFloat64()*float64(c.opt.Pace))) {
 		l := all[rng.IntN(len(all))]
 		o := operation{client: id, write: rng.IntN(2) == 0}
-		o.key = fmt.Sprintf("lab/register-%s%s-%d", c.opt.Name, c.opt.Region, c.turns.Add(1)/uint64(c.opt.PerKey))
+		o.key = fmt.Sprintf("%s%s%s-%d", registerPrefix, c.opt.Name, c.opt.Region, c.turns.Add(1)/uint64(c.opt.PerKey))
 		if !c.do(ctx, l, &o) {
 			return
 		}
@@ -136,6 +137,28 @@ func (c *Linearizability) do(ctx context.Context, l *line, o *operation) bool {
 	}
 	o.unknown = err != nil
 	return c.history.add(*o)
+}
+
+// registerPrefix begins the name of every policy that stands for a register.
+const registerPrefix = "lab/register-"
+
+// DeleteRegisters deletes the policies that checkers of linearizability have written.
+// Call it while none of them runs.
+func DeleteRegisters(ctx context.Context, t Target) error {
+	l, err := newLine(t)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	return l.call(ctx, auditWithin, func(ctx context.Context, agent pb.OperatorClient) error {
+		list, err := agent.ListPolicies(ctx, &pb.ListPoliciesRequest{})
+		for _, p := range list.GetPolicies() {
+			if err == nil && strings.HasPrefix(p.GetName(), registerPrefix) {
+				_, err = agent.DeletePolicy(ctx, &pb.DeletePolicyRequest{Name: p.GetName()})
+			}
+		}
+		return err
+	})
 }
 
 // writeRegister writes a value as the ramp of a policy, in microseconds.
