@@ -53,8 +53,8 @@ const own = ""
 var wakes = thread{}
 
 // Keep keeps a record until [Record.End]. groups says of which processes beside this
-// one, by their ids, and to which group each belongs; it is called over and over. Nil
-// means no others.
+// one, by their ids, and to which group each belongs; it is called over and over, and must
+// leave out those that have ended, whose ids others get. Nil means no others.
 func Keep(groups func() map[int]string) *Record {
 	r := &Record{groups: groups, threads: map[thread]*life{}, due: time.Now().Add(wakeEvery)}
 	done := make(chan struct{})
@@ -80,13 +80,14 @@ func (r *Record) follow(done <-chan struct{}) {
 		}
 		r.mu.Lock()
 		r.late += max(0, time.Since(r.due))
-		r.due = time.Now().Add(wakeEvery)
+		due := time.Now().Add(wakeEvery)
+		r.due = due
 		r.mu.Unlock()
 		if time.Since(looked) >= lookEvery {
 			r.look()
 			looked = time.Now()
 		}
-		timer.Reset(wakeEvery)
+		timer.Reset(time.Until(due)) // the time that a look takes is no wait
 	}
 }
 
@@ -121,20 +122,25 @@ func (r *Record) lookAt(look, process int, group string) {
 	}
 }
 
-// note keeps how long a thread has waited in its life. What it waited before the first
-// look does not count.
+// note keeps how long a thread has waited in its life. A thread that was not there at the
+// look before may be old, or have the number of one that ended: it counts for no more than
+// the time since that look.
 func (r *Record) note(look int, t thread, group string, raw time.Duration) {
 	l := r.threads[t]
 	if l == nil {
 		l = &life{group: group, first: look}
-		if look == 0 {
-			l.raw = raw
-		}
 		r.threads[t] = l
 	}
+	next := l.first + len(l.waited)
+	if next > look {
+		return // listed twice, while other threads came and went
+	}
 	more := raw - l.raw
-	if more < 0 { // another thread has its number now
+	if more < 0 {
 		more = raw
+	}
+	if len(l.waited) == 0 || next < look || raw < l.raw {
+		more = min(more, r.looks[look].Sub(r.looks[max(0, look-1)]))
 	}
 	l.raw = raw
 	for len(l.waited) < look-l.first { // it was not seen for a moment

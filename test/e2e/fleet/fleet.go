@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -49,9 +48,9 @@ type Fleet struct {
 
 	mu       sync.Mutex // guards what follows
 	replicas []*Replica
-	services map[string]string // the services file of each region
-	agents   map[int]string    // the region of each agent that was started, by process id
-	taken    int               // addresses of the block
+	services map[string]string         // the services file of each region
+	agents   map[*child.Process]string // the region of each agent that was started
+	taken    int                       // addresses of the block
 	last     []func()
 }
 
@@ -69,7 +68,7 @@ func New(t testing.TB, binary string) *Fleet {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &Fleet{TB: t, Dir: dir, binary: binary, starter: child.NewStarter(), services: map[string]string{}, agents: map[int]string{}}
+	f := &Fleet{TB: t, Dir: dir, binary: binary, starter: child.NewStarter(), services: map[string]string{}, agents: map[*child.Process]string{}}
 	t.Cleanup(f.close)
 	if err := f.claim(); err != nil {
 		t.Fatal(err)
@@ -123,14 +122,23 @@ func (f *Fleet) Replicas(region string) []*Replica {
 // on until the test ends.
 func (f *Fleet) Record() *cpuwait.Record {
 	f.recording.Do(func() {
-		f.record = cpuwait.Keep(func() map[int]string {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			return maps.Clone(f.agents)
-		})
+		f.record = cpuwait.Keep(f.running)
 		f.Cleanup(f.record.End)
 	})
 	return f.record
+}
+
+// running returns the region of each agent that runs, by process id.
+func (f *Fleet) running() map[int]string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	regions := map[int]string{}
+	for p, region := range f.agents {
+		if p.Running() {
+			regions[p.Cmd.Process.Pid] = region
+		}
+	}
+	return regions
 }
 
 // Until polls a condition until it holds and ends the test if it does not in

@@ -198,7 +198,7 @@ func (r *Replica) Start(more ...string) {
 	r.process = p
 	r.fleet.mu.Lock()
 	defer r.fleet.mu.Unlock()
-	r.fleet.agents[r.PID()] = r.Region
+	r.fleet.agents[p] = r.Region
 }
 
 // agentCommand is the command that runs the agent, under the fleet's own names.
