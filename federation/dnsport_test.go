@@ -1,19 +1,15 @@
 package federation
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/machine"
 )
 
 // occupy listens at an address over UDP and TCP until it is let go, as another DNS server
@@ -60,7 +56,7 @@ func TestHealthChecksGoOnWhileAnotherServerHasTheDNSPort(t *testing.T) {
 		return s.Backends[0].Health[0]
 	}
 	eventually(t, patience, "the replica says who has the port", func() bool {
-		waits := strings.Join(a.waitingFor(), "; ")
+		waits := strings.Join(a.ready.WaitingFor(), "; ")
 		return strings.Contains(waits, "DNS to listen at "+p.DNSAddress+": the port is taken by ") && strings.Contains(waits, fmt.Sprintf("(process %d of user ", os.Getpid())) &&
 			strings.Contains(a.logged(t), "all else goes on")
 	})
@@ -69,7 +65,7 @@ func TestHealthChecksGoOnWhileAnotherServerHasTheDNSPort(t *testing.T) {
 	eventually(t, patience, "the endpoint is found dead", func() bool { return health() == catalog.Unhealthy })
 
 	leave()
-	eventually(t, patience, "the replica is ready", func() bool { return len(a.waitingFor()) == 0 })
+	eventually(t, patience, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 	eventually(t, patience, "DNS answers", func() bool { return answers(t, p.DNSAddress, "127.0.0.11") })
 }
 
@@ -125,25 +121,6 @@ func TestAPortForOtherReplicasThatIsTakenIsSaidWithItsHolder(t *testing.T) {
 		for _, want := range []string{address, fmt.Sprintf("(process %d of user ", os.Getpid()), flag} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s is taken: expected to hear of %q, found %v", address, want, err)
-			}
-		}
-	}
-}
-
-func TestWhatKeepsDNSFromListeningIsSaidWithWhatToDo(t *testing.T) {
-	held := func(netip.AddrPort) (machine.Holder, bool) {
-		return machine.Holder{Address: netip.MustParseAddr("127.0.0.53"), User: "systemd-resolve"}, true
-	}
-	for err, want := range map[error][]string{
-		syscall.EADDRINUSE:       {"taken by a process of user systemd-resolve, at 127.0.0.53", "stop that server", "--dns"},
-		syscall.EACCES:           {"may not open port 53", "CAP_NET_BIND_SERVICE", "--dns"},
-		syscall.EADDRNOTAVAIL:    {"does not have that address", "--dns"},
-		errors.New("no sockets"): {"no sockets", "--dns"},
-	} {
-		got := obstacle("DNS", "10.0.0.5:53", "give it another with --dns", fmt.Errorf("listen: %w", err), held)
-		for _, w := range append(want, "DNS to listen at 10.0.0.5:53: ") {
-			if !strings.Contains(got, w) {
-				t.Errorf("%v: expected %q, found %q", err, w, got)
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func TestAReplicaWhoseNameCannotBeLookedUpStartsAndAnswers(t *testing.T) {
 				t.Fatal(err)
 			}
 			a := startWith(t, p, cfg)
-			eventually(t, patience, "the replica is ready", func() bool { return len(a.waitingFor()) == 0 })
+			eventually(t, patience, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 			eventually(t, patience, "the service is known", func() bool {
 				return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}) != nil
 			})

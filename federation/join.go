@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/internal/keystore"
+	"github.com/federator/federator/federation/internal/whereabouts"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/enroll"
@@ -70,7 +71,11 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 		return JoinResult{}, err
 	}
 	names, ips := identity.NamesAt(replica.PeerAddress)
-	trial := o.listenForTrial(ctx, replica)
+	addresses := whereabouts.JoinTrial{Self: replica, Dir: dir, Seal: keys.Seal, Log: o.Log}
+	var trial *enroll.Trial
+	if o.Try {
+		trial = addresses.Listen(ctx)
+	}
 	if trial != nil {
 		defer trial.Close()
 	}
@@ -93,7 +98,7 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 		return JoinResult{}, err
 	}
 	return JoinResult{Replica: replica, Addresses: o.addresses(), TrustDomain: admitted.TrustDomain, Epoch: admitted.Epoch,
-		Founding: admitted.Founding, Warnings: append(admitted.Warnings, o.tryUDP(ctx, dir, replica, keys.Seal, admitted, trial)...)}, nil
+		Founding: admitted.Founding, Warnings: append(admitted.Warnings, addresses.TryUDP(ctx, trial, admitted, o.Token.Region)...)}, nil
 }
 
 // joinedAlready recognises a join that succeeded and whose answer was lost.

@@ -95,7 +95,7 @@ func TestAReplicaStartsAndServesWhileItsAPIServerIsAway(t *testing.T) {
 		})
 		return said
 	})
-	if waiting := a.waitingFor(); len(waiting) != 0 {
+	if waiting := a.ready.WaitingFor(); len(waiting) != 0 {
 		t.Errorf("it waits for %q", waiting)
 	}
 	if id := a.kube.Foundation(); !strings.HasPrefix(id, "test.example/") || len(id) != len("test.example/")+16 || strings.ContainsAny(id, " =!") {
@@ -126,7 +126,7 @@ func TestImportsDoNotWaitForALeader(t *testing.T) {
 		_ = one.stop()
 	}
 	a = startWith(t, p, cfg)
-	eventually(t, patience, "the catalog is there, and of which federation it is", func() bool { return a.isLoaded() && a.kube.Foundation() != "" })
+	eventually(t, patience, "the catalog is there, and of which federation it is", func() bool { return a.ready.Loaded() && a.kube.Foundation() != "" })
 	if _, led := a.region.Leader(); led || a.kube.Foundation() != id || id == "" {
 		t.Errorf("expected %q without a leader, found %q, and %v", id, a.kube.Foundation(), led)
 	}

@@ -55,7 +55,7 @@ func (r *Replica) runDuties(ctx context.Context, changed <-chan struct{}) {
 		return
 	case <-r.founded:
 	}
-	shared := &objects.Duties{Members: r.members, Region: r.region, Synced: r.importer.Synced, Distances: pulseOf{r}.RTTs, Log: r.log}
+	shared := &objects.Duties{Members: r.members, Region: r.region, Synced: r.importer.Synced, Distances: gossipView{r}.RTTs, Log: r.log}
 	duties.Go(func() { _ = r.region.MaintainVoters(ctx, r.voterHooks()) })
 	duties.Go(func() { r.every(ctx, leaseEvery, "grant leases", r.grantLeases) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "adopt the objects of other regions", shared.Adopt) })

@@ -12,7 +12,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/wait"
 )
 
 // lostLog reports whether this replica took part in its region's Raft before, and its
@@ -76,23 +75,8 @@ func (r *Replica) comeBack(ctx context.Context) error {
 	if _, err := os.Stat(r.dir.ReturnMark()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	said := ""
-	for {
-		if record := r.region.Self(); record != nil && record.DiskID == r.card.Replica.DiskID {
-			r.log.Info("the region has this replica as a new member")
-			return os.Remove(r.dir.ReturnMark())
-		}
-		self := r.card.Replica
-		self.MinProtocol, self.MaxProtocol = state.MinProtocol, state.Protocol
-		short, cancel := context.WithTimeout(ctx, describeTimeout)
-		_, err := r.region.ProposeUnled(short, r.region.Meta(), &state.AdmitReplica{Replica: self})
-		cancel()
-		if err != nil && ctx.Err() == nil && err.Error() != said {
-			said = err.Error()
-			r.log.Warn("the region does not take this replica back yet; trying again", "error", err)
-		}
-		if !wait.For(ctx, describeEvery) {
-			return nil
-		}
+	if !r.region.Readmit(ctx) {
+		return nil
 	}
+	return os.Remove(r.dir.ReturnMark())
 }

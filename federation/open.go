@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
+	"github.com/federator/federator/federation/internal/whereabouts"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/machine"
@@ -37,7 +38,7 @@ func (r *Replica) openPort(ctx context.Context) (err error) {
 	}
 	r.port, err = port.Listen(port.Options{Address: address, TLS: r.tls(), Protocols: r.protocols(), Guard: r.guard, Gate: r.gate, Log: r.log, Metrics: r.metrics})
 	if err != nil {
-		return occupied(err, machine.HolderOf)
+		return whereabouts.Occupied(err, machine.HolderOf)
 	}
 	r.where.Bound = append(r.where.Bound, r.port.Addr())
 	return nil
@@ -63,7 +64,7 @@ func (r *Replica) openGossip(ctx context.Context) error {
 	}
 	conn, err := net.ListenPacket("udp", address)
 	if err != nil {
-		return fmt.Errorf("gossip: %w", occupied(err, machine.HolderOf))
+		return fmt.Errorf("gossip: %w", whereabouts.Occupied(err, machine.HolderOf))
 	}
 	r.where.Bound = append(r.where.Bound, conn.LocalAddr())
 	advertise := r.where.Advertised(ctx, conn.LocalAddr())
@@ -100,7 +101,7 @@ func provenReplica(c net.Conn) (region, name string, ok bool) {
 
 func (r *Replica) openHealth() error {
 	checker := probe.NewChecker()
-	r.observer = reachability.New(r.catalog, pulseOf{r}, r.drills.UnlessCutOff(checker.Once), r.log)
+	r.observer = reachability.New(r.catalog, gossipView{r}, r.drills.UnlessCutOff(checker.Once), r.log)
 	c := publisher.Config{
 		Self: r.card.Replica, Catalog: r.catalog, Ledger: publisher.NewRaftLedger(r.card.Replica.Name, r.region.Write), Gossip: r.gossip,
 		Alive:       r.gossip.Alive,
@@ -116,7 +117,7 @@ func (r *Replica) openHealth() error {
 		var err error
 		r.kube, err = kubecluster.Open(kubecluster.Config{
 			Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace, Rights: r.rights,
-			Region: r.region, Members: r.members, Drills: r.drills, Catalog: r.catalog, Loaded: r.isLoaded, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
+			Region: r.region, Members: r.members, Drills: r.drills, Catalog: r.catalog, Loaded: r.ready.Loaded, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		})
 		if err != nil {
 			return err
@@ -128,15 +129,15 @@ func (r *Replica) openHealth() error {
 	return nil
 }
 
-// pulseOf is gossip as the observer sees it.
-type pulseOf struct{ r *Replica }
+// gossipView is gossip as the observer sees it.
+type gossipView struct{ r *Replica }
 
-func (p pulseOf) Reach() (map[string]bool, bool) { return p.r.gossip.Reach() }
+func (v gossipView) Reach() (map[string]bool, bool) { return v.r.gossip.Reach() }
 
-func (p pulseOf) RTTs() map[string]time.Duration {
+func (v gossipView) RTTs() map[string]time.Duration {
 	out := map[string]time.Duration{}
-	for _, region := range p.r.members.Others() {
-		if rtt := p.r.gossip.RTT(region); rtt > 0 {
+	for _, region := range v.r.members.Others() {
+		if rtt := v.r.gossip.RTT(region); rtt > 0 {
 			out[region] = rtt
 		}
 	}
@@ -200,7 +201,7 @@ func (r *Replica) openOutside(ctx context.Context) (err error) {
 		return err
 	}
 	if r.cfg.Listen.HTTP != "off" {
-		r.openHTTP()
+		r.http = r.ready.Listen(r.cfg.Listen.HTTP)
 	}
 	listen := r.cfg.Listen.DNS
 	if len(listen) == 0 && r.card.Replica.DNSAddress != "" {
@@ -216,7 +217,7 @@ func (r *Replica) openOutside(ctx context.Context) (err error) {
 	config := dns.Config{
 		Zone: r.cfg.Zone, Own: catalog.Locality{Region: r.card.Replica.Region, Zone: r.card.Replica.Zone},
 		Listen: listen, Announced: r.where.AnnouncedDNS(ctx), TTL: time.Duration(*r.cfg.DNS.TTL), TrustedECS: r.cfg.DNS.TrustedECS, Resolvers: r.cfg.DNS.Resolvers,
-		Machine: r.where.OwnAddresses, Refused: r.noteRefusals,
+		Machine: r.where.OwnAddresses, Refused: r.ready.SetDNSRefusals,
 		Logger: r.log, Registerer: r.metrics,
 	}
 	if r.kube != nil {
@@ -224,6 +225,7 @@ func (r *Replica) openOutside(ctx context.Context) (err error) {
 	}
 	r.dns, err = dns.New(config, r.catalog)
 	if err == nil {
+		r.ready.DNS = r.dns
 		r.drills.Sampler = drillrun.NewSampler(r.dns, r.catalog)
 	}
 	return err

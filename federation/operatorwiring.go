@@ -19,7 +19,7 @@ func (r *Replica) operatorServer() pb.OperatorServer {
 
 		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier,
 
-		Links: r.importer.Status, ReachSince: r.observer.Since, WaitingFor: r.waitingFor,
+		Links: r.importer.Status, ReachSince: r.observer.Since, WaitingFor: r.ready.WaitingFor,
 		CacheError: r.cache.Err, Unreached: r.unreached,
 		Renewal: r.certs.Renewer.State, Chain: r.keys.Source.Chain, Signer: r.keystore.Signer, LockedOut: r.keystore.Locked,
 		Attesting: r.admission.Attesting(),

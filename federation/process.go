@@ -109,7 +109,7 @@ func (r *Replica) tellProcess(ctx context.Context) error {
 	}
 	told := []string{"to be told"}
 	for {
-		if now := r.waitingFor(); !slices.Equal(now, told) {
+		if now := r.ready.WaitingFor(); !slices.Equal(now, told) {
 			r.process.Waiting(now)
 			told = now
 		}

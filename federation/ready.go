@@ -1,12 +1,17 @@
 package federation
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"net"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/readiness"
 )
 
 // firstImports is how long DNS waits for what it can do without: a leader of the
@@ -30,7 +35,7 @@ func (r *Replica) answer(ctx context.Context) error {
 			return nil
 		case <-t.C:
 		}
-		if !r.isLoaded() {
+		if !r.ready.Loaded() {
 			continue
 		}
 		if since.IsZero() {
@@ -44,26 +49,6 @@ func (r *Replica) answer(ctx context.Context) error {
 	g.Go(func() error { return r.dns.Run(ctx) })
 	g.Go(func() error { return r.drills.Sampler.Run(ctx) })
 	return g.Wait()
-}
-
-// opened reports whether the replica takes questions: on every socket, and not
-// merely from now on, because who waits for a ready replica asks it at once.
-func (r *Replica) opened() bool {
-	if r.dns == nil {
-		return true
-	}
-	select {
-	case <-r.dns.Ready():
-		return true
-	default:
-		return false
-	}
-}
-
-func (r *Replica) isLoaded() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.loaded
 }
 
 func (r *Replica) importsKnown() bool {
@@ -85,38 +70,15 @@ func (r *Replica) sourceKnown() bool {
 // one of Kubernetes.
 func (r *Replica) vipsKnown() bool { return r.kube == nil || r.kube.VIPs.Complete() }
 
-// waitingFor says what keeps the replica from being ready; nothing of it is in
-// another region.
-func (r *Replica) waitingFor() []string {
-	unknown, lost, halted := r.region.Standing()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var list []string
-	if halted != nil {
-		list = append(list, halted.Error())
+// ServeWaiting answers /healthz, and /readyz with what is waited for, until ctx
+// ends: in place of a replica that is still to join. It never says ready: that is for
+// the replica to say.
+func ServeWaiting(ctx context.Context, address string, waiting func() string) error {
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return fmt.Errorf("http: %w", err)
 	}
-	if unknown {
-		list = append(list, "this replica was removed from its region; see federator audit there for who removed it, and to bring it back move its data directory away and join with a new token")
-	}
-	if astray := r.where.Astray(time.Now()); astray != "" {
-		list = append(list, astray)
-	} else if lost && !unknown && halted == nil {
-		list = append(list, "its region, which goes on without it: no other replica connects to this one; see that they reach its peer address")
-	}
-	if !r.loaded {
-		what := "the region's own state: the replica was just admitted, or its region has no leader"
-		if lost := r.where.WithoutUDP(time.Now()); lost != "" {
-			what += "; " + lost
-		}
-		list = append(list, what)
-	}
-	if len(r.noDNS) > 0 {
-		list = append(list, r.noDNS...)
-	} else if !r.opened() {
-		list = append(list, "the first catalog, before DNS opens")
-	}
-	if r.noHTTP != "" {
-		list = append(list, r.noHTTP)
-	}
-	return list
+	return readiness.Serve(ctx, l, prometheus.NewRegistry(), func() []string {
+		return []string{cmp.Or(waiting(), "the replica to start")}
+	})
 }

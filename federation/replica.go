@@ -29,6 +29,7 @@ import (
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
+	"github.com/federator/federator/federation/internal/readiness"
 	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/federation/internal/whereabouts"
 	"github.com/federator/federator/federation/operator"
@@ -90,13 +91,9 @@ type Replica struct {
 	founding  *datadir.Founding
 
 	drills *drillrun.Runner
+	where  whereabouts.Whereabouts
+	ready  *readiness.Readiness
 
-	where whereabouts.Whereabouts
-
-	mu       sync.Mutex
-	loaded   bool          // the own region is in the catalog
-	noDNS    []string      // why DNS cannot listen, an address each
-	noHTTP   string        // why HTTP cannot listen; "" if it does, or need not
 	changed  chan struct{} // tells the importer that the directory changed
 	founded  chan struct{} // closed when the founding commands are written, if any
 	leaving  chan struct{} // closed when the replica has left
@@ -108,7 +105,7 @@ type Pod struct {
 	// Namespace and StatefulSet are those of the pod.
 	Namespace, StatefulSet string
 	// Rights is what is known already of the rights of this process in its Kubernetes
-	// cluster; nil: nothing. Who has made it runs it.
+	// cluster; nil: nothing. The caller that made it must run it.
 	Rights *kube.Rights
 }
 
@@ -242,6 +239,7 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	r.peers = membership.NewPeers(r.card.TrustDomain, &port.Dialer{Guard: r.guard, Gate: r.gate, TLS: r.tls()}, r.members.InnerAddress)
 	r.where.Members, r.where.Peers, r.where.Log = r.members, r.peers, r.log
 	r.region = consensus.New(r.members, r.peers, r.log)
+	r.ready = &readiness.Readiness{Region: r.region, Where: &r.where, Log: r.log}
 	r.certs = &certificates.Certificates{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Source: r.keys.Source, Verifier: r.verifier, Dir: r.dir,
 		Founded: r.founded, Log: r.log, LeafLifetime: time.Duration(r.cfg.LeafLifetime), WorkloadLifetime: time.Duration(r.cfg.Kubernetes.SVIDLifetime),
@@ -336,8 +334,7 @@ func (r *Replica) openRaft() (err error) {
 
 // checkRegion refuses a Raft log of another region than the card names.
 func (r *Replica) checkRegion() error {
-	var about state.About
-	r.region.Read(func(s *state.State) { about = s.About() })
+	about := r.region.About()
 	if about.Epoch != 0 && (about.Region != r.card.Replica.Region || about.TrustDomain != r.card.TrustDomain) {
 		return fmt.Errorf("data directory %s: the Raft log is of region %s of %s, the replica of region %s of %s; see whether the right directory or volume is mounted here; if one of them was copied, put back the directory as a whole; only if there is no copy move it away and join again",
 			r.dir, about.Region, about.TrustDomain, r.card.Replica.Region, r.card.TrustDomain)

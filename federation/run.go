@@ -26,12 +26,12 @@ func (r *Replica) run(ctx context.Context) error {
 	for _, loop := range []func(context.Context) error{
 		r.port.Run, r.serve, r.followState, r.certs.FollowTrust, r.followRemoval, r.drills.Follow, r.rotation.FollowSecrets, r.found,
 		r.cache.Run, r.importer.Run, r.gossiping, r.observer.Run, r.publisher.Run, r.runKubernetes, r.certs.Renewer.Run, r.certs.ApplyLeafLifetime,
-		r.lead, r.announce, r.where.TryAddresses, r.where.FollowAddress, r.where.KeepHearing, r.tick, r.describe, r.comeBack, r.certs.Recertify, r.answer, r.leave, r.takeReloads, r.tellProcess,
+		r.lead, r.announce, r.where.TryAddresses, r.where.FollowAddress, r.where.KeepHearing, r.tick, r.region.KeepRecord, r.comeBack, r.certs.Recertify, r.answer, r.leave, r.takeReloads, r.tellProcess,
 	} {
 		g.Go(func() error { return loop(ctx) })
 	}
 	if r.cfg.Listen.HTTP != "off" {
-		g.Go(func() error { return r.answerHTTP(ctx) })
+		g.Go(func() error { return r.ready.Run(ctx, r.http, r.cfg.Listen.HTTP, r.metrics) })
 	}
 	<-ctx.Done()
 	r.stepDown()
@@ -160,9 +160,7 @@ func (r *Replica) pull() error {
 		}
 	}
 	if r.catalog.Version(region) != (catalog.Version{}) {
-		r.mu.Lock()
-		r.loaded = true
-		r.mu.Unlock()
+		r.ready.SetLoaded()
 	}
 	return nil
 }

@@ -2,8 +2,10 @@ package federation
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/port"
@@ -21,6 +23,21 @@ func (r *Replica) protocols() map[string]identity.Authoriser {
 		port.Gossip: identity.AllowReplica(td),
 		port.GRPC:   identity.AllowAny(identity.AllowReplica(td), identity.AllowOperator(td)),
 	}
+}
+
+// role is what an operator of the name may do now, as any region has granted it.
+func (r *Replica) role(name string) (catalog.Role, bool) {
+	for _, o := range r.catalog.Objects() {
+		if o.Kind != catalog.KindOperator || o.Name != name || o.Deleted {
+			continue
+		}
+		var op catalog.Operator
+		if json.Unmarshal(o.Spec, &op) != nil {
+			return "", false
+		}
+		return op.Role, true
+	}
+	return "", false
 }
 
 // How often a replica that gets through to nobody asks whether it is still

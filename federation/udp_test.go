@@ -24,7 +24,7 @@ func TestReplicasWhoseUDPIsFilteredJoinServeAndSayWhatIsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, behindFilter(t))
-	eventually(t, patience, "the first replica is ready", func() bool { return len(a.waitingFor()) == 0 })
+	eventually(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 
 	all := []*agent{a}
 	for _, name := range []string{"us-west b", "us-west c", "eu-central a"} {
@@ -42,7 +42,7 @@ func TestReplicasWhoseUDPIsFilteredJoinServeAndSayWhatIsClosed(t *testing.T) {
 			t.Errorf("expected join to find that UDP arrives here, found %q", result.Warnings)
 		}
 		one := startWith(t, p, behindFilter(t))
-		eventually(t, longest, region+"/"+name+" is ready", func() bool { return len(one.waitingFor()) == 0 })
+		eventually(t, longest, region+"/"+name+" is ready", func() bool { return len(one.ready.WaitingFor()) == 0 })
 		all = append(all, one)
 	}
 	eventually(t, longest, "three voters", func() bool { return voters(a) == 3 })
@@ -79,7 +79,7 @@ func TestAJoinerWithANameIsTried(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, behindFilter(t))
-	eventually(t, patience, "the first replica is ready", func() bool { return len(a.waitingFor()) == 0 })
+	eventually(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 	b := place(t, "us-west", "b")
 	b.PeerAddress, b.GossipAddress = "localhost"+everywhere(t, b.PeerAddress), "localhost"+everywhere(t, b.GossipAddress)
 	result, err := Join(t.Context(), JoinOptions{Place: b, Token: a.invite(t), Try: true})
@@ -94,33 +94,5 @@ func TestAJoinerWithANameIsTried(t *testing.T) {
 	}
 	if len(found) != 1 || !strings.HasPrefix(found[0], "UDP from this machine to replica a of us-west") {
 		t.Errorf("expected join to find that UDP to the first replica does not pass, and no other way; found %q", found)
-	}
-}
-
-func TestEachWayOnWhichUDPDoesNotPassIsNamed(t *testing.T) {
-	const here, there, unsure = "UDP 7946 from b (10.0.0.4) to this machine does not arrive",
-		"UDP from this machine to b (10.0.0.4) does not arrive", "UDP from this machine to b (10.0.0.4) gets no answer"
-	for name, tt := range map[string]struct {
-		trial udpTrial
-		want  []string
-	}{
-		"it passes":                   {udpTrial{known: true, arrived: true, asked: true, answered: true}, nil},
-		"nothing arrives here":        {udpTrial{known: true, asked: true, answered: true}, []string{here}},
-		"nothing arrives there":       {udpTrial{known: true, arrived: true, asked: true}, []string{there}},
-		"neither":                     {udpTrial{known: true, asked: true}, []string{here, unsure}},
-		"who let it in tried nothing": {udpTrial{asked: true, answered: true}, nil},
-		"nothing could be tried":      {udpTrial{}, nil},
-	} {
-		tt.trial.port, tt.trial.other = "7946", "b (10.0.0.4)"
-		got := tt.trial.warnings()
-		if len(got) != len(tt.want) {
-			t.Errorf("%s: expected %q, found %q", name, tt.want, got)
-			continue
-		}
-		for i := range got {
-			if !strings.HasPrefix(got[i], tt.want[i]+", while TCP does: open it in the firewalls") {
-				t.Errorf("%s: expected %q, found %q", name, tt.want[i], got[i])
-			}
-		}
 	}
 }

@@ -58,8 +58,9 @@ federation/operator: dns federation/drill federation/gossip federation/internal/
 federation/internal/keystore: federation/gossip federation/state
 federation/internal/datadir: federation/gossip federation/internal/keystore federation/state
 federation/internal/membership: peering/enroll peering/port peering/rpc
-federation/internal/whereabouts: federation/gossip federation/internal/datadir federation/internal/membership peering/port
+federation/internal/whereabouts: federation/gossip federation/internal/datadir federation/internal/membership peering/enroll peering/port
 federation/internal/consensus: federation/internal/membership federation/state peering/enroll peering/port
+federation/internal/readiness: dns federation/internal/consensus federation/internal/whereabouts
 federation/internal/publisher: federation/state source source/probe
 federation/internal/reachability: source/probe
 federation/internal/objects: federation/internal/consensus federation/internal/membership federation/internal/reachability federation/state
@@ -70,7 +71,7 @@ federation/internal/admission: federation/gossip federation/internal/authority f
 federation/internal/drillrun: dns federation/drill federation/internal/consensus federation/internal/membership federation/state peering/port source/probe
 federation/internal/kubecluster: federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
 
-federation: dns federation/gossip federation/internal/admission federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/datadir federation/internal/drillrun federation/internal/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/publisher federation/internal/reachability federation/internal/rotation federation/internal/whereabouts federation/operator federation/state kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
+federation: dns federation/gossip federation/internal/admission federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/datadir federation/internal/drillrun federation/internal/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rotation federation/internal/whereabouts federation/operator federation/state kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
 federation/inpod: federation kube kube/pod peering/enroll peering/token
 
 internal/convert: source/file

@@ -1,19 +1,17 @@
 package consensus
 
 import (
-	"bytes"
 	"context"
 	"maps"
-	"net"
 	"slices"
 	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
-	"github.com/federator/federator/peering/port"
-	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 const (
@@ -108,43 +106,6 @@ func (r *Region) AppliedBy(s catalog.Replica) (uint64, bool) {
 	defer r.mu.Unlock()
 	p, ok := r.applied[s.Name]
 	return p.index, ok && time.Since(p.at) < announceValid
-}
-
-// Close implements net.Listener.
-func (l *raftListener) Close() error {
-	l.once.Do(func() { close(l.done) })
-	return l.Listener.Close()
-}
-
-// Accept implements net.Listener. When the port is closed it waits for Raft to
-// end too, which would take the loss of its listener for a failure.
-func (l *raftListener) Accept() (net.Conn, error) {
-	for {
-		c, err := l.Listener.Accept()
-		if err != nil {
-			<-l.done
-			return nil, err
-		}
-		if l.admits(c) {
-			return c, nil
-		}
-		_ = c.Close()
-	}
-}
-
-func (l *raftListener) admits(c net.Conn) bool {
-	conn, ok := c.(*port.Conn)
-	node := l.node.Load()
-	if !ok || node == nil || !node.IsLeader() {
-		return true
-	}
-	peer, _ := conn.Peer()
-	registered := false
-	node.Read(func(s *state.State) {
-		record := s.Replica(peer.Name)
-		registered = record != nil && bytes.Equal(record.PublicKey, keyOf(conn))
-	})
-	return registered
 }
 
 // Hear notes how far a sibling is, and tells it where the region stands.

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -28,6 +29,43 @@ type raftListener struct {
 	node atomic.Pointer[state.Node] // once it is open
 	done chan struct{}
 	once sync.Once
+}
+
+// Close implements net.Listener.
+func (l *raftListener) Close() error {
+	l.once.Do(func() { close(l.done) })
+	return l.Listener.Close()
+}
+
+// Accept implements net.Listener. When the port is closed it waits for Raft to
+// end too, which would take the loss of its listener for a failure.
+func (l *raftListener) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			<-l.done
+			return nil, err
+		}
+		if l.admits(c) {
+			return c, nil
+		}
+		_ = c.Close()
+	}
+}
+
+func (l *raftListener) admits(c net.Conn) bool {
+	conn, ok := c.(*port.Conn)
+	node := l.node.Load()
+	if !ok || node == nil || !node.IsLeader() {
+		return true
+	}
+	peer, _ := conn.Peer()
+	registered := false
+	node.Read(func(s *state.State) {
+		record := s.Replica(peer.Name)
+		registered = record != nil && bytes.Equal(record.PublicKey, keyOf(conn))
+	})
+	return registered
 }
 
 // keyOf is the public key that the other end proved to hold, as in its record.

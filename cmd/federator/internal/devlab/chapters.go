@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -120,8 +121,8 @@ func (s *Story) killControlPlane(ctx context.Context) error {
 		s.record(figure{what: "status in " + r.Region + " marks it stale", since: start, took: took, bound: staleWithin, err: err})
 	}
 	// Long enough for every verdict to have fallen, it must still be served.
-	if err := sleep(ctx, 5*time.Second); err != nil {
-		return err
+	if !wait.For(ctx, 5*time.Second) {
+		return ctx.Err()
 	}
 	recent := time.Now().Add(-quiet)
 	s.record(s.stillSeen(recent, "its living endpoints stay in the others' answers"))
@@ -147,8 +148,8 @@ func (s *Story) killReplicas(ctx context.Context) error {
 		replica *Replica
 	}{{"leader", replicas[i]}, {"follower", replicas[(i+1)%len(replicas)]}} {
 		start := s.kill([]*Replica{one.replica}, false)
-		if err := sleep(ctx, 4*time.Second); err != nil {
-			return err
+		if !wait.For(ctx, 4*time.Second) {
+			return ctx.Err()
 		}
 		s.unharmed(start, fmt.Sprintf("lookups on the 8 others while the %s %s is dead", one.what, one.replica.Name))
 		if err := s.revive([]*Replica{one.replica}, false); err != nil {
@@ -249,13 +250,4 @@ func (s *Story) regionAt(ctx context.Context, r *Replica, start time.Time, state
 		return errors.New("status does not list the region")
 	})
 	return time.Since(start), err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // patience is how much longer than its bound the story waits for something, so
@@ -27,8 +29,8 @@ func (s *Story) sightings(t time.Time, by func(*Replica) bool) []lookup {
 // address of the victim.
 func (s *Story) gone(ctx context.Context, what string, start time.Time, bound time.Duration, by func(*Replica) bool) error {
 	for {
-		if err := sleep(ctx, 50*time.Millisecond); err != nil {
-			return err
+		if !wait.For(ctx, 50*time.Millisecond) {
+			return ctx.Err()
 		}
 		last := start
 		for _, l := range s.sightings(start, by) {
@@ -53,8 +55,8 @@ func (s *Story) gone(ctx context.Context, what string, start time.Time, bound ti
 func (s *Story) seen(ctx context.Context, what string, start time.Time, bound time.Duration, service string, by func(*Replica) bool) error {
 	wanted := name(service, s.Lab)
 	for {
-		if err := sleep(ctx, 50*time.Millisecond); err != nil {
-			return err
+		if !wait.For(ctx, 50*time.Millisecond) {
+			return ctx.Err()
 		}
 		first := map[string]time.Time{}
 		for _, l := range s.sightings(start, by) {

@@ -2,29 +2,12 @@ package federation
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/internal/wait"
 )
-
-// role is what an operator of the name may do now, as any region has granted it.
-func (r *Replica) role(name string) (catalog.Role, bool) {
-	for _, o := range r.catalog.Objects() {
-		if o.Kind != catalog.KindOperator || o.Name != name || o.Deleted {
-			continue
-		}
-		var op catalog.Operator
-		if json.Unmarshal(o.Spec, &op) != nil {
-			return "", false
-		}
-		return op.Role, true
-	}
-	return "", false
-}
 
 // ErrLeft ends the run of a replica that has left its region.
 var ErrLeft = errors.New("this replica has left its region")

@@ -1,4 +1,4 @@
-package federation
+package whereabouts
 
 import (
 	"errors"
@@ -14,9 +14,9 @@ import (
 // whoHolds finds who listens at an address, as [machine.HolderOf] does.
 type whoHolds func(netip.AddrPort) (machine.Holder, bool)
 
-// obstacle says what keeps a server of the replica from listening at HOST:PORT, and what to
+// Obstacle says what keeps a server of the replica from listening at HOST:PORT, and what to
 // do; others is how it gets another address.
-func obstacle(server, address, others string, err error, holder whoHolds) string {
+func Obstacle(server, address, others string, err error, holder whoHolds) string {
 	waits := fmt.Sprintf("%s to listen at %s: ", server, address)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -33,9 +33,9 @@ func obstacle(server, address, others string, err error, holder whoHolds) string
 	return waits + err.Error() + "; or " + others
 }
 
-// occupied adds to the error of a port for other replicas who has it, if somebody has, and how
+// Occupied adds to the error of a port for other replicas who has it, if somebody has, and how
 // the replica gets another one. Docker Swarm, for example, has the port of gossip.
-func occupied(err error, holder whoHolds) error {
+func Occupied(err error, holder whoHolds) error {
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return err
 	}

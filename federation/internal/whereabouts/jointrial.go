@@ -1,8 +1,9 @@
-package federation
+package whereabouts
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
@@ -11,7 +12,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/internal/datadir"
-	"github.com/federator/federator/federation/internal/whereabouts"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/machine"
 	"github.com/federator/federator/peering/enroll"
@@ -24,21 +24,26 @@ import (
 // udpPatience is how long the gossip of another replica may take to answer a joiner.
 const udpPatience = 2 * time.Second
 
-// listenForTrial listens where the replica is to be reached; nil if that is not wanted,
-// or cannot be. Where the agent will listen for what comes through a NAT or a load
-// balancer is not known yet: its siblings try that once it runs.
-func (o *JoinOptions) listenForTrial(ctx context.Context, r catalog.Replica) *enroll.Trial {
-	if !o.Try {
-		return nil
-	}
+// JoinTrial tries the addresses of a replica while it joins.
+type JoinTrial struct {
+	Self catalog.Replica
+	Dir  datadir.Dir
+	Seal *identity.SealKey
+	Log  *slog.Logger
+}
+
+// Listen listens at the addresses of the replica, or returns nil if it cannot. Behind a NAT
+// or a load balancer it is not known yet where the agent will listen: its siblings try that
+// once it runs.
+func (j JoinTrial) Listen(ctx context.Context) *enroll.Trial {
 	m, _ := machine.Look()
-	peer, gossip := whereHere(ctx, m, r.PeerAddress), whereHere(ctx, m, r.GossipAddress)
+	peer, gossip := whereHere(ctx, m, j.Self.PeerAddress), whereHere(ctx, m, j.Self.GossipAddress)
 	if peer == "" || gossip == "" {
 		return nil
 	}
 	trial, err := enroll.ListenForTrial(peer, gossip)
 	if err != nil {
-		o.Log.Warn("whether others reach this machine is not tried, as it cannot listen there", "error", occupied(err, machine.HolderOf))
+		j.Log.Warn("whether others reach this machine is not tried, as it cannot listen there", "error", Occupied(err, machine.HolderOf))
 	}
 	return trial
 }
@@ -54,7 +59,7 @@ func whereHere(ctx context.Context, m machine.Machine, address string) string {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, whereabouts.LookupPatience)
+	ctx, cancel := context.WithTimeout(ctx, LookupPatience)
 	defer cancel()
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil || !slices.ContainsFunc(found, m.Has) {
@@ -63,17 +68,17 @@ func whereHere(ctx context.Context, m machine.Machine, address string) string {
 	return net.JoinHostPort("", port)
 }
 
-// tryUDP says on which ways UDP does not pass between this machine and the replica that has
+// TryUDP says on which ways UDP does not pass between this machine and the replica that has
 // let it in. It ends the trial, whose port it asks from: firewalls may know gossip by it.
-func (o *JoinOptions) tryUDP(ctx context.Context, dir datadir.Dir, self catalog.Replica, key *identity.SealKey, a *enroll.Result, trial *enroll.Trial) []string {
+func (j JoinTrial) TryUDP(ctx context.Context, trial *enroll.Trial, a *enroll.Result, tokenRegion string) []string {
 	if trial == nil {
 		return nil
 	}
-	found := udpTrial{port: portOf(self.GossipAddress)}
+	found := udpTrial{port: portOf(j.Self.GossipAddress)}
 	found.arrived, found.known = trial.Arrived()
 	here := trial.GossipAddr().String()
 	trial.Close()
-	by, ok := letInBy(a, o.Token.Region)
+	by, ok := letInBy(a, tokenRegion)
 	if !ok {
 		found.other = "the replica that let this one in (" + a.Address + ")"
 		return found.warnings()
@@ -82,8 +87,8 @@ func (o *JoinOptions) tryUDP(ctx context.Context, dir datadir.Dir, self catalog.
 	ctx, cancel := context.WithTimeout(ctx, udpPatience)
 	defer cancel()
 	var err error
-	if found.asked, err = askGossip(ctx, dir, self, here, key, a.TrustDomain, by); err != nil {
-		o.Log.Debug("no echo from the replica that let this one in", "peer", by.Name, "error", err)
+	if found.asked, err = j.askGossip(ctx, here, a.TrustDomain, by); err != nil {
+		j.Log.Debug("no echo from the replica that let this one in", "peer", by.Name, "error", err)
 	}
 	found.answered = err == nil
 	return found.warnings()
@@ -100,12 +105,12 @@ func letInBy(a *enroll.Result, region string) (catalog.Replica, bool) {
 
 // askGossip asks a replica for an echo from where the gossip of this one will be, which does
 // not run yet. asked is false if that could not be tried.
-func askGossip(ctx context.Context, dir datadir.Dir, self catalog.Replica, here string, key *identity.SealKey, trustDomain string, other catalog.Replica) (asked bool, err error) {
-	ring, err := dir.Ring(key)
+func (j JoinTrial) askGossip(ctx context.Context, here, trustDomain string, other catalog.Replica) (asked bool, err error) {
+	ring, err := j.Dir.Ring(j.Seal)
 	if err != nil {
 		return false, err
 	}
-	at, err := whereabouts.LookUp(ctx, net.DefaultResolver.LookupNetIP, other.GossipAddress)
+	at, err := LookUp(ctx, net.DefaultResolver.LookupNetIP, other.GossipAddress)
 	if err != nil {
 		return false, err
 	}
@@ -115,7 +120,7 @@ func askGossip(ctx context.Context, dir datadir.Dir, self catalog.Replica, here 
 	}
 	defer conn.Close()
 	name := func(r catalog.Replica) gossip.NodeName { return gossip.NodeName{Region: r.Region, Name: r.Name} }
-	return true, gossip.Ask(ctx, conn, ring, trustDomain, name(self), name(other), at)
+	return true, gossip.Ask(ctx, conn, ring, trustDomain, name(j.Self), name(other), at)
 }
 
 // udpTrial is what was found of UDP between this machine and another replica.

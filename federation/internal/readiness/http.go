@@ -1,7 +1,6 @@
-package federation
+package readiness
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,61 +12,49 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/federator/federator/federation/internal/whereabouts"
 	"github.com/federator/federator/internal/machine"
 	"github.com/federator/federator/internal/wait"
 )
 
-// ServeWaiting answers /healthz, and /readyz with what is waited for, until ctx
-// ends: in place of a replica that is still to join. It never says ready: that is for
-// the replica to say.
-func ServeWaiting(ctx context.Context, address string, waiting func() string) error {
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		return fmt.Errorf("http: %w", err)
-	}
-	return serveHTTP(ctx, l, prometheus.NewRegistry(), func() []string {
-		return []string{cmp.Or(waiting(), "the replica to start")}
-	})
-}
-
 // reopenEvery is the pause before HTTP tries again to listen.
 const reopenEvery = 2 * time.Second
 
-// openHTTP tries to listen for HTTP. Another server may have the port, or the machine not
-// the address: lookups do not depend on it, so the replica goes on and says why.
-func (r *Replica) openHTTP() {
-	address, why := r.cfg.Listen.HTTP, ""
+// Listen opens the HTTP address, or returns nil and notes why it cannot. Lookups do not
+// depend on HTTP, so the replica goes on when another server has the port.
+func (r *Readiness) Listen(address string) net.Listener {
+	why := ""
 	l, err := net.Listen("tcp", address)
-	if err == nil {
-		r.http = l
-	} else {
-		why = obstacle("HTTP", address, "give it another address with --http (listen.http), or none with --http off", err, machine.HolderOf)
+	if err != nil {
+		why = whereabouts.Obstacle("HTTP", address, "give it another address with --http (listen.http), or none with --http off", err, machine.HolderOf)
 	}
 	r.mu.Lock()
-	news := why != r.noHTTP
+	changed := why != r.noHTTP
 	r.noHTTP = why
 	r.mu.Unlock()
-	if news && why != "" {
-		r.log.Error("HTTP cannot listen, and tries again; all else goes on", "waitingFor", why)
+	if changed && why != "" {
+		r.Log.Error("HTTP cannot listen, and tries again; all else goes on", "waitingFor", why)
 	}
+	return l
 }
 
-// answerHTTP answers /metrics, /healthz and /readyz until ctx ends, as soon as it can listen.
-func (r *Replica) answerHTTP(ctx context.Context) error {
-	for r.http == nil {
+// Run serves HTTP on what [Readiness.Listen] returned, until ctx ends. If that was nil, it
+// keeps trying the address.
+func (r *Readiness) Run(ctx context.Context, l net.Listener, address string, metrics prometheus.Gatherer) error {
+	for l == nil {
 		if !wait.For(ctx, reopenEvery) {
 			return nil
 		}
-		r.openHTTP()
+		l = r.Listen(address)
 	}
-	return serveHTTP(ctx, r.http, r.metrics, r.waitingFor)
+	return Serve(ctx, l, metrics, r.WaitingFor)
 }
 
-// serveHTTP answers /metrics, /healthz and /readyz until ctx ends. waiting says
+// Serve answers /metrics, /healthz and /readyz until ctx ends. waiting says
 // what the replica still waits for; nothing means ready. It never depends on
 // other regions: a control plane that cannot start while a remote is down is an
 // outage that spreads.
-func serveHTTP(ctx context.Context, l net.Listener, metrics prometheus.Gatherer, waiting func() []string) error {
+func Serve(ctx context.Context, l net.Listener, metrics prometheus.Gatherer, waiting func() []string) error {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })

@@ -1,0 +1,79 @@
+package consensus
+
+import (
+	"context"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/wait"
+)
+
+// How often a replica looks whether its record is true, and how long it tries to have it
+// changed.
+const (
+	recordEvery   = 2 * time.Second
+	recordTimeout = 5 * time.Second
+)
+
+// KeepRecord keeps the region's record of this replica true.
+func (r *Region) KeepRecord(ctx context.Context) error {
+	for wait.For(ctx, recordEvery) {
+		record := r.Self()
+		_, led := r.Leader()
+		if record == nil && !led {
+			record = r.knownRecord()
+		}
+		want := r.members.Self
+		want.MinProtocol, want.MaxProtocol = state.MinProtocol, state.Protocol
+		if record == nil || record.DiskID != want.DiskID || membership.SameRecord(*record, want) {
+			continue
+		}
+		short, cancel := context.WithTimeout(ctx, recordTimeout)
+		propose := r.Propose
+		if !led {
+			propose = r.ProposeUnled
+		}
+		if _, err := propose(short, r.Meta(), &state.UpdateReplica{Replica: want}); err != nil {
+			r.log.Debug("could not update the record of this replica", "error", err)
+		}
+		cancel()
+	}
+	return nil
+}
+
+// knownRecord is what the region had agreed on when this replica last heard of it:
+// its Raft log says nothing before there is a leader.
+func (r *Region) knownRecord() *catalog.Replica {
+	for _, known := range r.members.Of(r.members.Self.Region) {
+		if known.Name == r.members.Self.Name {
+			return &known
+		}
+	}
+	return nil
+}
+
+// Readmit asks the region to admit this replica under its new disk id, after it lost its
+// log. It keeps asking, and returns false only when ctx ends first.
+func (r *Region) Readmit(ctx context.Context) bool {
+	said := ""
+	for {
+		if record := r.Self(); record != nil && record.DiskID == r.members.Self.DiskID {
+			r.log.Info("the region has this replica as a new member")
+			return true
+		}
+		self := r.members.Self
+		self.MinProtocol, self.MaxProtocol = state.MinProtocol, state.Protocol
+		short, cancel := context.WithTimeout(ctx, recordTimeout)
+		_, err := r.ProposeUnled(short, r.Meta(), &state.AdmitReplica{Replica: self})
+		cancel()
+		if err != nil && ctx.Err() == nil && err.Error() != said {
+			said = err.Error()
+			r.log.Warn("the region does not take this replica back yet; trying again", "error", err)
+		}
+		if !wait.For(ctx, recordEvery) {
+			return false
+		}
+	}
+}

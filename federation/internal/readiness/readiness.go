@@ -1,0 +1,108 @@
+// Package readiness knows what keeps a replica from being ready, and serves that over HTTP
+// beside its metrics. Readiness never depends on another region.
+package readiness
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/dns"
+	"github.com/federator/federator/federation/internal/consensus"
+	"github.com/federator/federator/federation/internal/whereabouts"
+	"github.com/federator/federator/internal/machine"
+)
+
+// Readiness collects what a replica waits for. Set its fields before the replica runs.
+type Readiness struct {
+	Region *consensus.Region
+	Where  *whereabouts.Whereabouts
+	DNS    *dns.Server // nil without DNS
+	Log    *slog.Logger
+
+	mu     sync.Mutex
+	loaded bool
+	noDNS  []string // why DNS cannot listen, an address each
+	noHTTP string   // why HTTP cannot listen; "" if it does, or need not
+}
+
+// SetLoaded notes that the own region is in the catalog.
+func (r *Readiness) SetLoaded() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.loaded = true
+}
+
+// Loaded reports whether the own region is in the catalog.
+func (r *Readiness) Loaded() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.loaded
+}
+
+// SetDNSRefusals notes where DNS cannot listen, for example because the machine's resolver
+// has the port. The replica goes on: health checks, Raft and gossip do not need DNS.
+func (r *Readiness) SetDNSRefusals(refusals []dns.Refusal) {
+	reasons := make([]string, len(refusals))
+	for i, refusal := range refusals {
+		reasons[i] = whereabouts.Obstacle("DNS", refusal.Address.String(), "give DNS another address with --dns (listen.dns)", refusal.Err, machine.HolderOf)
+	}
+	r.mu.Lock()
+	changed := !slices.Equal(reasons, r.noDNS)
+	r.noDNS = reasons
+	r.mu.Unlock()
+	if changed && len(reasons) > 0 {
+		r.Log.Error("DNS cannot listen, and tries again; all else goes on", "waitingFor", strings.Join(reasons, "; "))
+	}
+}
+
+// dnsOpen reports whether every DNS socket is open. Clients ask as soon as the replica is
+// ready, so it is not enough that the sockets are about to open.
+func (r *Readiness) dnsOpen() bool {
+	if r.DNS == nil {
+		return true
+	}
+	select {
+	case <-r.DNS.Ready():
+		return true
+	default:
+		return false
+	}
+}
+
+// WaitingFor lists what keeps the replica from being ready.
+func (r *Readiness) WaitingFor() []string {
+	unknown, lost, halted := r.Region.Standing()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var list []string
+	if halted != nil {
+		list = append(list, halted.Error())
+	}
+	if unknown {
+		list = append(list, "this replica was removed from its region; see federator audit there for who removed it, and to bring it back move its data directory away and join with a new token")
+	}
+	if astray := r.Where.Astray(time.Now()); astray != "" {
+		list = append(list, astray)
+	} else if lost && !unknown && halted == nil {
+		list = append(list, "its region, which goes on without it: no other replica connects to this one; see that they reach its peer address")
+	}
+	if !r.loaded {
+		what := "the region's own state: the replica was just admitted, or its region has no leader"
+		if lost := r.Where.WithoutUDP(time.Now()); lost != "" {
+			what += "; " + lost
+		}
+		list = append(list, what)
+	}
+	if len(r.noDNS) > 0 {
+		list = append(list, r.noDNS...)
+	} else if !r.dnsOpen() {
+		list = append(list, "the first catalog, before DNS opens")
+	}
+	if r.noHTTP != "" {
+		list = append(list, r.noHTTP)
+	}
+	return list
+}
