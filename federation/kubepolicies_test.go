@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-func intentionsOf(a *agent) kubecluster.Intentions {
-	return kubecluster.Intentions{Region: a.region, Members: a.members, Runner: a.drills, Catalog: a.catalog}
+func intentionsOf(a *agent) kubecluster.Intents {
+	return kubecluster.Intents{Region: a.region, Members: a.members, Runner: a.drills, Catalog: a.catalog}
 }
 
 func TestThePoliciesOfAClusterThatIsNoMoreAreDeleted(t *testing.T) {

@@ -14,9 +14,15 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-// lostLog reports whether this replica took part in its region's Raft before, and its
-// log does not say so. Only a voter holds the region's authority, and only who has run
-// knows its region; a log that is missing at the first start is none that was lost.
+// A Raft log holds what its replica voted and confirmed. One that comes back without
+// it under the old id could vote a second time in the same term, and confirm what it
+// does not have. So it comes back as a new member, with a new disk id under its old
+// name and key: its region takes the old server out, has the new one catch up, and may
+// then let it vote.
+
+// lostLog reports whether this replica took part in its region's Raft before, although its
+// log is empty. Only a voter holds the region's CA, and only a replica that has run has
+// its region cached. At the first start an empty log is no loss.
 func (r *Replica) lostLog() bool {
 	if _, err := os.Stat(r.dir.ReturnMark()); err == nil || r.founding != nil || state.Used(r.dir.Raft()) {
 		return false

@@ -129,7 +129,7 @@ func (r *Replica) openHealth() error {
 	return nil
 }
 
-// gossipView is gossip as the observer sees it.
+// gossipView is what the observer needs of gossip.
 type gossipView struct{ r *Replica }
 
 func (v gossipView) Reach() (map[string]bool, bool) { return v.r.gossip.Reach() }

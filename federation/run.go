@@ -26,7 +26,7 @@ func (r *Replica) run(ctx context.Context) error {
 	for _, loop := range []func(context.Context) error{
 		r.port.Run, r.serve, r.followState, r.certs.FollowTrust, r.followRemoval, r.drills.Follow, r.rotation.FollowSecrets, r.found,
 		r.cache.Run, r.importer.Run, r.gossiping, r.observer.Run, r.publisher.Run, r.runKubernetes, r.certs.Renewer.Run, r.certs.ApplyLeafLifetime,
-		r.lead, r.announce, r.where.TryAddresses, r.where.FollowAddress, r.where.KeepHearing, r.tick, r.region.KeepRecord, r.comeBack, r.certs.Recertify, r.answer, r.leave, r.takeReloads, r.tellProcess,
+		r.lead, r.announce, r.where.TryAddresses, r.where.FollowAddress, r.where.Rebind, r.tick, r.region.KeepRecord, r.comeBack, r.certs.Recertify, r.answer, r.leave, r.takeReloads, r.tellProcess,
 	} {
 		g.Go(func() error { return loop(ctx) })
 	}
@@ -213,7 +213,7 @@ func (r *Replica) expectPresent(p *state.PutSecrets) {
 
 // announce tells the siblings how far this replica is, and where.
 func (r *Replica) announce(ctx context.Context) error {
-	return r.region.Announce(ctx, consensus.Teller{
+	return r.region.Announce(ctx, consensus.AnnounceHooks{
 		At:     func() catalog.Replica { at, _ := r.where.Now(); return at },
 		Tried:  func(sibling string, found *pb.AddressTrial) { r.where.Note(sibling, found, time.Now()) },
 		Behind: func(lost bool) { r.catalog.SetBehind(lost || r.where.Away(0, time.Now())) },

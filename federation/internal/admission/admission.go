@@ -48,7 +48,7 @@ type Admission struct {
 	svids *prometheus.CounterVec
 }
 
-// Describe tells strangers what this replica is.
+// Describe tells a caller without a certificate who this replica is.
 func (a *Admission) Describe() enroll.Description {
 	return enroll.Description{
 		TrustDomain: a.Members.TrustDomain, Region: a.Members.Self.Region, Cluster: a.Members.Self.Cluster, Epoch: a.Members.Catalog.Version(a.Members.Self.Region).Epoch,
@@ -141,7 +141,8 @@ func (a *Admission) Admit(ctx context.Context, j enroll.Admission) (*pb.EnrollRe
 	return a.admitElsewhere(ctx, j)
 }
 
-// admitElsewhere has a region admit the replica on the word of this one.
+// admitElsewhere asks the replica's region to admit it. That region trusts this one to
+// have checked the token.
 func (a *Admission) admitElsewhere(ctx context.Context, j enroll.Admission) (*pb.EnrollResponse, error) {
 	answer, err := membership.Ask(ctx, a.Peers, a.Members.Of(j.Replica.Region), 10*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.AdmitReplicaResponse, error) {
 		return pb.NewFederationClient(c).AdmitReplica(ctx, &pb.AdmitReplicaRequest{
@@ -154,8 +155,8 @@ func (a *Admission) admitElsewhere(ctx context.Context, j enroll.Admission) (*pb
 	return answer.GetAdmission(), nil
 }
 
-// decided keeps the decision of another region, and says of anything else that
-// it can be tried again.
+// decided passes on another region's refusal as it is, and marks every other error as
+// worth a retry.
 func decided(err error, region string) error {
 	if rpc.Reason(err) != "" {
 		return enroll.FromStatus(err)

@@ -33,7 +33,7 @@ func (a *Admission) Attest(cluster kubernetes.Interface, metrics prometheus.Regi
 	return metrics.Register(a.svids)
 }
 
-// Attesting is what the operator is told of reviews; nil without Kubernetes.
+// Attesting returns the state of token reviews for the operator; nil without Kubernetes.
 func (a *Admission) Attesting() func() (time.Time, error) {
 	if a.pods == nil {
 		return nil
@@ -41,7 +41,7 @@ func (a *Admission) Attesting() func() (time.Time, error) {
 	return a.pods.Fault
 }
 
-// What comes of a pod's request.
+// The outcomes of a pod's request.
 const (
 	svidIssued     = "issued"
 	svidRefused    = "refused"
@@ -71,7 +71,7 @@ func (a *Admission) IssueSVID(ctx context.Context, attempt enroll.SVIDAttempt) (
 func (a *Admission) issue(ctx context.Context, attempt enroll.SVIDAttempt) (attest.Pod, [][]byte, error) {
 	ca, voter := a.Keystore.Signer()
 	if !voter {
-		// Its word would not count, and so it need not see the token.
+		// No voter would sign for this replica, so it need not see the token.
 		if voters := a.VotersIn(a.Members.Self.Cluster); len(voters) > 0 {
 			return attest.Pod{}, nil, fmt.Errorf("%w: this replica does not hold the certificate authority of region %s; in its cluster %s", enroll.ErrUnavailable, a.Members.Self.Region, holdersInWords(voters))
 		}
@@ -100,7 +100,7 @@ func (a *Admission) issue(ctx context.Context, attempt enroll.SVIDAttempt) (atte
 	return pod, chain, nil
 }
 
-// attestError puts the decision about a token into the words of enrolment.
+// attestError turns the result of a token review into an enrolment error.
 func attestError(err error) error {
 	if errors.Is(err, attest.ErrRefused) {
 		return fmt.Errorf("%w: %w", enroll.ErrNotAttested, err)
@@ -135,7 +135,7 @@ func votersOf(servers []state.Server, replicas []*catalog.Replica, cluster strin
 	return out
 }
 
-// holdersInWords says of names that they hold the authority.
+// holdersInWords names the replicas that hold the region's CA, for a message.
 func holdersInWords(names []string) string {
 	if len(names) == 1 {
 		return names[0] + " does"
@@ -143,9 +143,9 @@ func holdersInWords(names []string) string {
 	return strings.Join(names, ", ") + " do"
 }
 
-// SignFor signs on the word of a sibling that attested a pod. Its word counts
-// only where it has to: in a cluster with a voter, pods get their certificates from
-// that one, which has seen the API server's answer itself.
+// SignFor signs for a pod that a sibling attested. It trusts the sibling only where it has
+// to: in a cluster with a voter, pods get their certificates from that voter, which has
+// seen the API server's answer itself.
 func (a *Admission) SignFor(caller identity.ID, req *pb.SignWorkloadRequest) (*pb.SignResponse, error) {
 	var record *catalog.Replica
 	a.Region.Read(func(st *state.State) { record = st.Replica(caller.Name) })

@@ -170,7 +170,7 @@ func errAnswers(region string) error {
 // notice that a third one is silent.
 const silenceWait = 3 * time.Second
 
-// awaitSilence reports whether a region does not answer, or no longer in a moment.
+// awaitSilence reports whether a region is silent, waiting a moment for it to become so.
 func (a *Authority) awaitSilence(ctx context.Context, region string) bool {
 	for deadline := time.Now().Add(silenceWait); a.Answers(region); {
 		if time.Now().After(deadline) || !wait.For(ctx, 100*time.Millisecond) {
@@ -193,8 +193,7 @@ func (a *Authority) removeHere(ctx context.Context, region string, meta state.Me
 	return record, nil
 }
 
-// RegisterFor registers a region on the word of the replica that redeemed its founder's
-// token.
+// RegisterFor registers a region for the replica that redeemed its founder's token.
 func (a *Authority) RegisterFor(ctx context.Context, id identity.ID, req *pb.RegisterRegionRequest) (*pb.RegisterRegionResponse, error) {
 	meta := state.Meta{Actor: id.String(), From: fmt.Sprintf("token %s of %s", req.GetTokenId(), req.GetIssuingRegion())}
 	founder, err := enroll.ReplicaFromWire(req.GetFounder())
@@ -211,7 +210,7 @@ func (a *Authority) ClaimFor(ctx context.Context, id identity.ID, req *pb.ClaimC
 	return &pb.ClaimClusterResponse{Region: req.GetRegion()}, err
 }
 
-// RemoveFor removes a region for good, on the word of an operator of the caller's region.
+// RemoveFor removes a region for good, for an operator of the caller's region.
 func (a *Authority) RemoveFor(ctx context.Context, id identity.ID, req *pb.RemoveRegionRequest) (*pb.RemoveRegionResponse, error) {
 	if !req.GetForce() && !a.awaitSilence(ctx, req.GetRegion()) {
 		return nil, rpc.Error(codes.FailedPrecondition, "STILL_ANSWERS", errAnswers(req.GetRegion()).Error())
@@ -223,8 +222,8 @@ func (a *Authority) RemoveFor(ctx context.Context, id identity.ID, req *pb.Remov
 	return &pb.RemoveRegionResponse{Region: replication.RegionToPB(record)}, nil
 }
 
-// onBehalf is the actor of what a replica does on the word of somebody that only
-// it has seen.
+// onBehalf names the actor in the audit trail when a replica acts for somebody whom only
+// it has authenticated.
 func onBehalf(id identity.ID, actor string) string {
 	if actor == "" {
 		return id.String()

@@ -14,8 +14,8 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// RenewEpoch is the duty to begin a new epoch after the region was recovered or
-// restored. The replica has led since then.
+// RenewEpoch returns the leader's duty to begin a new epoch after the region was recovered
+// or restored. Its argument is when this replica became the leader.
 func (a *Authority) RenewEpoch(since time.Time) func(context.Context) error {
 	return func(ctx context.Context) error {
 		about := a.Region.About()

@@ -35,8 +35,8 @@ func (a *Authority) Revoke(ctx context.Context, replica catalog.Replica, actor, 
 	return nil
 }
 
-// isKeyOf reports whether a replica of the region enrolled with the key. It is the
-// region's own word, so the revocation holds for that region only.
+// isKeyOf reports whether a replica of the region enrolled with the key. Only the region
+// itself vouches for that, so the revocation holds for that region only.
 func (a *Authority) isKeyOf(region, name string, key identity.KeyID) bool {
 	return slices.ContainsFunc(a.Members.Of(region), func(c catalog.Replica) bool {
 		return c.Name == name && identity.SPKIKeyID(c.PublicKey) == key

@@ -34,7 +34,8 @@ type Certificates struct {
 	Dir      datadir.Dir
 	Founded  <-chan struct{} // closed when the region's first commands are written
 	Log      *slog.Logger
-	// LeafLifetime and workloadLifetime are for how long this replica signs.
+	// LeafLifetime and WorkloadLifetime are the lifetimes of the certificates that this
+	// replica signs.
 	LeafLifetime, WorkloadLifetime time.Duration
 	Renewer                        *identity.Renewer
 }

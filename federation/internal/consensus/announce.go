@@ -19,7 +19,7 @@ const (
 	AnnounceEvery = 300 * time.Millisecond
 	// leaderAnnounces is how many rounds a leader leaves out in between.
 	leaderAnnounces = 10
-	// announceValid is how long its word counts.
+	// announceValid is how long an announcement counts.
 	announceValid = 3 * time.Second
 )
 
@@ -29,9 +29,9 @@ type progress struct {
 	at    time.Time
 }
 
-// Teller is what a replica tells its siblings beside how far it is, and who is told what
-// they answer.
-type Teller struct {
+// AnnounceHooks supply what a replica announces beside its log index, and receive the
+// siblings' answers.
+type AnnounceHooks struct {
 	At     func() catalog.Replica                       // with the addresses where it is now
 	Tried  func(sibling string, found *pb.AddressTrial) // what a sibling found there; nil for nothing yet
 	Behind func(lost bool)                              // whether the region goes on without this replica
@@ -39,7 +39,7 @@ type Teller struct {
 
 // Announce tells the leader how far this replica is and where, as long as it runs, and
 // hears from it where the region stands.
-func (r *Region) Announce(ctx context.Context, t Teller) error {
+func (r *Region) Announce(ctx context.Context, t AnnounceHooks) error {
 	unknown, behind := false, lag{}
 	for round := 0; wait.For(ctx, AnnounceEvery); round++ {
 		leader, ok := r.Leader()
@@ -72,7 +72,7 @@ func (r *Region) Announce(ctx context.Context, t Teller) error {
 }
 
 // announceTo makes one announcement; nil if it is not answered.
-func (r *Region) announceTo(ctx context.Context, sibling catalog.Replica, t Teller) *pb.AnnounceResponse {
+func (r *Region) announceTo(ctx context.Context, sibling catalog.Replica, t AnnounceHooks) *pb.AnnounceResponse {
 	c, err := r.peers.Client(sibling)
 	if err != nil {
 		return nil

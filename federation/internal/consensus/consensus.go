@@ -144,9 +144,9 @@ func (r *Region) Foundation() string {
 	return fmt.Sprintf("%s/%.16s", about.TrustDomain, about.Founder)
 }
 
-// MayWrite reports whether this replica may write for its cluster, which one does for
-// all. One that was removed from its region, or has halted, hears nothing more of that and
-// can write nothing into it, and would keep the turn from those that can.
+// MayWrite reports whether this replica may be the one that writes to its Kubernetes
+// cluster. A replica that was removed or has halted gets no more updates, and would keep
+// the Lease from those that do.
 func (r *Region) MayWrite() bool {
 	unknown, _, halted := r.Standing()
 	return !unknown && halted == nil

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// EnrollError puts the refusals of the state machine into the words of enrolment.
+// EnrollError turns a refusal of the state machine into an enrolment error.
 func EnrollError(err error) error {
 	for _, pair := range []struct{ state, enroll error }{
 		{state.ErrNameTaken, enroll.ErrNameTaken}, {state.ErrClusterTaken, enroll.ErrClusterOwned},

@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// lostAfter is how long nothing must arrive of what the region agrees on.
+// lostAfter is how long a replica may be behind without progress before it counts as lost.
 const lostAfter = 5 * time.Second
 
 // lag finds out whether the region goes on without this replica, whatever the reason:
@@ -15,8 +15,8 @@ type lag struct {
 	found   bool
 }
 
-// lost reports whether nothing has arrived for a while. Who leads hears from nobody how
-// far the region is, and has always applied something since it was elected.
+// lost reports whether nothing has arrived for a while. A leader is never lost: nobody
+// tells it how far the region is, and it has applied something since it was elected.
 func (l *lag) lost(applied, committed uint64, now time.Time) bool {
 	switch {
 	case applied != l.applied || committed != 0 && applied >= committed:

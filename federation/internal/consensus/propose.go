@@ -60,9 +60,9 @@ func (r *Region) Propose(ctx context.Context, meta state.Meta, cmd state.Command
 	}
 }
 
-// outcome is the error of a command after its last try, when open is that of one that
-// may have put it into the log. Then only the state's own word counts as a refusal:
-// that a replica stops, or knows no leader, says nothing about the earlier try.
+// outcome returns the error of a command after its last try. open is the error of an
+// earlier try that may have put it into the log. In that case only the state machine can
+// refuse it: that a replica stops, or knows no leader, says nothing about the earlier try.
 func outcome(open, last error) error {
 	if open == nil || last == nil || !IsTransient(last) && !stopping(state.CodeOf(last)) {
 		return last
@@ -106,9 +106,9 @@ func IsTransient(err error) bool {
 
 var errForward = errors.New("the leader could not be reached")
 
-// ProposeUnled is Propose for a replica that hears of no leader, though the region
+// ProposeWithoutLeader is Propose for a replica that hears of no leader, though the region
 // may have one that cannot find it: any sibling may know who leads.
-func (r *Region) ProposeUnled(ctx context.Context, meta state.Meta, cmd state.Command) (state.Result, error) {
+func (r *Region) ProposeWithoutLeader(ctx context.Context, meta state.Meta, cmd state.Command) (state.Result, error) {
 	meta.ID, meta.Time = state.NewID(), time.Now()
 	env, err := state.NewEnvelope(meta, cmd)
 	if err != nil {

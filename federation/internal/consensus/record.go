@@ -33,7 +33,7 @@ func (r *Region) KeepRecord(ctx context.Context) error {
 		short, cancel := context.WithTimeout(ctx, recordTimeout)
 		propose := r.Propose
 		if !led {
-			propose = r.ProposeUnled
+			propose = r.ProposeWithoutLeader
 		}
 		if _, err := propose(short, r.Meta(), &state.UpdateReplica{Replica: want}); err != nil {
 			r.log.Debug("could not update the record of this replica", "error", err)
@@ -66,7 +66,7 @@ func (r *Region) Readmit(ctx context.Context) bool {
 		self := r.members.Self
 		self.MinProtocol, self.MaxProtocol = state.MinProtocol, state.Protocol
 		short, cancel := context.WithTimeout(ctx, recordTimeout)
-		_, err := r.ProposeUnled(short, r.Meta(), &state.AdmitReplica{Replica: self})
+		_, err := r.ProposeWithoutLeader(short, r.Meta(), &state.AdmitReplica{Replica: self})
 		cancel()
 		if err != nil && ctx.Err() == nil && err.Error() != said {
 			said = err.Error()

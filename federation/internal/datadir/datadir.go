@@ -38,7 +38,8 @@ const Format = 1
 // Dir names the files of a replica.
 type Dir string
 
-// Path is that of a file or directory in it; the methods below name those that there are.
+// Path returns the path of a file or directory in the data directory. The methods below
+// name them all.
 func (d Dir) Path(elem ...string) string {
 	return filepath.Join(append([]string{string(d)}, elem...)...)
 }
@@ -52,20 +53,18 @@ func (d Dir) TrustList() string    { return d.Path("identity", "trust.list") }
 func (d Dir) SealedCA() string     { return d.Path("identity", "intermediate.sealed") }
 func (d Dir) SealedRing() string   { return d.Path("identity", "keyring.sealed") }
 
-// FoundationFile has of which federation the replica knew that it is, for a start without a
+// FoundationFile records which federation the replica belongs to, for a start without a
 // leader.
 func (d Dir) FoundationFile() string { return d.Path("foundation") }
 
-// LeftMark is there once the replica is no member of its region any more, RestoreMark while
-// a restore is under way, and ReturnMark, with the new disk id, while a replica that lost its
-// Raft log comes back as a new member.
+// LeftMark exists once the replica has left its region, RestoreMark while a restore is
+// under way.
 func (d Dir) LeftMark() string { return d.Path("left") }
 
 func (d Dir) RestoreMark() string { return d.Path("restoring") }
 
-// Restoring runs a restore under a mark, by which the next try of one that was
-// cut short knows that the Raft log here is only what that one left. A restore
-// that fails leaves none.
+// Restoring runs a restore under a mark. If the restore is cut short, the mark tells the
+// next try that the Raft log here is only a leftover. A restore that fails leaves no mark.
 func (d Dir) Restoring(restore func() error) error {
 	held, err := os.ReadDir(d.Raft())
 	switch {
@@ -267,10 +266,6 @@ func WriteJSON(path string, v any) error {
 // WriteFile replaces a file that nobody else may read.
 func WriteFile(path string, b []byte) error { return identity.WriteFile(path, b, 0o600) }
 
-// A Raft log holds what its replica voted and confirmed. One that comes back without
-// it under the old id could vote a second time in the same term, and confirm what it
-// does not have. So it comes back as a new member, with a new disk id under its old
-// name and key: its region takes the old server out, has the new one catch up, and may
-// then let it vote.
-
+// ReturnMark holds the new disk id while a replica that lost its Raft log comes back as a
+// new member.
 func (d Dir) ReturnMark() string { return d.Path("returning") }

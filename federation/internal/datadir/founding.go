@@ -87,7 +87,7 @@ func (d Dir) Settle(card Card, f *Founding, trustList, sealedRing []byte) error 
 
 func (d Dir) foundingKeyFile() string { return d.Path("identity", "founding.sealed") }
 
-// RemoveFoundingKey forgets it, once the join has succeeded.
+// RemoveFoundingKey deletes the key of [Dir.FoundingKey] once the join has succeeded.
 func (d Dir) RemoveFoundingKey() error {
 	if err := os.Remove(d.foundingKeyFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -120,7 +120,7 @@ func (d *alarms) look(ctx context.Context, drill string, a catalog.Alarm) {
 	}
 }
 
-// ask reports what is not good about an alarm now.
+// ask queries an alarm once and reports why it fails, if it does.
 func (d *alarms) ask(ctx context.Context, a catalog.Alarm) error {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()

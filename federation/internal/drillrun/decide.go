@@ -74,11 +74,11 @@ func (w *world) coordinate(v *catalog.DrillView) *action {
 }
 
 func (w *world) end(v *catalog.DrillView, o catalog.DrillOutcome, detail string) *action {
-	return &action{says: "a drill has ended", cmd: &state.AdvanceDrill{ID: v.ID, State: catalog.DrillEnded, Ended: w.now, Outcome: o, Detail: Shorten(detail, 2000)}}
+	return &action{says: "a drill has ended", cmd: &state.AdvanceDrill{ID: v.ID, State: catalog.DrillEnded, Ended: w.now, Outcome: o, Detail: Truncate(detail, 2000)}}
 }
 
-// count counts the votes on a pending drill: a majority of the members begins it;
-// that there can be none any more, or that the time is up, refuses it.
+// count counts the votes on a pending drill. A majority of the members begins it. It is
+// refused when no majority is possible any more, or the time is up.
 func (w *world) count(v *catalog.DrillView) *action {
 	granted := 0
 	var refused, silent []string
@@ -117,7 +117,7 @@ func (w *world) vote(v *catalog.DrillView) *action {
 	if v.Region == w.region || v.State == catalog.DrillEnded || v.Ballot(w.region) != nil || missed {
 		return nil
 	}
-	reason := Shorten(w.against(v), 2000)
+	reason := Truncate(w.against(v), 2000)
 	says := "this region grants a drill"
 	if reason != "" {
 		says = "this region refuses a drill"
@@ -191,7 +191,7 @@ func (w *world) abort(v *catalog.DrillView, o catalog.DrillOutcome, why string) 
 		return nil
 	}
 	return &action{says: "this region ends a drill", cmd: &state.MarkBallot{
-		Drill: v.ID, End: &catalog.DrillEnd{Outcome: o, Reason: Shorten("region "+w.region+": "+why, 1000), At: w.now},
+		Drill: v.ID, End: &catalog.DrillEnd{Outcome: o, Reason: Truncate("region "+w.region+": "+why, 1000), At: w.now},
 	}}
 }
 
@@ -221,17 +221,17 @@ func (w *world) follow(v *catalog.DrillView) *action {
 	return nil
 }
 
-// Shorten cuts s to at most n bytes.
-func Shorten(s string, n int) string {
+// Truncate cuts s to at most n bytes.
+func Truncate(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}
 	return strings.ToValidUTF8(s[:n-3], "") + "..."
 }
 
-// keptDrills is how many ended drills the region that coordinated them keeps of its
-// operators and schedules, and as many of the users of Kubernetes namespaces: who may
-// only practise with a service of theirs cannot make others' records be forgotten.
+// keptDrills is how many ended drills of operators and schedules the coordinating region
+// keeps. It keeps as many again for users of Kubernetes namespaces, so that they cannot
+// push out the operators' records.
 const keptDrills = 50
 
 // forgetAfter is how long a region keeps what it said of a drill that it does not

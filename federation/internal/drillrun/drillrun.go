@@ -36,7 +36,7 @@ type Metrics struct {
 	ends            *prometheus.CounterVec
 }
 
-// NewMetrics registers them.
+// NewMetrics registers the metrics of drills.
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	m := &Metrics{
 		running: prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_federation_drills_running", Help: "Drills that run, by this replica's own count."}),
@@ -82,7 +82,7 @@ type leader struct {
 	alarms *alarms
 }
 
-// Lead does so until ctx ends: at once when something changes, and every
+// Lead does the leader's part until ctx ends: at once when something changes, and every
 // guardEvery because drills meet failures that no change announces.
 func (r *Runner) Lead(ctx context.Context) {
 	c := &leader{r: r, seen: map[string]time.Time{}, alarms: newAlarms(r.Log)}
@@ -142,7 +142,7 @@ func (c *leader) note(w *world) {
 func (c *leader) act(ctx context.Context, a action) {
 	err := c.r.Propose(ctx, a.cmd)
 	if vote, ok := a.cmd.(*state.CastBallot); ok && vote.Granted && errors.Is(err, state.ErrConflict) {
-		a.cmd = &state.CastBallot{Drill: vote.Drill, Scope: vote.Scope, Reason: Shorten(err.Error(), 2000)}
+		a.cmd = &state.CastBallot{Drill: vote.Drill, Scope: vote.Scope, Reason: Truncate(err.Error(), 2000)}
 		a.says = "this region refuses a drill"
 		err = c.r.Propose(ctx, a.cmd)
 	}
@@ -192,7 +192,7 @@ func (r *Runner) Propose(ctx context.Context, cmd state.Command) error {
 	return nil
 }
 
-// Understands reports whether every replica of this region does.
+// Understands reports whether every replica of this region understands drills.
 func (r *Runner) Understands() bool {
 	return r.Region.Understands(state.DrillProtocol)
 }
@@ -215,8 +215,8 @@ func (r *Runner) World(now time.Time) *world {
 	return w
 }
 
-// older reports whether one of the replicas runs a release that knows no drills.
-// One that only its address is known of may be any.
+// older reports whether one of the replicas runs a release that knows no drills. A replica
+// that is known only by its address may run any release.
 func older(replicas []catalog.Replica) bool {
 	return slices.ContainsFunc(replicas, func(r catalog.Replica) bool { return r.MaxProtocol > 0 && r.MaxProtocol < state.DrillProtocol })
 }

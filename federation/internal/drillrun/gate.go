@@ -35,8 +35,8 @@ func (r *Runner) Follow(ctx context.Context) error {
 	}
 }
 
-// CutOff shuts the gate to other regions, or opens it, if the drill that cuts this
-// one off is another than it was, and returns it.
+// CutOff returns the drill that isolates this region now. If that has changed, it shuts or
+// opens the gate to other regions.
 func (r *Runner) CutOff(was string) string {
 	drill := r.Catalog.Conditions().CutOff
 	switch {
@@ -46,15 +46,15 @@ func (r *Runner) CutOff(was string) string {
 		r.Metrics.cutOff.Set(0)
 		r.Log.Info("a drill no longer cuts this region off", "drill", was)
 	default:
-		closed := r.Gate.Shut(r.isAbroad)
+		closed := r.Gate.Shut(r.isForeign)
 		r.Metrics.cutOff.Set(1)
 		r.Log.Warn("a drill cuts this region off from the others", "drill", drill, "closed", closed)
 	}
 	return drill
 }
 
-// isAbroad reports whether the identity is that of a replica of another region.
-func (r *Runner) isAbroad(id identity.ID) bool {
+// isForeign reports whether the identity is that of a replica of another region.
+func (r *Runner) isForeign(id identity.ID) bool {
 	return id.Kind == identity.Replica && id.Region != r.Members.Self.Region
 }
 

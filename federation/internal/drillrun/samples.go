@@ -37,14 +37,14 @@ func sampleTail(s catalog.Shape) time.Duration {
 	return min(max(s.Length()/2, minSampleTail), maxSampleTail)
 }
 
-// Tally is what DNS counts; dns.Server does.
+// Tally counts DNS answers; dns.Server implements it.
 type Tally interface {
 	Tally() dns.Tally
 	Named(catalog.Scope) uint64
 }
 
-// sampler keeps what this replica answers: of the last two minutes always, and of
-// each drill from before it until after it.
+// Sampler records what this replica answers: always for the last two minutes, and for each
+// drill from before its start until after its end.
 type sampler struct {
 	dns     Tally
 	catalog *catalog.Catalog
@@ -71,7 +71,7 @@ type recording struct {
 // is known also from before the drill.
 func (r *recording) byRegion() bool { return r.scope == catalog.Scope{Region: r.scope.Region} }
 
-// NewSampler samples what is counted there.
+// NewSampler returns a sampler of the tally.
 func NewSampler(d Tally, c *catalog.Catalog) *sampler {
 	return &sampler{dns: d, catalog: c, drills: map[string]*recording{}}
 }

@@ -43,7 +43,7 @@ type Keyring struct {
 	Version uint64 `json:"version"`
 	// Keys has the primary first.
 	Keys [][]byte `json:"keys"`
-	// Stage is what a rotation waits for; see keepKeyring.
+	// Stage is what a rotation waits for; see KeepKeyring in package rotation.
 	Stage Stage `json:"stage,omitempty"`
 	// Without names regions that an operator said not to wait for.
 	Without []string `json:"without,omitempty"`

@@ -23,12 +23,12 @@ const maxFindings = 5
 const maxStatusRegions = 64
 
 // Drills implements [intents.Federation].
-func (i Intentions) Drills() []catalog.DrillView {
+func (i Intents) Drills() []catalog.DrillView {
 	return slices.DeleteFunc(i.Catalog.Drills(), func(v catalog.DrillView) bool { return v.Region != i.Members.Self.Region })
 }
 
 // Report implements [intents.Federation].
-func (i Intentions) Report(v *catalog.DrillView) intents.DrillReport {
+func (i Intents) Report(v *catalog.DrillView) intents.DrillReport {
 	members := i.Members.Regions()
 	r := drill.MakeReport(drill.Story{Drill: *v, Samples: i.Catalog.Samples(v.ID), Regions: members, Now: time.Now()})
 	out := intents.DrillReport{
@@ -37,7 +37,7 @@ func (i Intentions) Report(v *catalog.DrillView) intents.DrillReport {
 	}
 	for _, region := range r.Regions[:min(len(r.Regions), maxStatusRegions)] {
 		out.Regions = append(out.Regions, v1alpha1.DrillRegion{
-			Region: v1alpha1.Label(region.Region), Vote: region.Vote, Reason: drillrun.Shorten(region.Reason, 500), Verdict: string(region.Verdict),
+			Region: v1alpha1.Label(region.Region), Vote: region.Vote, Reason: drillrun.Truncate(region.Reason, 500), Verdict: string(region.Verdict),
 		})
 	}
 	return out
@@ -45,7 +45,7 @@ func (i Intentions) Report(v *catalog.DrillView) intents.DrillReport {
 
 // StartDrill implements [intents.Federation]: as an operator would start it in this
 // region without force, with an id that says whether it was started before.
-func (i Intentions) StartDrill(ctx context.Context, d catalog.Drill) error {
+func (i Intents) StartDrill(ctx context.Context, d catalog.Drill) error {
 	if err := i.Region.CatchUp(ctx); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (i Intentions) StartDrill(ctx context.Context, d catalog.Drill) error {
 }
 
 // has reports whether the region's state has a living object.
-func (i Intentions) has(key catalog.ObjectKey) (is bool) {
+func (i Intents) has(key catalog.ObjectKey) (is bool) {
 	i.Region.Read(func(s *state.State) {
 		o := s.Object(key)
 		is = o != nil && !o.Deleted
@@ -83,8 +83,8 @@ func (i Intentions) has(key catalog.ObjectKey) (is bool) {
 }
 
 // StopDrill implements [intents.Federation].
-func (i Intentions) StopDrill(ctx context.Context, id, reason string) error {
+func (i Intents) StopDrill(ctx context.Context, id, reason string) error {
 	return i.Runner.Propose(ctx, &state.MarkBallot{Drill: id, End: &catalog.DrillEnd{
-		Outcome: catalog.OutcomeStopped, Reason: drillrun.Shorten(reason, 1000), Actor: i.Region.Meta().Actor, At: time.Now().UTC(),
+		Outcome: catalog.OutcomeStopped, Reason: drillrun.Truncate(reason, 1000), Actor: i.Region.Meta().Actor, At: time.Now().UTC(),
 	}})
 }

@@ -49,14 +49,14 @@ type Cluster struct {
 // DefaultNamespace holds the Lease of the writer where no other is configured.
 const DefaultNamespace = "federator-system"
 
-// zonesEvery is how often the zones of the cluster's nodes are counted, and
-// verdictsAfter how long a change of the verdicts on exports waits for its like.
+// zonesEvery is how often the zones of the cluster's nodes are counted. Changes of the
+// verdicts on exports are collected for verdictsAfter.
 const (
 	zonesEvery    = 2 * time.Second
 	verdictsAfter = 20 * time.Millisecond
 )
 
-// Config is what a replica has to do with its Kubernetes cluster.
+// Config is what a [Cluster] works with.
 type Config struct {
 	Access    kube.Access
 	Namespace string       // of the Lease of the writer; "" for the default
@@ -66,7 +66,7 @@ type Config struct {
 	Drills    *drillrun.Runner
 	Catalog   *catalog.Catalog
 	Loaded    func() bool // whether the own region is in the catalog
-	// FoundationFile keeps of which federation the replica knew that it is.
+	// FoundationFile records which federation the replica belongs to.
 	FoundationFile string
 	Log            *slog.Logger
 	Metrics        prometheus.Registerer
@@ -190,8 +190,8 @@ func (k *Cluster) countedZones() map[string]int {
 	return *z
 }
 
-// placed reports whether is known of all other regions how far away they are, or that
-// they do not answer. Until then they count as reachable, and as equally far.
+// placed reports whether every other region has a known distance or is known not to
+// answer. Until then they count as reachable, and as equally far.
 func placed(cond *catalog.Conditions, others []string) bool {
 	return cond.Isolated || !slices.ContainsFunc(others, func(region string) bool {
 		_, measured := cond.RTT[region]
@@ -208,9 +208,9 @@ func (k *Cluster) watch(ctx context.Context) error {
 	return nil
 }
 
-// writeImports writes the imports of the cluster whenever it is this replica's turn.
-// It begins once the own region is known: who knows nothing of it cannot tell what
-// the objects that are there were planned from.
+// writeImports writes the imports of the cluster whenever it is this replica's turn. It
+// waits for the own region's state: without it, the writer cannot tell whether the
+// existing objects are newer than what it knows.
 func (k *Cluster) writeImports(ctx context.Context) error {
 	for !k.Loaded() || k.Foundation() == "" {
 		if !wait.For(ctx, 100*time.Millisecond) {

@@ -22,7 +22,7 @@ import (
 func (k *Cluster) openIntents() (*intents.Registrar, error) {
 	return intents.New(intents.Config{
 		Kube: k.API, Link: k.API, Cluster: k.self.Cluster, Region: k.self.Region,
-		Catalog: k.Catalog, Federation: Intentions{k.Region, k.Members, k.Drills, k.Catalog}, Leading: k.Writer.Leading,
+		Catalog: k.Catalog, Federation: Intents{k.Region, k.Members, k.Drills, k.Catalog}, Leading: k.Writer.Leading,
 		Tell:   func(on *corev1.ObjectReference, n intents.Notice) { k.Writer.Tell(on, n.Warning, n.Reason, n.Message) },
 		Logger: k.Log.WithGroup("kube"), Metrics: k.Metrics,
 	})
@@ -38,8 +38,8 @@ func (k *Cluster) keepIntents(ctx context.Context) error {
 	return k.intents.Run(ctx)
 }
 
-// Intentions writes what the users of the own cluster want into the region's Raft.
-type Intentions struct {
+// Intents writes what the users of the own cluster want into the region's Raft.
+type Intents struct {
 	Region  *consensus.Region
 	Members *membership.Members
 	Runner  *drillrun.Runner
@@ -47,7 +47,7 @@ type Intentions struct {
 }
 
 // Policies implements [intents.Federation].
-func (i Intentions) Policies() []*catalog.Object {
+func (i Intents) Policies() []*catalog.Object {
 	best := map[catalog.ObjectKey]*catalog.Object{}
 	keep := func(list []*catalog.Object) {
 		for _, o := range list {
@@ -66,7 +66,7 @@ func (i Intentions) Policies() []*catalog.Object {
 }
 
 // PutPolicy implements [intents.Federation].
-func (i Intentions) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, p *catalog.ClusterPolicy, seen catalog.ObjectVersion) error {
+func (i Intents) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, p *catalog.ClusterPolicy, seen catalog.ObjectVersion) error {
 	key := origin.Key()
 	cmd := &state.PutObject{ObjectKey: key, Deleted: p == nil, Seen: &seen}
 	if p != nil {
@@ -85,7 +85,7 @@ func (i Intentions) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, 
 
 // adopt has the region take over the version that was seen, if only others hold it: a
 // region that was restored has forgotten what it wrote.
-func (i Intentions) adopt(ctx context.Context, key catalog.ObjectKey, seen catalog.ObjectVersion) error {
+func (i Intents) adopt(ctx context.Context, key catalog.ObjectKey, seen catalog.ObjectVersion) error {
 	var held catalog.ObjectVersion
 	i.Region.Read(func(s *state.State) {
 		if o := s.Object(key); o != nil {

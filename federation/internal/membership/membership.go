@@ -39,7 +39,7 @@ type caller struct {
 }
 
 const (
-	// callerValid is how long a caller's word for its address counts.
+	// callerValid is how long the address that a caller gave is used.
 	callerValid = time.Minute
 	// maxCallers bounds how many are remembered.
 	maxCallers = 4096
@@ -184,8 +184,8 @@ func (m *Members) Allowed(region, _ string) error {
 	return nil
 }
 
-// InnerAddress is where a replica of the own cluster is reached besides at its
-// address; "" for others.
+// InnerAddress returns the address that a replica of the own cluster has inside it; "" for
+// other replicas.
 func (m *Members) InnerAddress(region, name string) string {
 	self := m.Self
 	if m.Nearby == "" || region != self.Region {

@@ -23,7 +23,7 @@ import (
 type Peers struct {
 	trustDomain string
 	Dialer      *port.Dialer
-	// inner is where a replica is reached besides at its address; "" for nowhere.
+	// inner returns a replica's second address, inside its cluster; "" if it has none.
 	inner func(region, name string) string
 
 	mu      sync.Mutex
@@ -40,8 +40,8 @@ type client struct {
 // and not for ever, because replicas move.
 const clientIdle = 5 * time.Minute
 
-// NewPeers returns what opens connections by the dialer; inner is where a replica is reached
-// besides at its address, "" for nowhere.
+// NewPeers returns peers that connect through the dialer. inner returns a replica's second
+// address, inside its cluster; "" if it has none.
 func NewPeers(trustDomain string, dialer *port.Dialer, inner func(region, name string) string) *Peers {
 	return &Peers{trustDomain: trustDomain, Dialer: dialer, inner: inner, clients: map[string]*client{}}
 }
@@ -62,8 +62,8 @@ func (p *Peers) open(r catalog.Replica) (*grpc.ClientConn, error) {
 // another is tried as well.
 const headStart = 300 * time.Millisecond
 
-// Reach connects to a replica at its address, or where it is reached besides:
-// whichever answers with its identity first.
+// Reach connects to a replica at its advertised or its inner address, whichever answers
+// with its identity first.
 func (p *Peers) Reach(ctx context.Context, protocol, region, name, address string) (net.Conn, error) {
 	only := identity.AllowID(identity.ReplicaID(p.trustDomain, region, name))
 	inner := p.inner(region, name)

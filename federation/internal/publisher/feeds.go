@@ -21,21 +21,21 @@ const (
 type Feed struct {
 	Origin string // what the source is called in the sets
 	Source source.Source
-	latest *source.Update // its last word, perhaps an error
-	good   *source.Update // the last that was none
-	// refused is why services of good cannot be published; of those that cannot. Only
-	// the publisher's run works with it.
+	latest *source.Update // its last update, perhaps an error
+	good   *source.Update // the last update that was no error
+	// refused says, by service, why it cannot be published. Only [Publisher.Run] uses it.
 	refused map[catalog.ServiceName]string
 }
 
-// news is what is new in a word of a source.
+// news is what an update of a source changes.
 type news struct {
 	turned []*catalog.EndpointSet // the sets in which it may tell of a flip
 	in     scope                  // the services of which it says anything else than before
 	more   bool                   // it says more that is new than health
 }
 
-// note takes in a word. After one that was an error, or none, all is news.
+// note takes in an update. Everything in it is new if it is the first, or follows an
+// error.
 func (f *Feed) note(u *source.Update) news {
 	before := f.good
 	recovered := f.latest == nil || f.latest.Err != nil
@@ -86,10 +86,10 @@ func (n *news) gone(set *catalog.EndpointSet) {
 	n.more = true
 }
 
-// turns returns what the source says of the health of published endpoints and the
-// catalog does not. Where there is a check, the prober has the word instead; what
-// is new comes with its health in the set.
-func turns(said *catalog.EndpointSet, published *catalog.Backend) []catalog.HealthChange {
+// healthChanges returns the published endpoints whose health the source sees differently
+// from the catalog. Where there is a check the prober decides instead, and a new endpoint
+// brings its health in the set.
+func healthChanges(said *catalog.EndpointSet, published *catalog.Backend) []catalog.HealthChange {
 	if said.Check != nil || published.Set.Check != nil {
 		return nil
 	}
@@ -105,8 +105,8 @@ func turns(said *catalog.EndpointSet, published *catalog.Backend) []catalog.Heal
 	return changes
 }
 
-// placesOf finds endpoints by id and address; -1 where there is none such. Most are
-// where they were.
+// placesOf finds the index of an endpoint by id and address; -1 if there is none. Most are
+// at the hinted index.
 func placesOf(endpoints []catalog.Endpoint) func(hint int, e *catalog.Endpoint) int {
 	var byID map[string]int
 	return func(hint int, e *catalog.Endpoint) int {

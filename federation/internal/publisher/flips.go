@@ -99,8 +99,8 @@ func (p *Publisher) resync() {
 	}
 }
 
-// catchUp sees to it that the last resync is not left out.
-func (p *Publisher) catchUp(ctx context.Context) {
+// sendPendingResync sends a resync that the rate limit held back.
+func (p *Publisher) sendPendingResync(ctx context.Context) {
 	for wait.For(ctx, resyncEvery) {
 		p.resync()
 	}
@@ -130,13 +130,13 @@ func (p *Publisher) assert(in scope) {
 	p.emit(changes)
 }
 
-// assertSources does so for the sources that can be read now.
+// assertSources is assert for the sources that can be read now.
 func (p *Publisher) assertSources(in scope) {
 	p.mu.Lock()
 	var changes []catalog.HealthChange
 	for _, f := range p.Feeds {
 		if p.owns && f.latest != nil {
-			changes = append(changes, p.turned(f, in.of(f.latest.Sets))...) // none with an error
+			changes = append(changes, p.flipsIn(f, in.of(f.latest.Sets))...) // none with an error
 		}
 	}
 	said := p.number(changes)
@@ -146,8 +146,9 @@ func (p *Publisher) assertSources(in scope) {
 	}
 }
 
-// overtaken returns the services of which the last word is a former owner's. One that
-// restarted may hear of it only after it took over: what it knew until then may be newer.
+// overtaken returns the services whose newest flip is a former owner's. A replica that
+// restarted may hear of such a flip only after it took over, and its own checks may be
+// newer.
 func (p *Publisher) overtaken() (in scope) {
 	mine, owner := p.ownership()
 	if !owner {

@@ -15,7 +15,7 @@ import (
 
 var aService = catalog.ServiceName{Namespace: "n", Name: "s00000"}
 
-func turned(endpoint string, h catalog.Health) []catalog.HealthChange {
+func flipped(endpoint string, h catalog.Health) []catalog.HealthChange {
 	return []catalog.HealthChange{{Service: aService, Endpoint: endpoint, Health: h}}
 }
 
@@ -30,11 +30,11 @@ func TestAnOwnerGoesOnAboveWhatItSaidBeforeItRestarted(t *testing.T) {
 	d, c := publisherOf(t, 1, 1, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
 	d.seq = 10
 	// Said before the restart, not folded, and heard again from others.
-	before := turned("e0", catalog.Healthy)
+	before := flipped("e0", catalog.Healthy)
 	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
 
-	d.emit(turned("e0", catalog.Unhealthy))
+	d.emit(flipped("e0", catalog.Unhealthy))
 	if h := c.Service(aService).Backends[0].Health[0]; h != catalog.Unhealthy {
 		t.Errorf("the owner turned the endpoint unhealthy, and it counts as %s", h)
 	}
@@ -43,7 +43,7 @@ func TestAnOwnerGoesOnAboveWhatItSaidBeforeItRestarted(t *testing.T) {
 func TestAFoldTakesInWhatTheOwnerSaidBeforeItRestarted(t *testing.T) {
 	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
 	d, c := publisherOf(t, 1, 1, l)
-	before := turned("e0", catalog.Unhealthy)
+	before := flipped("e0", catalog.Unhealthy)
 	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
 	d.fold(context.Background())
@@ -58,16 +58,16 @@ func TestManyFlipsCostOneResyncAndTheLastIsNotLeftOut(t *testing.T) {
 	d.Gossip = h
 	began := time.Now()
 	for i := range 2 * maxPending {
-		d.emit(turned(fmt.Sprint("e", i), catalog.Unhealthy))
+		d.emit(flipped(fmt.Sprint("e", i), catalog.Unhealthy))
 	}
 	most := 1 + int(time.Since(began)/resyncEvery)
 	if h.flips != maxPending || h.resyncs == 0 || h.resyncs > most {
 		t.Errorf("expected %d flips and from 1 to %d resyncs, found %d and %d", maxPending, most, h.flips, h.resyncs)
 	}
 	d.gossiped.resynced = time.Time{} // a while later
-	d.emit(turned("e0", catalog.Healthy))
+	d.emit(flipped("e0", catalog.Healthy))
 	d.gossiped.resynced = time.Now().Add(time.Hour) // the next is too soon, on a slow machine too
-	d.emit(turned("e0", catalog.Unhealthy))
+	d.emit(flipped("e0", catalog.Unhealthy))
 	said := h.resyncs
 	d.gossiped.resynced = time.Time{}
 	d.resync()

@@ -80,7 +80,7 @@ type Config struct {
 	Ledger  Ledger
 	Gossip  Broadcaster
 	Feeds   []*Feed // the sources of the cluster, none twice
-	// Alive tells living siblings, haveLeader whether Raft can move the lease.
+	// Alive reports whether a sibling is alive, HaveLeader whether Raft can move the lease.
 	Alive      func(name string) bool
 	HaveLeader func() bool
 	// Understands reports whether the region's Raft can hold what came with a protocol:
@@ -89,7 +89,7 @@ type Config struct {
 	Log         *slog.Logger
 }
 
-// New returns a publisher, which probes endpoints by once.
+// New returns a publisher that calls once to probe an endpoint.
 func New(c Config, once func(context.Context, probe.Target) error, metrics prometheus.Registerer) *Publisher {
 	p := &Publisher{Config: c, wake: make(chan struct{}, 1)}
 	p.prober = probe.New(probe.Options{
@@ -114,7 +114,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 		})
 	}
 	wg.Go(func() { _ = p.prober.Run(ctx) })
-	wg.Go(func() { p.catchUp(ctx) })
+	wg.Go(func() { p.sendPendingResync(ctx) })
 	watch := p.Catalog.Watch()
 	defer watch.Close()
 	tick := time.NewTicker(ownershipEvery)
@@ -146,9 +146,8 @@ func (p *Publisher) Run(ctx context.Context) error {
 	}
 }
 
-// compare compares what the sources and the prober say of the services in scope with
-// what is published: of what just was, something may have turned since it was
-// written.
+// compare compares what the sources and the prober say of the services in scope with what
+// is published. An endpoint may have flipped while its set was being written.
 func (p *Publisher) compare(ctx context.Context, in scope) {
 	p.retarget(in)
 	p.assert(in)
@@ -198,14 +197,13 @@ func (p *Publisher) set(name catalog.ServiceName) *catalog.EndpointSet {
 	return p.Catalog.Set(p.Self.Region, p.key(name))
 }
 
-// take keeps the newest word of a source, and spreads at once what it says anew of
-// the health of published endpoints: that must not wait for Raft, which may be
-// without a leader. reconcile acts on the rest.
+// take keeps the newest update of a source, and gossips its flips at once: they must not
+// wait for Raft, which may be without a leader. reconcile acts on the rest.
 func (p *Publisher) take(f *Feed, u source.Update) {
 	p.mu.Lock()
 	n := f.note(&u)
 	p.backlog.add(n.in)
-	changes := p.turned(f, n.turned)
+	changes := p.flipsIn(f, n.turned)
 	said := p.number(changes)
 	p.mu.Unlock()
 	if said {
@@ -220,14 +218,13 @@ func (p *Publisher) take(f *Feed, u source.Update) {
 	}
 }
 
-// turned returns the flips in what a source says of these sets. The caller holds
-// the lock, also until they are numbered: else a newer word could come between,
-// and be undone.
-func (p *Publisher) turned(f *Feed, sets []*catalog.EndpointSet) []catalog.HealthChange {
+// flipsIn returns the flips in what a source says of these sets. The caller holds the lock
+// until they are numbered, or a newer update could come between and be undone.
+func (p *Publisher) flipsIn(f *Feed, sets []*catalog.EndpointSet) []catalog.HealthChange {
 	var changes []catalog.HealthChange
 	for _, said := range sets {
 		if b, ok := p.Catalog.Part(p.Self.Region, said.SetKey); ok && b.Set.Source == f.Origin {
-			changes = append(changes, turns(said, &b)...)
+			changes = append(changes, healthChanges(said, &b)...)
 		}
 	}
 	return changes
@@ -300,7 +297,7 @@ func (p *Publisher) Published() []catalog.Backend {
 	return p.Catalog.Published(p.Self.Region, p.Self.Cluster)
 }
 
-// ownOf is the part of own that is in scope.
+// ownOf returns the part of [Publisher.Published] that is in scope.
 func (p *Publisher) ownOf(in scope) []catalog.Backend {
 	if in.all {
 		return p.Published()
@@ -314,8 +311,8 @@ func (p *Publisher) ownOf(in scope) []catalog.Backend {
 	return own
 }
 
-// retarget gives the prober the endpoints to probe, of which those in scope may be
-// others: all of the cluster's while this replica owns it, else none.
+// retarget updates the prober's targets after the services in scope changed. It probes all
+// endpoints of the cluster while this replica owns it, and else none.
 func (p *Publisher) retarget(in scope) {
 	var own []catalog.Backend
 	if _, owner := p.ownership(); owner {

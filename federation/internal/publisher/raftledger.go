@@ -28,7 +28,8 @@ type raftLedger struct {
 	write func(context.Context, state.Command) error
 }
 
-// NewRaftLedger returns the ledger of the replica with that name, which writes by write.
+// NewRaftLedger returns the ledger of the named replica, which proposes its commands
+// through write.
 func NewRaftLedger(owner string, write func(context.Context, state.Command) error) Ledger {
 	return raftLedger{owner, write}
 }

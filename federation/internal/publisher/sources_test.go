@@ -272,7 +272,7 @@ func TestAFormerOwnersWordThatComesLateIsCorrectedByTheChecks(t *testing.T) {
 	d, c := publisherOf(t, 1, 2, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
 	d.owned.term = 512
 	d.retarget(everything()) // the checks begin with what was known before
-	late := turned("e1", catalog.Unhealthy)
+	late := flipped("e1", catalog.Unhealthy)
 	late[0].Version = catalog.HealthVersion{Epoch: 1, Term: 259, Seq: 7}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: late}, time.Now())
 	d.fold(t.Context())

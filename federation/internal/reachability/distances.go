@@ -36,7 +36,7 @@ func (n *DistanceNews) Due(now time.Time, published, measured map[string]time.Du
 	return next, missing && now.Sub(n.missing) >= firstDistance || !n.changed.IsZero() && now.Sub(n.changed) >= changedDistance
 }
 
-// since keeps the time at which something became so.
+// since records in at when a condition began to hold, and clears it when it does not.
 func since(at *time.Time, is bool, now time.Time) {
 	switch {
 	case !is:

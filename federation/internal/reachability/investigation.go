@@ -29,9 +29,9 @@ const (
 	// time.
 	maxResponders = 32
 	// probeTimeout bounds what is taken of a check's own timeout, which is meant for
-	// probes from nearby. On top of it comes the way there and back, wayTrips times:
-	// to connect, for TLS, and for the answer; unknownWay where it was never
-	// measured, and maxWay in all.
+	// probes from nearby. On top of it comes the way there and back, roundTrips times:
+	// to connect, for TLS, and for the answer; unknownTravel where it was never
+	// measured, and maxTravel in all.
 	probeTimeout      = time.Second
 	trips             = 3
 	unknownTravelTime = 250 * time.Millisecond
@@ -74,8 +74,8 @@ func (o *Observer) investigate(ctx context.Context, region string) {
 	}
 }
 
-// look asks a sample of the region's endpoints whether it is out. Like the silence of
-// replicas, that of workloads counts only for one who listened all the time.
+// look probes a sample of the region's endpoints to find whether it is out. Their silence
+// counts only if this process was running all the time.
 func (q *investigation) look(ctx context.Context) catalog.Reach {
 	for range maxLooks {
 		stop := watch(q.clock)

@@ -37,7 +37,8 @@ type Observer struct {
 	told           catalog.Reachability
 }
 
-// New returns an observer that gives its verdicts to the catalog, and asks endpoints by once.
+// New returns an observer that gives its verdicts to the catalog, and calls once to probe
+// an endpoint.
 func New(c *catalog.Catalog, p Gossip, once func(context.Context, probe.Target) error, log *slog.Logger) *Observer {
 	return &Observer{catalog: c, gossip: p, once: once, log: log, clock: time.Now,
 		verdicts: map[string]catalog.Reach{}, since: map[string]time.Time{}, investigations: map[string]context.CancelFunc{}}

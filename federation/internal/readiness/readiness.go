@@ -84,8 +84,8 @@ func (r *Readiness) WaitingFor() []string {
 	if unknown {
 		list = append(list, "this replica was removed from its region; see federator audit there for who removed it, and to bring it back move its data directory away and join with a new token")
 	}
-	if astray := r.Where.Astray(time.Now()); astray != "" {
-		list = append(list, astray)
+	if displaced := r.Where.Displaced(time.Now()); displaced != "" {
+		list = append(list, displaced)
 	} else if lost && !unknown && halted == nil {
 		list = append(list, "its region, which goes on without it: no other replica connects to this one; see that they reach its peer address")
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// A replica may join over TCP while a firewall drops its UDP. So both ways are tried while
-// the operator still looks: who lets the replica in sends to its gossip address, and the
-// new replica to that of the other.
+// A replica may join over TCP while a firewall drops its UDP. So both directions are tried
+// while the operator still watches: the admitting replica and the new one each send to the
+// other's gossip address.
 
 // udpPatience is how long the gossip of another replica may take to answer a joiner.
 const udpPatience = 2 * time.Second

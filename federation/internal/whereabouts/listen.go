@@ -71,9 +71,9 @@ func (w *Whereabouts) ListenAddress(ctx context.Context, configured, advertised 
 	return net.JoinHostPort(host, number), nil
 }
 
-// LeadsNowhere reports whether a name that is found at an address is found there on its
-// own machine only: Debian writes "127.0.1.1 NAME" into /etc/hosts. Who says localhost
-// means it.
+// LeadsNowhere reports whether a host name resolves to an address that only this machine
+// reaches: Debian writes "127.0.1.1 NAME" into /etc/hosts. The name localhost is taken as
+// intended.
 func LeadsNowhere(host string, found netip.Addr) bool {
 	_, notIP := netip.ParseAddr(host)
 	return host != "" && notIP != nil && found.Unmap().IsLoopback() && host != "localhost" && !strings.HasSuffix(host, ".localhost")

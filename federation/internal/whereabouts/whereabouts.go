@@ -56,24 +56,24 @@ type Whereabouts struct {
 	Look  func() (machine.Machine, error) // nil: of this machine
 	Bound []net.Addr                      // what the replica listens on for others
 
-	mu    sync.Mutex
-	At    catalog.Replica // with the addresses that this machine has now
-	gone  string          // the address that it had; "" if it has it still
-	since time.Time       // when that was seen
-	twin  bool            // another machine is this replica, too, at the recorded address
-	found map[string]answered
-	mute  map[string]mute
+	mu      sync.Mutex
+	At      catalog.Replica // with the addresses that this machine has now
+	gone    string          // the address that it had; "" if it has it still
+	since   time.Time       // when that was seen
+	twin    bool            // another machine is this replica, too, at the recorded address
+	found   map[string]answered
+	untried map[string]untried
 }
 
-// mute is a sibling that answers, and says nothing of the address of this replica: it is
-// about to try it, or of a build that does not.
-type mute struct {
+// untried is a sibling that answers, but has no result for this replica's address: it is
+// about to try it, or its build does not try addresses.
+type untried struct {
 	address     string
 	from, heard time.Time
 }
 
-// muteFor is how long a sibling of this build may be mute at most, with room.
-const muteFor = 3 * trialTimeout
+// untriedFor is well above the time that a sibling of this build takes to try an address.
+const untriedFor = 3 * trialTimeout
 
 // answered is what a sibling found at the addresses of this replica.
 type answered struct {
@@ -125,11 +125,11 @@ func (w *Whereabouts) FollowAddress(ctx context.Context) error {
 		if err != nil {
 			w.Log.Debug("could not look at the own addresses", "error", err)
 		}
-		astray := w.Astray(time.Now())
-		if astray != told && astray != "" {
-			w.Log.Warn("this replica is not where its region looks for it", "waiting", astray)
+		displaced := w.Displaced(time.Now())
+		if displaced != told && displaced != "" {
+			w.Log.Warn("this replica is not where its region looks for it", "waiting", displaced)
 		}
-		told = astray
+		told = displaced
 		at, _ := w.Now()
 		if !w.Away(awayFor, time.Now()) || membership.SameRecord(at, w.Card.Replica) {
 			continue
@@ -141,7 +141,7 @@ func (w *Whereabouts) FollowAddress(ctx context.Context) error {
 		if w.isTwin() {
 			continue
 		}
-		if _, deaf := w.deafAt(m); deaf && !w.Fixed {
+		if _, missing := w.lostAddress(m); missing && !w.Fixed {
 			return ErrMoved // what listens at the old address hears nothing
 		}
 		if len(w.Members.Siblings()) > 0 && !w.reached(time.Now()) {
@@ -212,9 +212,9 @@ func (w *Whereabouts) Away(duration time.Duration, now time.Time) bool {
 	return w.gone != "" && now.Sub(w.since) >= duration
 }
 
-// deafAt returns an address at which the replica listens and that the machine has not; false
-// if there is none.
-func (w *Whereabouts) deafAt(m machine.Machine) (netip.Addr, bool) {
+// lostAddress returns an address that the replica listens at and the machine does not
+// have; false if there is none.
+func (w *Whereabouts) lostAddress(m machine.Machine) (netip.Addr, bool) {
 	for _, a := range w.Bound {
 		at, err := netip.ParseAddrPort(a.String())
 		if err == nil && !at.Addr().IsUnspecified() && !m.Has(at.Addr()) {
@@ -229,25 +229,25 @@ func (w *Whereabouts) Note(sibling string, found *pb.AddressTrial, now time.Time
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.found == nil {
-		w.found, w.mute = map[string]answered{}, map[string]mute{}
+		w.found, w.untried = map[string]answered{}, map[string]untried{}
 	}
 	if found != nil {
 		w.found[sibling] = answered{found, now}
-		delete(w.mute, sibling)
+		delete(w.untried, sibling)
 		return
 	}
-	m := w.mute[sibling]
+	m := w.untried[sibling]
 	if m.address != w.At.PeerAddress {
-		m = mute{address: w.At.PeerAddress, from: now}
+		m = untried{address: w.At.PeerAddress, from: now}
 	}
 	m.heard = now
-	w.mute[sibling] = m
+	w.untried[sibling] = m
 }
 
 // older returns the siblings whose build does not try addresses.
 func (w *Whereabouts) older(now time.Time) (names []string) {
-	for sibling, m := range w.mute {
-		if m.address == w.At.PeerAddress && m.heard.Sub(m.from) > muteFor && now.Sub(m.heard) < trialValid {
+	for sibling, m := range w.untried {
+		if m.address == w.At.PeerAddress && m.heard.Sub(m.from) > untriedFor && now.Sub(m.heard) < trialValid {
 			names = append(names, sibling)
 		}
 	}
@@ -294,9 +294,9 @@ func (w *Whereabouts) WithoutUDP(now time.Time) string {
 	return fmt.Sprintf("UDP between %s and this replica (%s) does not pass, while TCP does: open it in the firewalls, both ways", strings.Join(names, ", "), at)
 }
 
-// Astray says in words that the region looks for the replica elsewhere; "" if it does
+// Displaced says in words that the region looks for the replica elsewhere; "" if it does
 // not.
-func (w *Whereabouts) Astray(now time.Time) string {
+func (w *Whereabouts) Displaced(now time.Time) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {

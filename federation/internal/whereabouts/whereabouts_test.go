@@ -103,33 +103,33 @@ func TestAReplicaThatOnlyOlderBuildsCouldFindSaysWhatToDo(t *testing.T) {
 	says := func(found *pb.AddressTrial, want bool) {
 		t.Helper()
 		w.Note("b", found, now)
-		if got := w.Astray(now); strings.Contains(got, advice) != want {
+		if got := w.Displaced(now); strings.Contains(got, advice) != want {
 			t.Errorf("expected that it says %q: %v; found %q", advice, want, got)
 		}
 	}
 	says(nil, false) // it may be about to try
 	now = now.Add(trialTimeout)
 	says(nil, false)
-	now = now.Add(muteFor)
+	now = now.Add(untriedFor)
 	says(nil, true)
 	says(&pb.AddressTrial{PeerAddress: "10.0.0.33:7443", GossipAddress: "10.0.0.33:7946", PeerError: "refused"}, false) // upgraded
 }
 
-func TestAReplicaKnowsThatItHasGoneDeaf(t *testing.T) {
+func TestAReplicaNoticesThatItsListenAddressIsGone(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
-		deaf []bool // a second each
-		want bool
+		missing []bool // a second each
+		want    bool
 	}{
 		"it hears":                        {[]bool{false, false, false, false, false, false, false, false}, false},
 		"the address is gone":             {[]bool{false, true, true, true, true, true, true, true}, true},
 		"the address is gone for a while": {[]bool{false, true, true, true, true, false, true, true}, false},
 		"it never was the machine's":      {[]bool{true, true, true, true, true, true, true, true}, false},
 	} {
-		var h hearing
+		var h binding
 		got := false
-		for i, deaf := range c.deaf {
-			got = h.lost(deaf, now.Add(time.Duration(i)*time.Second))
+		for i, missing := range c.missing {
+			got = h.lost(missing, now.Add(time.Duration(i)*time.Second))
 		}
 		if got != c.want {
 			t.Errorf("%s: expected %v, found %v", name, c.want, got)
