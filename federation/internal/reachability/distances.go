@@ -49,7 +49,22 @@ func since(at *time.Time, is bool, now time.Time) {
 // rounded are the distances as they are published: in the order of those that were,
 // unless another is clear. A region that is not measured now, as it is silent, stays
 // as far as it was.
+//
+// To keep the order, a silent region may be moved farther away, which can make another one
+// clearly nearer. That is settled here, and not by a second publication.
 func rounded(published, measured map[string]time.Duration, regions []string) map[string]time.Duration {
+	next := roundedOnce(published, measured, regions)
+	for range regions {
+		again := roundedOnce(next, measured, regions)
+		if !tellsMore(next, again) {
+			break
+		}
+		next = again
+	}
+	return next
+}
+
+func roundedOnce(published, measured map[string]time.Duration, regions []string) map[string]time.Duration {
 	known := map[string]time.Duration{}
 	for _, region := range regions {
 		if d := cmp.Or(measured[region], published[region]); d > 0 {

@@ -55,6 +55,15 @@ func TestACongestionThatPassesIsNotPublished(t *testing.T) {
 	}
 }
 
+func TestASilentRegionThatIsMovedCausesNoSecondPublication(t *testing.T) {
+	const us = time.Microsecond
+	names, measured := []string{"a", "b", "c"}, map[string]time.Duration{"b": 1950 * us, "c": 2 * us}
+	first := rounded(map[string]time.Duration{"a": 2 * us, "b": us}, measured, names)
+	if again := rounded(first, measured, names); tellsMore(first, again) {
+		t.Errorf("expected %v to stay, found %v", first, again)
+	}
+}
+
 func TestWhatIsPublishedStaysWhileItIsMeasuredAlike(t *testing.T) {
 	names := []string{"a", "b", "c", "d", "e"}
 	ways := rapid.MapOfN(rapid.SampledFrom(names), rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration {
