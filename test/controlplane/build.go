@@ -141,11 +141,12 @@ func (s toolset) build(ctx context.Context, cache, source string, progress io.Wr
 	return dir, os.Rename(half, dir)
 }
 
-// compile builds the set's program into dir, under all its names.
+// compile builds the set's program into dir, under all its names. It keeps the caller's
+// GOFLAGS, so that packages which federator imports too are not compiled a second time.
 func (s toolset) compile(ctx context.Context, source, dir string) error {
-	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build"}, s.flags...), "-o", filepath.Join(dir, s.module), ".")...)
+	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-mod=readonly", "-buildvcs=false"}, s.flags...), "-o", filepath.Join(dir, s.module), ".")...)
 	cmd.Dir = source
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w\n%s", s.module, err, out)
 	}

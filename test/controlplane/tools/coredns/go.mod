@@ -65,7 +65,7 @@ require (
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/net v0.62.0 // indirect
-	golang.org/x/oauth2 v0.37.0 // indirect
+	golang.org/x/oauth2 v0.36.0 // indirect
 	golang.org/x/sync v0.24.0 // indirect
 	golang.org/x/sys v0.49.0 // indirect
 	golang.org/x/term v0.47.0 // indirect
@@ -91,3 +91,7 @@ require (
 
 // As federator has it: then the clients of Kubernetes are compiled once for both.
 replace golang.org/x/oauth2 => golang.org/x/oauth2 v0.36.0
+
+// client-go imports oauth2. With the version that federator has, it is compiled once for
+// both, which saves minutes on a new machine.
+exclude golang.org/x/oauth2 v0.37.0
