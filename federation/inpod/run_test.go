@@ -251,6 +251,23 @@ func (r *running) sees(pods ...*running) {
 	})
 }
 
+// allVote waits until every member votes. A region grows from one voter to three by way of
+// two, and cannot lose either of those.
+func (r *running) allVote() {
+	r.Helper()
+	r.until(90*time.Second, r.name+" to see all members vote", func() error {
+		return r.ask(func(ctx context.Context, client pb.OperatorClient) error {
+			answer, err := client.Members(ctx, &pb.MembersRequest{})
+			for _, m := range answer.GetMembers() {
+				if m.GetRole() != "leader" && m.GetRole() != "voter" {
+					return fmt.Errorf("%s is %s", m.GetReplica().GetName(), m.GetRole())
+				}
+			}
+			return err
+		})
+	})
+}
+
 // tidy waits until nothing that was needed to join is left.
 func (c *cluster) tidy() {
 	c.Helper()
@@ -318,6 +335,9 @@ func TestPodsBecomeAndCeaseToBeMembersAsTheStatefulSetIsScaled(t *testing.T) {
 		}
 	}
 
+	for _, p := range pods {
+		p.allVote()
+	}
 	pods[1].end() // its disk is lost: not the trust domain, and not its name
 	pods[1] = c.start(1, "disk-1-new")
 	pods[1].ready()
