@@ -34,19 +34,31 @@ func (p *MTLSProber) hold(ctx context.Context, pair pair, first time.Duration) {
 	}
 	for ctx.Err() == nil {
 		began := time.Now()
-		called, err := p.holdOne(ctx, pair)
+		alive, called, err := p.holdOne(ctx, pair)
 		if ctx.Err() != nil {
 			return
 		}
 		if time.Since(began) < longLived {
-			p.blame(pair, called, "a long connection that stays", err)
+			p.ended(pair, alive, called, err)
 		}
 		wait.For(ctx, p.opt.Every)
 	}
 }
 
-// holdOne opens a connection and returns why it ended, and when the last call began.
-func (p *MTLSProber) holdOne(ctx context.Context, pair pair) (called time.Time, err error) {
+// ended notes the end of a long connection. It may have ended at any time since it was
+// last known to be alive: an answer that a cut held up can arrive after its server gave up.
+func (p *MTLSProber) ended(pair pair, alive, called time.Time, err error) {
+	if excused(pair, p.opt.Timeline.Facts(), alive.Add(-p.opt.Grace), called) {
+		p.excused.Add(1)
+		return
+	}
+	p.blame(pair, called, "a long connection that stays", err)
+}
+
+// holdOne opens a connection and returns why it ended, when the last call that was answered
+// began, and when the one that failed did.
+func (p *MTLSProber) holdOne(ctx context.Context, pair pair) (alive, called time.Time, err error) {
+	alive = time.Now()
 	var dialled atomic.Bool
 	once := func(ctx context.Context, _ string) (net.Conn, error) {
 		if dialled.Swap(true) {
@@ -57,7 +69,7 @@ func (p *MTLSProber) holdOne(ctx context.Context, pair pair) (called time.Time, 
 	// The connection is TLS already when gRPC gets it.
 	conn, err := grpc.NewClient("passthrough:///"+pair.to.Peer, grpc.WithContextDialer(once), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
-		return time.Now(), err
+		return alive, alive, err
 	}
 	defer conn.Close()
 	agent := pb.NewOperatorClient(conn)
@@ -70,11 +82,12 @@ func (p *MTLSProber) holdOne(ctx context.Context, pair pair) (called time.Time, 
 			err = fmt.Errorf("%w; %w", err, errUnheard)
 		}
 		if err != nil {
-			return called, err
+			return alive, called, err
 		}
+		alive = called
 		p.calls.Add(1)
 		if !wait.For(ctx, p.opt.Every) {
-			return called, nil
+			return alive, called, nil
 		}
 	}
 }

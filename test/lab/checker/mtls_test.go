@@ -28,6 +28,19 @@ func TestAConnectionThatEndsIsAFaultUnlessItNeverCarriedACallForWantOfACPU(t *te
 	}
 }
 
+func TestAConnectionMayHaveEndedSinceItsLastAnsweredCall(t *testing.T) {
+	for alive, faults := range map[time.Duration]int{0: 0, time.Minute: 1} {
+		p := &MTLSProber{opt: MTLSOptions{Timeline: &Timeline{}}.withDefaults()}
+		p.opt.Timeline.BeginCut("west", "east")
+		cut := time.Now()
+		p.opt.Timeline.EndCut("west", "east")
+		p.ended(pair{Target{Region: "west"}, Target{Region: "east"}}, cut.Add(alive), cut.Add(2*time.Minute), errEnded)
+		if found := p.Report(); found.Total != faults {
+			t.Errorf("last alive %v after a cut: expected %d faults, found %v", alive, faults, found)
+		}
+	}
+}
+
 func TestAPairIsExcusedOnlyAroundWhatKeptItApart(t *testing.T) {
 	west, east := Target{Region: "west", Name: "west-0"}, Target{Region: "east", Name: "east-0"}
 	between := func(f Fact) []Fact {
