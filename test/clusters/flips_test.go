@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/federator/federator/internal/cpuwait"
+	"github.com/federator/federator/test/controlplane"
 )
 
 // flipBound is the 99th percentile that a change of readiness may take from the
@@ -183,11 +184,14 @@ type seenFlip struct {
 // flipsOf watches what the EndpointSlices with a label say of an endpoint.
 func (s *shop) flipsOf(c *cluster, label, address string) chan seenFlip {
 	s.Helper()
-	w, err := c.Core.DiscoveryV1().EndpointSlices(s.namespace).Watch(s.Context(), metav1.ListOptions{LabelSelector: label})
+	core, err := controlplane.ForWatches(c.config)
+	ok(s.T, err)
+	w, err := core.DiscoveryV1().EndpointSlices(s.namespace).Watch(s.Context(), metav1.ListOptions{LabelSelector: label})
 	ok(s.T, err)
 	s.Cleanup(w.Stop)
 	out := make(chan seenFlip, 1000)
 	go func() {
+		defer close(out)
 		for event := range w.ResultChan() {
 			slice, isSlice := event.Object.(*discoveryv1.EndpointSlice)
 			if !isSlice || event.Type == watch.Deleted {
@@ -210,7 +214,10 @@ func awaitFlip(t *testing.T, seen chan seenFlip, ready bool) time.Time {
 	defer cancel()
 	for {
 		select {
-		case f := <-seen:
+		case f, open := <-seen:
+			if !open {
+				t.Fatal("the test's own watch of the EndpointSlices has ended")
+			}
 			if f.ready == ready {
 				return f.at
 			}

@@ -20,6 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcsclient "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/typed/apis/v1beta1"
 
+	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/e2e/fleet"
 )
 
@@ -230,7 +231,9 @@ func (s *stage) givenUp(t *testing.T, region string) *fleet.Replica {
 func (s *stage) handover(t *testing.T, region string) (last *fleet.Replica, holders []string, took time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), late)
 	defer cancel()
-	history, err := s.world.Cluster(region).Clients.Core.CoordinationV1().Leases(namespace).Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=federator-imports"})
+	core, err := controlplane.ForWatches(s.world.Cluster(region).Config)
+	s.must(err)
+	history, err := core.CoordinationV1().Leases(namespace).Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=federator-imports"})
 	s.must(err)
 	defer history.Stop()
 	var begun time.Time

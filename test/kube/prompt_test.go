@@ -12,6 +12,7 @@ import (
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	"github.com/federator/federator/internal/cpuwait"
+	"github.com/federator/federator/test/controlplane"
 )
 
 const (
@@ -30,7 +31,9 @@ const (
 // source a plain watch tells when the API server tells of each, since what etcd takes
 // to store it is not federator's.
 func (w *watcher) prompt(t *testing.T, name, address string) {
-	plain, err := w.cluster.Clients.Core.DiscoveryV1().EndpointSlices("shop").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=" + name})
+	core, err := controlplane.ForWatches(w.cluster.Config)
+	must(t, err)
+	plain, err := core.DiscoveryV1().EndpointSlices("shop").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=" + name})
 	must(t, err)
 	defer plain.Stop()
 	waits := cpuwait.Keep(nil)
