@@ -4,7 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/federator/federator/internal/cpuwait"
 	"github.com/federator/federator/test/e2e/fleet"
 )
 
@@ -43,6 +45,17 @@ func TestAScenarioThatCannotGoOnIsAViolationOfItsBoundsAndWhatItBrokeIsMended(t 
 	}
 	if story := s.story.String(); !strings.Contains(story, "it stays wet") {
 		t.Errorf("expected to be told what could not be mended, found\n%s", story)
+	}
+}
+
+func TestAScenarioThatStarvedBeforeItsFirstFigureIsNotJudged(t *testing.T) {
+	s := &Stage{World: &World{Fleet: &fleet.Fleet{TB: t}, story: NewStory()}}
+	s.Wrong("east/east-0", "that it gets ready", "it did not", cpuwait.GaveUp(time.Minute))
+	for waited, passes := range map[time.Duration]bool{0: false, time.Minute: true} {
+		r := s.own()[0].Judged(func(time.Time, time.Time, ...string) time.Duration { return waited })
+		if r.OK() != passes || len(r.NotJudged) == 1 != passes {
+			t.Errorf("after a wait of %v for a CPU: expected not judged to be %t, found %v", waited, passes, r)
+		}
 	}
 }
 

@@ -120,7 +120,7 @@ func (s *Stage) own() []checker.Report {
 	if len(s.late) == 0 {
 		return nil
 	}
-	return []checker.Report{{Checker: "the scenario's own bounds", Checked: checker.Figure{Name: "figures", Value: float64(len(s.figures))}, Violations: s.late, Total: len(s.late)}}
+	return []checker.Report{{Checker: "the scenario's own bounds", Checked: checker.Figure{Name: "broken", Value: float64(len(s.late))}, Violations: s.late, Total: len(s.late)}}
 }
 
 // Break begins a fault.
