@@ -86,12 +86,21 @@ func New(region, authority string) *Catalog {
 	return c
 }
 
+// reached moves the catalog's time forward, never back. Callers read the clock before they
+// get the lock, so moments arrive out of order, and a drill would count the time between
+// them twice.
+func (c *Catalog) reached(now time.Time) {
+	if now.After(c.now) {
+		c.now = now
+	}
+}
+
 // Reset replaces everything known of a region with a complete snapshot. A
 // snapshot that is not newer than the known state is ignored, see [Snapshot.Replaces].
 func (c *Catalog) Reset(s Snapshot, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now = now
+	c.reached(now)
 	old := c.regions[s.Region]
 	if old != nil && !s.Replaces(old.version, old.partial) {
 		return nil
@@ -140,7 +149,7 @@ func (st *regionState) take(k RecordKey) *Record {
 func (c *Catalog) Apply(d Delta, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now = now
+	c.reached(now)
 	st := c.regions[d.Region]
 	if st == nil {
 		return ErrGap
@@ -188,7 +197,7 @@ func (c *Catalog) Forget(region string) {
 func (c *Catalog) SetReachability(r Reachability, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now = now
+	c.reached(now)
 	old := c.reach
 	c.reach = Reachability{Regions: maps.Clone(r.Regions), RTT: maps.Clone(r.RTT), Isolated: r.Isolated}
 	dirty := newDirty()

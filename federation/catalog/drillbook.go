@@ -229,8 +229,8 @@ func (c *Catalog) Tick(now time.Time) {
 	if !slices.ContainsFunc(c.drills.shown, func(m drillMark) bool { return m.state != DrillEnded }) {
 		return
 	}
-	c.now = now
-	for i, v := range c.drills.views(now) {
+	c.reached(now)
+	for i, v := range c.drills.views(c.now) {
 		if v.mark() != c.drills.shown[i] {
 			dirty := newDirty()
 			dirty.conditions = true

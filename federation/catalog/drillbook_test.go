@@ -213,3 +213,29 @@ func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+// Callers read the clock before they get the lock, and a ticker tells when it was due.
+func TestAMomentThatIsToldLateDoesNotHastenADrill(t *testing.T) {
+	for name, tell := range map[string]func(*Catalog, time.Time){
+		"Tick":            (*Catalog).Tick,
+		"Advance":         (*Catalog).Advance,
+		"ApplyHealth":     func(c *Catalog, at time.Time) { c.ApplyHealth(HealthDelta{}, at) },
+		"SetReachability": func(c *Catalog, at time.Time) { c.SetReachability(Reachability{}, at) },
+		"Reset":           func(c *Catalog, at time.Time) { publish(t, c, "asia", 1, at) },
+		"Apply": func(c *Catalog, at time.Time) {
+			if err := c.Apply(Delta{Region: "us-west", Version: Version{Epoch: 1, Seq: 2}}, at); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		c := New("eu", "us-west")
+		publish(t, c, "us-west", 1, noon, published(KindDrill, "d", "us-west", 1, minute()))
+		c.Tick(noon.Add(30 * time.Second))
+		tell(c, noon.Add(10*time.Second))
+		c.Drills()
+		c.Tick(noon.Add(31 * time.Second))
+		if v, _ := c.Drill("d"); v.Elapsed != 31*time.Second {
+			t.Errorf("%s: expected 31s of the drill to be gone, found %s", name, v.Elapsed)
+		}
+	}
+}

@@ -58,7 +58,7 @@ func (o *overlay) lookup(s ServiceName, endpoint string) (Health, bool) {
 func (c *Catalog) ApplyHealth(d HealthDelta, now time.Time) (fresh []HealthChange) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now = now
+	c.reached(now)
 	o := c.overlays[d.Cluster]
 	if o == nil {
 		return nil
@@ -143,7 +143,7 @@ func (o *overlay) lapse(now time.Time, d *dirty) {
 func (c *Catalog) Advance(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.now = now
+	c.reached(now)
 	dirty := newDirty()
 	for _, o := range c.overlays {
 		o.lapse(now, dirty)

@@ -78,16 +78,26 @@ func NewSampler(d Tally, c *catalog.Catalog) *sampler {
 
 // Run takes a sample each second until ctx ends.
 func (s *sampler) Run(ctx context.Context) error {
+	due := time.Now().Add(sampleStep)
 	t := time.NewTicker(sampleStep)
 	defer t.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case now := <-t.C:
-			s.sample(now, s.catalog.Drills())
+		case <-t.C:
+			due = s.catchUp(due, time.Now(), s.catalog.Drills())
 		}
 	}
+}
+
+// catchUp takes the samples that are due, and returns when the next one is. A bucket's time
+// is its place in the row, so the seconds in which the process stood still need theirs.
+func (s *sampler) catchUp(due, now time.Time, drills []catalog.DrillView) time.Time {
+	for ; !due.After(now); due = due.Add(sampleStep) {
+		s.sample(due, drills)
+	}
+	return due
 }
 
 // sample counts what was answered since the last one.

@@ -169,3 +169,21 @@ func TestSamplesOfSiblingsAddUp(t *testing.T) {
 		t.Error("nothing adds up to something")
 	}
 }
+
+func TestLookupsAfterAPauseKeepTheirTime(t *testing.T) {
+	f := &fakeTally{total: dns.Tally{Named: map[string]uint64{}}}
+	s := NewSampler(f, nil)
+	due := drillNoon
+	for _, second := range []time.Duration{0, 1, 6, 7} {
+		f.second(10, 0)
+		due = s.catchUp(due, drillNoon.Add(second*time.Second+time.Millisecond), []catalog.DrillView{standing(catalog.DrillRunning)})
+	}
+	got, _ := s.samplesOf("d")
+	var lookups []uint64
+	for _, b := range got.Buckets {
+		lookups = append(lookups, b.Lookups)
+	}
+	if want := "[10 10 0 0 0 0 10]"; fmt.Sprint(lookups) != want {
+		t.Errorf("expected the lookups of each second to be %s, found %v", want, lookups)
+	}
+}
