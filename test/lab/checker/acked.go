@@ -159,9 +159,8 @@ func (c *Acknowledged) Redeemed(region, id, by string) {
 // from a backup or a recovery from one replica.
 func (c *Acknowledged) Forgive(region string) { c.book.forgive(region) }
 
-// Audit reads back all that was acknowledged from every replica, and repeats it until
-// nothing is missing, for up to twice the bound. What is missing then is lost; what was
-// there before is late. Call it when the writer has ended and the federation is whole
+// Audit reads back all that was acknowledged from every replica, until nothing is missing
+// or nothing more arrives. Call it when the writer has ended and the federation is whole
 // again.
 func (c *Acknowledged) Audit(ctx context.Context, bound time.Duration) {
 	began := time.Now()
@@ -171,22 +170,34 @@ func (c *Acknowledged) Audit(ctx context.Context, bound time.Duration) {
 		return
 	}
 	defer all.close()
-	for late := []Violation(nil); ; {
-		missing := c.auditAll(ctx, all)
-		c.audited = time.Since(began)
+	c.add(lostOrLate(ctx, bound, func() []Violation { return c.auditAll(ctx, all) })...)
+	c.audited = time.Since(began)
+}
+
+// lostOrLate looks until nothing is missing; what came after the bound is late. Nobody
+// writes any more, so as long as what is found changes, a replica still replays its log or
+// its stream. What is missing when nothing has changed for twice the bound is lost, and so is
+// all after ten times the bound.
+func lostOrLate(ctx context.Context, bound time.Duration, look func() []Violation) []Violation {
+	began := time.Now()
+	changed := began
+	var before, late []Violation
+	for {
+		missing := look()
+		took := time.Since(began)
+		if !slices.EqualFunc(before, missing, func(a, b Violation) bool { return a.Where == b.Where && a.Found == b.Found }) {
+			before, changed = missing, time.Now()
+		}
 		switch {
-		case slices.ContainsFunc(missing, func(v Violation) bool { return v.Expected == neverWritten }), c.audited > 2*bound:
-			c.add(missing...)
-			return
 		case len(missing) == 0:
-			c.add(overdue(late, began, c.audited, bound)...)
-			return
-		case c.audited > bound && late == nil:
+			return overdue(late, began, took, bound)
+		case slices.ContainsFunc(missing, func(v Violation) bool { return v.Expected == neverWritten }), time.Since(changed) > 2*bound, took > 10*bound:
+			return missing
+		case took > bound && late == nil:
 			late = missing
 		}
 		if !wait.For(ctx, 100*time.Millisecond) {
-			c.add(missing...)
-			return
+			return missing
 		}
 	}
 }
