@@ -19,6 +19,11 @@ func Outlast(said catalog.EndpointSet, published *catalog.EndpointSet, most int)
 		return said
 	}
 	said.Ports = outlastingPorts(said.Ports, published.Ports)
+	for _, id := range published.Identities {
+		if len(said.Identities) < catalog.MaxIdentities && !slices.Contains(said.Identities, id) {
+			said.Identities = append(slices.Clip(said.Identities), id)
+		}
+	}
 	regained := said.Check == nil && published.Check != nil && checkable(said.Ports, published.Check.Port)
 	if regained {
 		said.Check = published.Check

@@ -85,6 +85,11 @@ func (c *Catalog) noteObject(o *Object, cond *Conditions) {
 		if p := c.objects.policy(o); p != nil {
 			cond.Policies[o.Name] = *p
 		}
+	case KindMTLS:
+		if cond.MTLS == nil {
+			cond.MTLS = map[string]*MTLS{}
+		}
+		cond.MTLS[o.Name] = ReadMTLS(o)
 	case KindEvacuation:
 		var e Evacuation
 		if json.Unmarshal(o.Spec, &e) == nil && c.evacuating(o, e) {

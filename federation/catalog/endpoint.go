@@ -103,7 +103,10 @@ type EndpointSet struct {
 	AffinitySeconds uint32 `json:"affinitySeconds,omitempty"`
 	// Properties is what else the exporter says of the service; nil: nothing.
 	Properties *Properties `json:"properties,omitempty"`
-	Endpoints  []Endpoint  `json:"endpoints"`
+	// Identities are the workloads that serve it, see [ValidateIdentities]. A set that names
+	// some offers mTLS.
+	Identities []string   `json:"identities,omitempty"`
+	Endpoints  []Endpoint `json:"endpoints"`
 }
 
 // MaxAffinitySeconds bounds [EndpointSet.AffinitySeconds]: a day, as Kubernetes

@@ -106,6 +106,8 @@ type Conditions struct {
 	Policies map[string]Policy
 	// PolicyOrigins tells of the Policies that come from a cluster which.
 	PolicyOrigins map[string]PolicyOrigin
+	// MTLS has the mTLS policies by "namespace/name".
+	MTLS map[string]*MTLS
 	// Evacuations in force now, by region.
 	Evacuations map[string]Evacuation
 	// Drills that take traffic away now, in the order of [DrillInForce.Compare].
@@ -134,6 +136,24 @@ func (c *Conditions) Policy(name ServiceName) (Policy, string) {
 		}
 	}
 	return Policy{}, ""
+}
+
+// Place returns where a client is by its address, and the longest network that says so; an
+// invalid one if none does. inside means that the given cluster of the own region announces
+// it, which counts where another announces the same.
+func (c *Conditions) Place(client netip.Addr, cluster string) (at Locality, network netip.Prefix, inside bool) {
+	client = client.Unmap().WithZone("")
+	for prefix, there := range c.Prefixes {
+		if prefix.Contains(client) && prefix.Bits() > network.Bits() {
+			at, network = there, prefix
+		}
+	}
+	for _, own := range c.Networks[cluster] {
+		if own.Prefix.Contains(client) && own.Prefix.Bits() >= network.Bits() {
+			at, network, inside = Locality{Region: c.Region, Zone: own.Zone}, own.Prefix, true
+		}
+	}
+	return at, network, inside
 }
 
 // Regions returns the names of all known regions in order.

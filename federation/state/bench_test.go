@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // largeState is 100,000 endpoint sets of ten endpoints.
@@ -62,7 +63,7 @@ func BenchmarkLargeState(b *testing.B) {
 // BenchmarkWrites is how long a write of a region of three takes, alone and among others
 // at the same time.
 func BenchmarkWrites(b *testing.B) {
-	r := newRegion(b, nil)
+	r := newRegion(b, func(o *Options) { o.Timing.Heartbeat = 2 * time.Second }) // the leader stays it on a busy machine
 	r.three()
 	_, leader := r.mustLead()
 	var n atomic.Int64

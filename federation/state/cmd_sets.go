@@ -31,10 +31,12 @@ func (p *PutSets) needs() int {
 	need := MinProtocol
 	for i := range p.Upserts {
 		switch set := &p.Upserts[i]; {
+		case len(set.Identities) > 0:
+			return IdentitiesProtocol
 		case set.Check != nil && set.Check.Detail != (catalog.CheckDetail{}):
-			return ChecksProtocol
+			need = ChecksProtocol
 		case set.Properties != nil:
-			need = PropertiesProtocol
+			need = max(need, PropertiesProtocol)
 		case set.AffinitySeconds != 0:
 			need = max(need, AffinityProtocol)
 		}
@@ -244,6 +246,9 @@ func checkSet(set *catalog.EndpointSet) error {
 	}
 	if set.AffinitySeconds > catalog.MaxAffinitySeconds {
 		return ErrInvalid.withf("set %s: session affinity of %d seconds, expected at most %d", set.SetKey, set.AffinitySeconds, catalog.MaxAffinitySeconds)
+	}
+	if err := catalog.ValidateIdentities(set.Identities...); err != nil {
+		return ErrInvalid.withf("set %s: %v", set.SetKey, err)
 	}
 	if err := set.Properties.Validate(); err != nil {
 		return ErrInvalid.withf("set %s: properties: %v", set.SetKey, err)

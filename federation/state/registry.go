@@ -74,6 +74,9 @@ const PropertiesProtocol = 4
 // ChecksProtocol is the protocol that came with the details of health checks.
 const ChecksProtocol = 5
 
+// IdentitiesProtocol is the protocol that came with the identities of endpoint sets.
+const IdentitiesProtocol = 6
+
 // versionOf returns the protocol that a command needs. Most came with the first;
 // a new command raises it, and so does a new field of an old one where it is set.
 func versionOf(cmd Command) int {

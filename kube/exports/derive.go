@@ -80,6 +80,7 @@ func derive(in facts) (*catalog.EndpointSet, Verdict) {
 	}
 	var left leftOut
 	set.Properties = propertiesOf(in.export, in.service, &left)
+	set.Identities = identitiesOf(in.export, &left)
 	for i := range set.Ports {
 		if len(set.Ports[i].AppProtocol) > maxProtocol {
 			set.Ports[i].AppProtocol = ""
@@ -133,7 +134,7 @@ type leftOut struct {
 	addresses int // endpoints without a usable address
 	partial   int // endpoints that miss a port of the service
 	total     int // endpoints, where there are too many
-	// keys are the labels and annotations, each with why.
+	// keys are the labels, annotations and identities, each with why.
 	keys []string
 	// local: the internal traffic policy is Local.
 	local     bool

@@ -817,7 +817,10 @@ type EndpointSet struct {
 	// before protocol 3 of the region's Raft.
 	AffinitySeconds uint32 `protobuf:"varint,9,opt,name=affinity_seconds,json=affinitySeconds,proto3" json:"affinity_seconds,omitempty"`
 	// Unknown to builds before protocol 4 of the region's Raft.
-	Properties    *Properties `protobuf:"bytes,10,opt,name=properties,proto3" json:"properties,omitempty"`
+	Properties *Properties `protobuf:"bytes,10,opt,name=properties,proto3" json:"properties,omitempty"`
+	// The workloads that serve it, at most 16: SPIFFE IDs, or NAMESPACE/ACCOUNT. Unknown to
+	// builds before protocol 6 of the region's Raft.
+	Identities    []string `protobuf:"bytes,11,rep,name=identities,proto3" json:"identities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -918,6 +921,13 @@ func (x *EndpointSet) GetAffinitySeconds() uint32 {
 func (x *EndpointSet) GetProperties() *Properties {
 	if x != nil {
 		return x.Properties
+	}
+	return nil
+}
+
+func (x *EndpointSet) GetIdentities() []string {
+	if x != nil {
+		return x.Identities
 	}
 	return nil
 }
@@ -2049,7 +2059,7 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xbb\x03\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xdb\x03\n" +
 	"\vEndpointSet\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x123\n" +
 	"\aservice\x18\x02 \x01(\v2\x19.federator.v1.ServiceNameR\aservice\x12\x16\n" +
@@ -2064,7 +2074,10 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\n" +
 	"properties\x18\n" +
 	" \x01(\v2\x18.federator.v1.PropertiesR\n" +
-	"properties\"\x8c\x03\n" +
+	"properties\x12\x1e\n" +
+	"\n" +
+	"identities\x18\v \x03(\tR\n" +
+	"identities\"\x8c\x03\n" +
 	"\n" +
 	"Properties\x12<\n" +
 	"\x06labels\x18\x01 \x03(\v2$.federator.v1.Properties.LabelsEntryR\x06labels\x12K\n" +

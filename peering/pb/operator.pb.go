@@ -8188,11 +8188,685 @@ func (x *GetTrustResponse) GetRoots() [][]byte {
 	return nil
 }
 
+// SignSVIDRequest has a certificate request in DER that names the workload.
+type SignSVIDRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Csr   []byte                 `protobuf:"bytes,1,opt,name=csr,proto3" json:"csr,omitempty"`
+	// 5 minutes to 24 hours; none: 24 hours.
+	Ttl           *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignSVIDRequest) Reset() {
+	*x = SignSVIDRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignSVIDRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignSVIDRequest) ProtoMessage() {}
+
+func (x *SignSVIDRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignSVIDRequest.ProtoReflect.Descriptor instead.
+func (*SignSVIDRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{119}
+}
+
+func (x *SignSVIDRequest) GetCsr() []byte {
+	if x != nil {
+		return x.Csr
+	}
+	return nil
+}
+
+func (x *SignSVIDRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+// SignSVIDResponse has certificates in DER.
+type SignSVIDResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Leaf, intermediate, root.
+	Chain         [][]byte `protobuf:"bytes,1,rep,name=chain,proto3" json:"chain,omitempty"`
+	Roots         [][]byte `protobuf:"bytes,2,rep,name=roots,proto3" json:"roots,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignSVIDResponse) Reset() {
+	*x = SignSVIDResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignSVIDResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignSVIDResponse) ProtoMessage() {}
+
+func (x *SignSVIDResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignSVIDResponse.ProtoReflect.Descriptor instead.
+func (*SignSVIDResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{120}
+}
+
+func (x *SignSVIDResponse) GetChain() [][]byte {
+	if x != nil {
+		return x.Chain
+	}
+	return nil
+}
+
+func (x *SignSVIDResponse) GetRoots() [][]byte {
+	if x != nil {
+		return x.Roots
+	}
+	return nil
+}
+
+// RequireMTLSRequest names ports by name or number.
+type RequireMTLSRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// None: all.
+	Ports []string `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`
+	// From a port in the clear to one of ports.
+	Redirect map[string]string `protobuf:"bytes,3,rep,name=redirect,proto3" json:"redirect,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// NAMESPACE/ACCOUNT, NAMESPACE/* or SPIFFE IDs; none: every workload.
+	Callers []string `protobuf:"bytes,4,rep,name=callers,proto3" json:"callers,omitempty"`
+	// Also if the policy before protected more.
+	Loosen        bool `protobuf:"varint,5,opt,name=loosen,proto3" json:"loosen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequireMTLSRequest) Reset() {
+	*x = RequireMTLSRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequireMTLSRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequireMTLSRequest) ProtoMessage() {}
+
+func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequireMTLSRequest.ProtoReflect.Descriptor instead.
+func (*RequireMTLSRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
+}
+
+func (x *RequireMTLSRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *RequireMTLSRequest) GetPorts() []string {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *RequireMTLSRequest) GetRedirect() map[string]string {
+	if x != nil {
+		return x.Redirect
+	}
+	return nil
+}
+
+func (x *RequireMTLSRequest) GetCallers() []string {
+	if x != nil {
+		return x.Callers
+	}
+	return nil
+}
+
+func (x *RequireMTLSRequest) GetLoosen() bool {
+	if x != nil {
+		return x.Loosen
+	}
+	return false
+}
+
+// MTLSInfo is the mTLS policy of a service.
+type MTLSInfo struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Service  string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Ports    []uint32               `protobuf:"varint,2,rep,packed,name=ports,proto3" json:"ports,omitempty"`
+	Redirect map[uint32]uint32      `protobuf:"bytes,3,rep,name=redirect,proto3" json:"redirect,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Callers  []string               `protobuf:"bytes,4,rep,name=callers,proto3" json:"callers,omitempty"`
+	// The clusters that name no identity, and get no traffic.
+	Lacking       []string    `protobuf:"bytes,5,rep,name=lacking,proto3" json:"lacking,omitempty"`
+	Meta          *ObjectMeta `protobuf:"bytes,6,opt,name=meta,proto3" json:"meta,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MTLSInfo) Reset() {
+	*x = MTLSInfo{}
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MTLSInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MTLSInfo) ProtoMessage() {}
+
+func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MTLSInfo.ProtoReflect.Descriptor instead.
+func (*MTLSInfo) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
+}
+
+func (x *MTLSInfo) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *MTLSInfo) GetPorts() []uint32 {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *MTLSInfo) GetRedirect() map[uint32]uint32 {
+	if x != nil {
+		return x.Redirect
+	}
+	return nil
+}
+
+func (x *MTLSInfo) GetCallers() []string {
+	if x != nil {
+		return x.Callers
+	}
+	return nil
+}
+
+func (x *MTLSInfo) GetLacking() []string {
+	if x != nil {
+		return x.Lacking
+	}
+	return nil
+}
+
+func (x *MTLSInfo) GetMeta() *ObjectMeta {
+	if x != nil {
+		return x.Meta
+	}
+	return nil
+}
+
+// ListMTLSRequest asks for the policies.
+type ListMTLSRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ServicesRequest.
+	Page          *Page `protobuf:"bytes,1,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMTLSRequest) Reset() {
+	*x = ListMTLSRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMTLSRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMTLSRequest) ProtoMessage() {}
+
+func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMTLSRequest.ProtoReflect.Descriptor instead.
+func (*ListMTLSRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
+}
+
+func (x *ListMTLSRequest) GetPage() *Page {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+// ListMTLSResponse lists them by service.
+type ListMTLSResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Policies []*MTLSInfo            `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	// As in ServicesResponse.
+	NextPage      string `protobuf:"bytes,2,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMTLSResponse) Reset() {
+	*x = ListMTLSResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMTLSResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMTLSResponse) ProtoMessage() {}
+
+func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMTLSResponse.ProtoReflect.Descriptor instead.
+func (*ListMTLSResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
+}
+
+func (x *ListMTLSResponse) GetPolicies() []*MTLSInfo {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+func (x *ListMTLSResponse) GetNextPage() string {
+	if x != nil {
+		return x.NextPage
+	}
+	return ""
+}
+
+// DeleteMTLSRequest names the service.
+type DeleteMTLSRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteMTLSRequest) Reset() {
+	*x = DeleteMTLSRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteMTLSRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteMTLSRequest) ProtoMessage() {}
+
+func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteMTLSRequest.ProtoReflect.Descriptor instead.
+func (*DeleteMTLSRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
+}
+
+func (x *DeleteMTLSRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+// DeleteMTLSResponse has no fields.
+type DeleteMTLSResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteMTLSResponse) Reset() {
+	*x = DeleteMTLSResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteMTLSResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteMTLSResponse) ProtoMessage() {}
+
+func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteMTLSResponse.ProtoReflect.Descriptor instead.
+func (*DeleteMTLSResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
+}
+
+// ListXDSServersRequest has no fields.
+type ListXDSServersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListXDSServersRequest) Reset() {
+	*x = ListXDSServersRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListXDSServersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListXDSServersRequest) ProtoMessage() {}
+
+func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListXDSServersRequest.ProtoReflect.Descriptor instead.
+func (*ListXDSServersRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
+}
+
+// ListXDSServersResponse is what a bootstrap is made of.
+type ListXDSServersResponse struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	TrustDomain string                 `protobuf:"bytes,1,opt,name=trust_domain,json=trustDomain,proto3" json:"trust_domain,omitempty"`
+	Region      string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
+	// The answering replica is the first. They come without clients.
+	Servers []*XDSServer `protobuf:"bytes,3,rep,name=servers,proto3" json:"servers,omitempty"`
+	// All regions of the federation.
+	Regions       []string `protobuf:"bytes,4,rep,name=regions,proto3" json:"regions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListXDSServersResponse) Reset() {
+	*x = ListXDSServersResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListXDSServersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListXDSServersResponse) ProtoMessage() {}
+
+func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListXDSServersResponse.ProtoReflect.Descriptor instead.
+func (*ListXDSServersResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
+}
+
+func (x *ListXDSServersResponse) GetTrustDomain() string {
+	if x != nil {
+		return x.TrustDomain
+	}
+	return ""
+}
+
+func (x *ListXDSServersResponse) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *ListXDSServersResponse) GetServers() []*XDSServer {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
+func (x *ListXDSServersResponse) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+// ListXDSClientsRequest asks for the streams.
+type ListXDSClientsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ServicesRequest.
+	Page          *Page `protobuf:"bytes,1,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListXDSClientsRequest) Reset() {
+	*x = ListXDSClientsRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListXDSClientsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListXDSClientsRequest) ProtoMessage() {}
+
+func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListXDSClientsRequest.ProtoReflect.Descriptor instead.
+func (*ListXDSClientsRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
+}
+
+func (x *ListXDSClientsRequest) GetPage() *Page {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+// ListXDSClientsResponse lists them by replica, the oldest first.
+type ListXDSClientsResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Clients []*XDSClient           `protobuf:"bytes,1,rep,name=clients,proto3" json:"clients,omitempty"`
+	// As in ServicesResponse.
+	NextPage string `protobuf:"bytes,2,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
+	// What the list lacks, and why; in the last part.
+	Gaps          []string `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListXDSClientsResponse) Reset() {
+	*x = ListXDSClientsResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListXDSClientsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListXDSClientsResponse) ProtoMessage() {}
+
+func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListXDSClientsResponse.ProtoReflect.Descriptor instead.
+func (*ListXDSClientsResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
+}
+
+func (x *ListXDSClientsResponse) GetClients() []*XDSClient {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *ListXDSClientsResponse) GetNextPage() string {
+	if x != nil {
+		return x.NextPage
+	}
+	return ""
+}
+
+func (x *ListXDSClientsResponse) GetGaps() []string {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
 var File_federator_v1_operator_proto protoreflect.FileDescriptor
 
 const file_federator_v1_operator_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfederator/v1/operator.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1dfederator/v1/federation.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x10\n" +
+	"\x1bfederator/v1/operator.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1dfederator/v1/federation.proto\x1a\x16federator/v1/xds.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x10\n" +
 	"\x0eVersionRequest\"\xe0\x01\n" +
 	"\x0fVersionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
@@ -8818,7 +9492,52 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\tR\acluster\x12\x12\n" +
 	"\x04pins\x18\x04 \x03(\tR\x04pins\x12\x14\n" +
-	"\x05roots\x18\x05 \x03(\fR\x05roots2\xe4\x1f\n" +
+	"\x05roots\x18\x05 \x03(\fR\x05roots\"P\n" +
+	"\x0fSignSVIDRequest\x12\x10\n" +
+	"\x03csr\x18\x01 \x01(\fR\x03csr\x12+\n" +
+	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\">\n" +
+	"\x10SignSVIDResponse\x12\x14\n" +
+	"\x05chain\x18\x01 \x03(\fR\x05chain\x12\x14\n" +
+	"\x05roots\x18\x02 \x03(\fR\x05roots\"\xff\x01\n" +
+	"\x12RequireMTLSRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
+	"\x05ports\x18\x02 \x03(\tR\x05ports\x12J\n" +
+	"\bredirect\x18\x03 \x03(\v2..federator.v1.RequireMTLSRequest.RedirectEntryR\bredirect\x12\x18\n" +
+	"\acallers\x18\x04 \x03(\tR\acallers\x12\x16\n" +
+	"\x06loosen\x18\x05 \x01(\bR\x06loosen\x1a;\n" +
+	"\rRedirectEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x02\n" +
+	"\bMTLSInfo\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
+	"\x05ports\x18\x02 \x03(\rR\x05ports\x12@\n" +
+	"\bredirect\x18\x03 \x03(\v2$.federator.v1.MTLSInfo.RedirectEntryR\bredirect\x12\x18\n" +
+	"\acallers\x18\x04 \x03(\tR\acallers\x12\x18\n" +
+	"\alacking\x18\x05 \x03(\tR\alacking\x12,\n" +
+	"\x04meta\x18\x06 \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\x1a;\n" +
+	"\rRedirectEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"9\n" +
+	"\x0fListMTLSRequest\x12&\n" +
+	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"c\n" +
+	"\x10ListMTLSResponse\x122\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x16.federator.v1.MTLSInfoR\bpolicies\x12\x1b\n" +
+	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"-\n" +
+	"\x11DeleteMTLSRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\"\x14\n" +
+	"\x12DeleteMTLSResponse\"\x17\n" +
+	"\x15ListXDSServersRequest\"\xa0\x01\n" +
+	"\x16ListXDSServersResponse\x12!\n" +
+	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x16\n" +
+	"\x06region\x18\x02 \x01(\tR\x06region\x121\n" +
+	"\aservers\x18\x03 \x03(\v2\x17.federator.v1.XDSServerR\aservers\x12\x18\n" +
+	"\aregions\x18\x04 \x03(\tR\aregions\"?\n" +
+	"\x15ListXDSClientsRequest\x12&\n" +
+	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"|\n" +
+	"\x16ListXDSClientsResponse\x121\n" +
+	"\aclients\x18\x01 \x03(\v2\x17.federator.v1.XDSClientR\aclients\x12\x1b\n" +
+	"\tnext_page\x18\x02 \x01(\tR\bnextPage\x12\x12\n" +
+	"\x04gaps\x18\x03 \x03(\tR\x04gaps2\x9f$\n" +
 	"\bOperator\x12F\n" +
 	"\aVersion\x12\x1c.federator.v1.VersionRequest\x1a\x1d.federator.v1.VersionResponse\x12C\n" +
 	"\x06Status\x12\x1b.federator.v1.StatusRequest\x1a\x1c.federator.v1.StatusResponse\x12@\n" +
@@ -8869,7 +9588,15 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\vRevokeToken\x12 .federator.v1.RevokeTokenRequest\x1a!.federator.v1.RevokeTokenResponse\x12[\n" +
 	"\x0eCreateOperator\x12#.federator.v1.CreateOperatorRequest\x1a$.federator.v1.CreateOperatorResponse\x12X\n" +
 	"\rListOperators\x12\".federator.v1.ListOperatorsRequest\x1a#.federator.v1.ListOperatorsResponse\x12[\n" +
-	"\x0eDeleteOperator\x12#.federator.v1.DeleteOperatorRequest\x1a$.federator.v1.DeleteOperatorResponse\x12@\n" +
+	"\x0eDeleteOperator\x12#.federator.v1.DeleteOperatorRequest\x1a$.federator.v1.DeleteOperatorResponse\x12I\n" +
+	"\bSignSVID\x12\x1d.federator.v1.SignSVIDRequest\x1a\x1e.federator.v1.SignSVIDResponse\x12G\n" +
+	"\vRequireMTLS\x12 .federator.v1.RequireMTLSRequest\x1a\x16.federator.v1.MTLSInfo\x12I\n" +
+	"\bListMTLS\x12\x1d.federator.v1.ListMTLSRequest\x1a\x1e.federator.v1.ListMTLSResponse\x12O\n" +
+	"\n" +
+	"DeleteMTLS\x12\x1f.federator.v1.DeleteMTLSRequest\x1a .federator.v1.DeleteMTLSResponse\x12[\n" +
+	"\x0eListXDSServers\x12#.federator.v1.ListXDSServersRequest\x1a$.federator.v1.ListXDSServersResponse\x12[\n" +
+	"\x0eListXDSClients\x12#.federator.v1.ListXDSClientsRequest\x1a$.federator.v1.ListXDSClientsResponse\x12O\n" +
+	"\fGetXDSConfig\x12\x1e.federator.v1.XDSConfigRequest\x1a\x1f.federator.v1.XDSConfigResponse\x12@\n" +
 	"\x05Leave\x12\x1a.federator.v1.LeaveRequest\x1a\x1b.federator.v1.LeaveResponse\x12U\n" +
 	"\fRemoveRegion\x12!.federator.v1.RemoveRegionRequest\x1a\".federator.v1.RemoveRegionResponse\x12E\n" +
 	"\x06Backup\x12\x1b.federator.v1.BackupRequest\x1a\x1c.federator.v1.BackupResponse0\x01\x12X\n" +
@@ -8888,7 +9615,7 @@ func file_federator_v1_operator_proto_rawDescGZIP() []byte {
 	return file_federator_v1_operator_proto_rawDescData
 }
 
-var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 121)
+var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 135)
 var file_federator_v1_operator_proto_goTypes = []any{
 	(*VersionRequest)(nil),           // 0: federator.v1.VersionRequest
 	(*VersionResponse)(nil),          // 1: federator.v1.VersionResponse
@@ -9009,20 +9736,38 @@ var file_federator_v1_operator_proto_goTypes = []any{
 	(*RotateKeyringRequest)(nil),     // 116: federator.v1.RotateKeyringRequest
 	(*GetTrustRequest)(nil),          // 117: federator.v1.GetTrustRequest
 	(*GetTrustResponse)(nil),         // 118: federator.v1.GetTrustResponse
-	nil,                              // 119: federator.v1.EndpointInfo.PortsEntry
-	nil,                              // 120: federator.v1.ApplyServicesRequest.FilesEntry
-	(*Replica)(nil),                  // 121: federator.v1.Replica
-	(*timestamppb.Timestamp)(nil),    // 122: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 123: google.protobuf.Duration
-	(*structpb.Value)(nil),           // 124: google.protobuf.Value
-	(*Region)(nil),                   // 125: federator.v1.Region
-	(*RemoveRegionRequest)(nil),      // 126: federator.v1.RemoveRegionRequest
-	(*RemoveRegionResponse)(nil),     // 127: federator.v1.RemoveRegionResponse
+	(*SignSVIDRequest)(nil),          // 119: federator.v1.SignSVIDRequest
+	(*SignSVIDResponse)(nil),         // 120: federator.v1.SignSVIDResponse
+	(*RequireMTLSRequest)(nil),       // 121: federator.v1.RequireMTLSRequest
+	(*MTLSInfo)(nil),                 // 122: federator.v1.MTLSInfo
+	(*ListMTLSRequest)(nil),          // 123: federator.v1.ListMTLSRequest
+	(*ListMTLSResponse)(nil),         // 124: federator.v1.ListMTLSResponse
+	(*DeleteMTLSRequest)(nil),        // 125: federator.v1.DeleteMTLSRequest
+	(*DeleteMTLSResponse)(nil),       // 126: federator.v1.DeleteMTLSResponse
+	(*ListXDSServersRequest)(nil),    // 127: federator.v1.ListXDSServersRequest
+	(*ListXDSServersResponse)(nil),   // 128: federator.v1.ListXDSServersResponse
+	(*ListXDSClientsRequest)(nil),    // 129: federator.v1.ListXDSClientsRequest
+	(*ListXDSClientsResponse)(nil),   // 130: federator.v1.ListXDSClientsResponse
+	nil,                              // 131: federator.v1.EndpointInfo.PortsEntry
+	nil,                              // 132: federator.v1.ApplyServicesRequest.FilesEntry
+	nil,                              // 133: federator.v1.RequireMTLSRequest.RedirectEntry
+	nil,                              // 134: federator.v1.MTLSInfo.RedirectEntry
+	(*Replica)(nil),                  // 135: federator.v1.Replica
+	(*timestamppb.Timestamp)(nil),    // 136: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 137: google.protobuf.Duration
+	(*structpb.Value)(nil),           // 138: google.protobuf.Value
+	(*Region)(nil),                   // 139: federator.v1.Region
+	(*XDSServer)(nil),                // 140: federator.v1.XDSServer
+	(*XDSClient)(nil),                // 141: federator.v1.XDSClient
+	(*XDSConfigRequest)(nil),         // 142: federator.v1.XDSConfigRequest
+	(*RemoveRegionRequest)(nil),      // 143: federator.v1.RemoveRegionRequest
+	(*XDSConfigResponse)(nil),        // 144: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),     // 145: federator.v1.RemoveRegionResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
-	121, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
-	122, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	123, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
+	135, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
+	136, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	137, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
 	5,   // 3: federator.v1.StatusResponse.raft:type_name -> federator.v1.RaftStatus
 	6,   // 4: federator.v1.StatusResponse.regions:type_name -> federator.v1.RegionStatus
 	55,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
@@ -9031,53 +9776,53 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	1,   // 8: federator.v1.StatusResponse.build:type_name -> federator.v1.VersionResponse
 	69,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
 	4,   // 10: federator.v1.StatusResponse.imports:type_name -> federator.v1.ImportsStatus
-	122, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
-	123, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
-	122, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
-	123, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
-	123, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
-	123, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
-	122, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
-	122, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
-	122, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
-	122, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
-	122, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
-	122, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
+	136, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
+	137, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
+	136, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
+	137, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
+	137, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
+	137, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
+	136, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
+	136, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
+	136, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
+	136, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
+	136, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
+	136, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
 	11,  // 23: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
-	122, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	136, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
 	12,  // 25: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
 	15,  // 26: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
-	121, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
-	123, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
-	122, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
+	135, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
+	137, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
+	136, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
 	12,  // 30: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
 	18,  // 31: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
 	19,  // 32: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
 	20,  // 33: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
 	12,  // 34: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
 	23,  // 35: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
-	119, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
-	122, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
+	131, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
+	136, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
 	26,  // 38: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
 	29,  // 39: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
 	27,  // 40: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
 	28,  // 41: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
-	123, // 42: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
-	122, // 43: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
+	137, // 42: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
+	136, // 43: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
 	12,  // 44: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
 	32,  // 45: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
-	122, // 46: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	122, // 47: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
+	136, // 46: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	136, // 47: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
 	33,  // 48: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
-	124, // 49: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
+	138, // 49: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
 	12,  // 50: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
 	34,  // 51: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
 	37,  // 52: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
-	122, // 53: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
-	124, // 54: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
+	136, // 53: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
+	138, // 54: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
 	34,  // 55: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
 	33,  // 56: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
-	124, // 57: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
+	138, // 57: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
 	12,  // 58: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
 	43,  // 59: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
 	43,  // 60: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
@@ -9086,164 +9831,187 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	50,  // 63: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
 	50,  // 64: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
 	50,  // 65: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
-	122, // 66: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
-	123, // 67: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
-	122, // 68: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
-	123, // 69: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
+	136, // 66: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
+	137, // 67: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
+	136, // 68: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
+	137, // 69: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
 	33,  // 70: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 71: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
 	55,  // 72: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	123, // 73: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
-	123, // 74: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	137, // 73: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
+	137, // 74: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
 	12,  // 75: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
 	69,  // 76: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	122, // 77: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	122, // 78: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	122, // 79: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	123, // 80: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	123, // 81: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	123, // 82: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	123, // 83: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	123, // 84: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	123, // 85: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	136, // 77: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	136, // 78: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	136, // 79: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	137, // 80: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	137, // 81: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	137, // 82: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	137, // 83: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	137, // 84: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	137, // 85: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
 	70,  // 86: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	123, // 87: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	123, // 88: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	137, // 87: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	137, // 88: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
 	71,  // 89: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	122, // 90: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	123, // 91: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	136, // 90: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	137, // 91: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
 	12,  // 92: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
 	79,  // 93: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	122, // 94: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	136, // 94: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
 	33,  // 95: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
 	86,  // 96: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
 	12,  // 97: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
 	86,  // 98: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
 	33,  // 99: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	122, // 100: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	124, // 101: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	120, // 102: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
+	136, // 100: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	138, // 101: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	132, // 102: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
 	92,  // 103: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
-	123, // 104: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	137, // 104: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
 	97,  // 105: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	122, // 106: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	122, // 107: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	122, // 108: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	136, // 106: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	136, // 107: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	136, // 108: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
 	12,  // 109: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
 	97,  // 110: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	123, // 111: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	122, // 112: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	137, // 111: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	136, // 112: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
 	33,  // 113: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 114: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
 	104, // 115: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	125, // 116: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	139, // 116: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
 	115, // 117: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	122, // 118: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	0,   // 119: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 120: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 121: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 122: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 123: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 124: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 125: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	30,  // 126: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	117, // 127: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	35,  // 128: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
-	38,  // 129: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
-	39,  // 130: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
-	41,  // 131: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
-	44,  // 132: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
-	46,  // 133: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
-	47,  // 134: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
-	51,  // 135: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
-	53,  // 136: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	56,  // 137: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
-	58,  // 138: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
-	59,  // 139: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
-	61,  // 140: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	63,  // 141: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	64,  // 142: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	65,  // 143: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	66,  // 144: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	68,  // 145: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	72,  // 146: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	74,  // 147: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
-	75,  // 148: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	76,  // 149: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	77,  // 150: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	80,  // 151: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
-	82,  // 152: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
-	84,  // 153: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	87,  // 154: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
-	89,  // 155: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	90,  // 156: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
-	93,  // 157: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
-	95,  // 158: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	98,  // 159: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	100, // 160: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	102, // 161: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	105, // 162: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	107, // 163: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	109, // 164: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	126, // 165: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	111, // 166: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	113, // 167: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	116, // 168: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	1,   // 169: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 170: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 171: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 172: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 173: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 174: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 175: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	31,  // 176: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	118, // 177: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	36,  // 178: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	34,  // 179: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	40,  // 180: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	42,  // 181: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	45,  // 182: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	43,  // 183: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	48,  // 184: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	52,  // 185: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	54,  // 186: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	57,  // 187: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	55,  // 188: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	60,  // 189: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	62,  // 190: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	69,  // 191: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	69,  // 192: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	69,  // 193: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	67,  // 194: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	69,  // 195: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	73,  // 196: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	79,  // 197: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	79,  // 198: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	79,  // 199: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	78,  // 200: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	81,  // 201: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	83,  // 202: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	85,  // 203: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	88,  // 204: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	69,  // 205: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	91,  // 206: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	94,  // 207: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	96,  // 208: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	99,  // 209: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	101, // 210: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	103, // 211: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	106, // 212: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	108, // 213: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	110, // 214: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	127, // 215: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	112, // 216: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	114, // 217: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	114, // 218: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	169, // [169:219] is the sub-list for method output_type
-	119, // [119:169] is the sub-list for method input_type
-	119, // [119:119] is the sub-list for extension type_name
-	119, // [119:119] is the sub-list for extension extendee
-	0,   // [0:119] is the sub-list for field type_name
+	136, // 118: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	137, // 119: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	133, // 120: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	134, // 121: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	33,  // 122: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 123: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
+	122, // 124: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
+	140, // 125: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	12,  // 126: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
+	141, // 127: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	0,   // 128: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 129: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 130: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 131: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 132: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 133: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 134: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	30,  // 135: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	117, // 136: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	35,  // 137: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
+	38,  // 138: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
+	39,  // 139: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
+	41,  // 140: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
+	44,  // 141: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
+	46,  // 142: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
+	47,  // 143: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
+	51,  // 144: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
+	53,  // 145: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	56,  // 146: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
+	58,  // 147: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
+	59,  // 148: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
+	61,  // 149: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	63,  // 150: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	64,  // 151: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	65,  // 152: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	66,  // 153: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	68,  // 154: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	72,  // 155: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	74,  // 156: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
+	75,  // 157: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	76,  // 158: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	77,  // 159: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	80,  // 160: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
+	82,  // 161: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
+	84,  // 162: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	87,  // 163: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
+	89,  // 164: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	90,  // 165: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
+	93,  // 166: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
+	95,  // 167: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	98,  // 168: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	100, // 169: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	102, // 170: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	105, // 171: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	107, // 172: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	119, // 173: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	121, // 174: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	123, // 175: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	125, // 176: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	127, // 177: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	129, // 178: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	142, // 179: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	109, // 180: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	143, // 181: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	111, // 182: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	113, // 183: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	116, // 184: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	1,   // 185: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 186: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 187: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 188: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 189: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 190: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 191: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	31,  // 192: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	118, // 193: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	36,  // 194: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
+	34,  // 195: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
+	40,  // 196: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
+	42,  // 197: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
+	45,  // 198: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
+	43,  // 199: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
+	48,  // 200: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
+	52,  // 201: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
+	54,  // 202: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	57,  // 203: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
+	55,  // 204: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
+	60,  // 205: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
+	62,  // 206: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	69,  // 207: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	69,  // 208: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	69,  // 209: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	67,  // 210: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	69,  // 211: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	73,  // 212: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	79,  // 213: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
+	79,  // 214: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	79,  // 215: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	78,  // 216: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	81,  // 217: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
+	83,  // 218: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
+	85,  // 219: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	88,  // 220: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
+	69,  // 221: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	91,  // 222: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
+	94,  // 223: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
+	96,  // 224: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	99,  // 225: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	101, // 226: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	103, // 227: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	106, // 228: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	108, // 229: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	120, // 230: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	122, // 231: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	124, // 232: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	126, // 233: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	128, // 234: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	130, // 235: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	144, // 236: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	110, // 237: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	145, // 238: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	112, // 239: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	114, // 240: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	114, // 241: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	185, // [185:242] is the sub-list for method output_type
+	128, // [128:185] is the sub-list for method input_type
+	128, // [128:128] is the sub-list for extension type_name
+	128, // [128:128] is the sub-list for extension extendee
+	0,   // [0:128] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }
@@ -9253,13 +10021,14 @@ func file_federator_v1_operator_proto_init() {
 	}
 	file_federator_v1_catalog_proto_init()
 	file_federator_v1_federation_proto_init()
+	file_federator_v1_xds_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_operator_proto_rawDesc), len(file_federator_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   121,
+			NumMessages:   135,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -64,6 +64,13 @@ const (
 	Operator_CreateOperator_FullMethodName   = "/federator.v1.Operator/CreateOperator"
 	Operator_ListOperators_FullMethodName    = "/federator.v1.Operator/ListOperators"
 	Operator_DeleteOperator_FullMethodName   = "/federator.v1.Operator/DeleteOperator"
+	Operator_SignSVID_FullMethodName         = "/federator.v1.Operator/SignSVID"
+	Operator_RequireMTLS_FullMethodName      = "/federator.v1.Operator/RequireMTLS"
+	Operator_ListMTLS_FullMethodName         = "/federator.v1.Operator/ListMTLS"
+	Operator_DeleteMTLS_FullMethodName       = "/federator.v1.Operator/DeleteMTLS"
+	Operator_ListXDSServers_FullMethodName   = "/federator.v1.Operator/ListXDSServers"
+	Operator_ListXDSClients_FullMethodName   = "/federator.v1.Operator/ListXDSClients"
+	Operator_GetXDSConfig_FullMethodName     = "/federator.v1.Operator/GetXDSConfig"
 	Operator_Leave_FullMethodName            = "/federator.v1.Operator/Leave"
 	Operator_RemoveRegion_FullMethodName     = "/federator.v1.Operator/RemoveRegion"
 	Operator_Backup_FullMethodName           = "/federator.v1.Operator/Backup"
@@ -138,6 +145,16 @@ type OperatorClient interface {
 	CreateOperator(ctx context.Context, in *CreateOperatorRequest, opts ...grpc.CallOption) (*CreateOperatorResponse, error)
 	ListOperators(ctx context.Context, in *ListOperatorsRequest, opts ...grpc.CallOption) (*ListOperatorsResponse, error)
 	DeleteOperator(ctx context.Context, in *DeleteOperatorRequest, opts ...grpc.CallOption) (*DeleteOperatorResponse, error)
+	// SignSVID certifies the key of a workload on the word of the caller.
+	SignSVID(ctx context.Context, in *SignSVIDRequest, opts ...grpc.CallOption) (*SignSVIDResponse, error)
+	// RequireMTLS writes the mTLS policy of a service, in place of the one before.
+	RequireMTLS(ctx context.Context, in *RequireMTLSRequest, opts ...grpc.CallOption) (*MTLSInfo, error)
+	ListMTLS(ctx context.Context, in *ListMTLSRequest, opts ...grpc.CallOption) (*ListMTLSResponse, error)
+	DeleteMTLS(ctx context.Context, in *DeleteMTLSRequest, opts ...grpc.CallOption) (*DeleteMTLSResponse, error)
+	// These three ask every replica of the answering one's region.
+	ListXDSServers(ctx context.Context, in *ListXDSServersRequest, opts ...grpc.CallOption) (*ListXDSServersResponse, error)
+	ListXDSClients(ctx context.Context, in *ListXDSClientsRequest, opts ...grpc.CallOption) (*ListXDSClientsResponse, error)
+	GetXDSConfig(ctx context.Context, in *XDSConfigRequest, opts ...grpc.CallOption) (*XDSConfigResponse, error)
 	// Leave takes a replica of this region out for good.
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error)
 	RemoveRegion(ctx context.Context, in *RemoveRegionRequest, opts ...grpc.CallOption) (*RemoveRegionResponse, error)
@@ -607,6 +624,76 @@ func (c *operatorClient) DeleteOperator(ctx context.Context, in *DeleteOperatorR
 	return out, nil
 }
 
+func (c *operatorClient) SignSVID(ctx context.Context, in *SignSVIDRequest, opts ...grpc.CallOption) (*SignSVIDResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SignSVIDResponse)
+	err := c.cc.Invoke(ctx, Operator_SignSVID_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) RequireMTLS(ctx context.Context, in *RequireMTLSRequest, opts ...grpc.CallOption) (*MTLSInfo, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(MTLSInfo)
+	err := c.cc.Invoke(ctx, Operator_RequireMTLS_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) ListMTLS(ctx context.Context, in *ListMTLSRequest, opts ...grpc.CallOption) (*ListMTLSResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListMTLSResponse)
+	err := c.cc.Invoke(ctx, Operator_ListMTLS_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) DeleteMTLS(ctx context.Context, in *DeleteMTLSRequest, opts ...grpc.CallOption) (*DeleteMTLSResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteMTLSResponse)
+	err := c.cc.Invoke(ctx, Operator_DeleteMTLS_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) ListXDSServers(ctx context.Context, in *ListXDSServersRequest, opts ...grpc.CallOption) (*ListXDSServersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListXDSServersResponse)
+	err := c.cc.Invoke(ctx, Operator_ListXDSServers_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) ListXDSClients(ctx context.Context, in *ListXDSClientsRequest, opts ...grpc.CallOption) (*ListXDSClientsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListXDSClientsResponse)
+	err := c.cc.Invoke(ctx, Operator_ListXDSClients_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) GetXDSConfig(ctx context.Context, in *XDSConfigRequest, opts ...grpc.CallOption) (*XDSConfigResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(XDSConfigResponse)
+	err := c.cc.Invoke(ctx, Operator_GetXDSConfig_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(LeaveResponse)
@@ -733,6 +820,16 @@ type OperatorServer interface {
 	CreateOperator(context.Context, *CreateOperatorRequest) (*CreateOperatorResponse, error)
 	ListOperators(context.Context, *ListOperatorsRequest) (*ListOperatorsResponse, error)
 	DeleteOperator(context.Context, *DeleteOperatorRequest) (*DeleteOperatorResponse, error)
+	// SignSVID certifies the key of a workload on the word of the caller.
+	SignSVID(context.Context, *SignSVIDRequest) (*SignSVIDResponse, error)
+	// RequireMTLS writes the mTLS policy of a service, in place of the one before.
+	RequireMTLS(context.Context, *RequireMTLSRequest) (*MTLSInfo, error)
+	ListMTLS(context.Context, *ListMTLSRequest) (*ListMTLSResponse, error)
+	DeleteMTLS(context.Context, *DeleteMTLSRequest) (*DeleteMTLSResponse, error)
+	// These three ask every replica of the answering one's region.
+	ListXDSServers(context.Context, *ListXDSServersRequest) (*ListXDSServersResponse, error)
+	ListXDSClients(context.Context, *ListXDSClientsRequest) (*ListXDSClientsResponse, error)
+	GetXDSConfig(context.Context, *XDSConfigRequest) (*XDSConfigResponse, error)
 	// Leave takes a replica of this region out for good.
 	Leave(context.Context, *LeaveRequest) (*LeaveResponse, error)
 	RemoveRegion(context.Context, *RemoveRegionRequest) (*RemoveRegionResponse, error)
@@ -886,6 +983,27 @@ func (UnimplementedOperatorServer) ListOperators(context.Context, *ListOperators
 }
 func (UnimplementedOperatorServer) DeleteOperator(context.Context, *DeleteOperatorRequest) (*DeleteOperatorResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteOperator not implemented")
+}
+func (UnimplementedOperatorServer) SignSVID(context.Context, *SignSVIDRequest) (*SignSVIDResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SignSVID not implemented")
+}
+func (UnimplementedOperatorServer) RequireMTLS(context.Context, *RequireMTLSRequest) (*MTLSInfo, error) {
+	return nil, status.Error(codes.Unimplemented, "method RequireMTLS not implemented")
+}
+func (UnimplementedOperatorServer) ListMTLS(context.Context, *ListMTLSRequest) (*ListMTLSResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListMTLS not implemented")
+}
+func (UnimplementedOperatorServer) DeleteMTLS(context.Context, *DeleteMTLSRequest) (*DeleteMTLSResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteMTLS not implemented")
+}
+func (UnimplementedOperatorServer) ListXDSServers(context.Context, *ListXDSServersRequest) (*ListXDSServersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListXDSServers not implemented")
+}
+func (UnimplementedOperatorServer) ListXDSClients(context.Context, *ListXDSClientsRequest) (*ListXDSClientsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListXDSClients not implemented")
+}
+func (UnimplementedOperatorServer) GetXDSConfig(context.Context, *XDSConfigRequest) (*XDSConfigResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetXDSConfig not implemented")
 }
 func (UnimplementedOperatorServer) Leave(context.Context, *LeaveRequest) (*LeaveResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Leave not implemented")
@@ -1733,6 +1851,132 @@ func _Operator_DeleteOperator_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_SignSVID_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SignSVIDRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).SignSVID(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_SignSVID_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).SignSVID(ctx, req.(*SignSVIDRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_RequireMTLS_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RequireMTLSRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).RequireMTLS(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_RequireMTLS_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).RequireMTLS(ctx, req.(*RequireMTLSRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_ListMTLS_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListMTLSRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ListMTLS(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ListMTLS_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ListMTLS(ctx, req.(*ListMTLSRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_DeleteMTLS_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteMTLSRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).DeleteMTLS(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_DeleteMTLS_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).DeleteMTLS(ctx, req.(*DeleteMTLSRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_ListXDSServers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListXDSServersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ListXDSServers(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ListXDSServers_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ListXDSServers(ctx, req.(*ListXDSServersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_ListXDSClients_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListXDSClientsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ListXDSClients(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ListXDSClients_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ListXDSClients(ctx, req.(*ListXDSClientsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_GetXDSConfig_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(XDSConfigRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).GetXDSConfig(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_GetXDSConfig_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).GetXDSConfig(ctx, req.(*XDSConfigRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_Leave_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(LeaveRequest)
 	if err := dec(in); err != nil {
@@ -2002,6 +2246,34 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeleteOperator",
 			Handler:    _Operator_DeleteOperator_Handler,
+		},
+		{
+			MethodName: "SignSVID",
+			Handler:    _Operator_SignSVID_Handler,
+		},
+		{
+			MethodName: "RequireMTLS",
+			Handler:    _Operator_RequireMTLS_Handler,
+		},
+		{
+			MethodName: "ListMTLS",
+			Handler:    _Operator_ListMTLS_Handler,
+		},
+		{
+			MethodName: "DeleteMTLS",
+			Handler:    _Operator_DeleteMTLS_Handler,
+		},
+		{
+			MethodName: "ListXDSServers",
+			Handler:    _Operator_ListXDSServers_Handler,
+		},
+		{
+			MethodName: "ListXDSClients",
+			Handler:    _Operator_ListXDSClients_Handler,
+		},
+		{
+			MethodName: "GetXDSConfig",
+			Handler:    _Operator_GetXDSConfig_Handler,
 		},
 		{
 			MethodName: "Leave",

@@ -26,6 +26,8 @@ const (
 	Siblings_SignWorkload_FullMethodName = "/federator.v1.Siblings/SignWorkload"
 	Siblings_Announce_FullMethodName     = "/federator.v1.Siblings/Announce"
 	Siblings_Samples_FullMethodName      = "/federator.v1.Siblings/Samples"
+	Siblings_XDSStatus_FullMethodName    = "/federator.v1.Siblings/XDSStatus"
+	Siblings_XDSConfig_FullMethodName    = "/federator.v1.Siblings/XDSConfig"
 )
 
 // SiblingsClient is the client API for Siblings service.
@@ -58,6 +60,9 @@ type SiblingsClient interface {
 	Announce(ctx context.Context, in *AnnounceRequest, opts ...grpc.CallOption) (*AnnounceResponse, error)
 	// Samples asks a replica what it answered around a drill that is over.
 	Samples(ctx context.Context, in *SamplesRequest, opts ...grpc.CallOption) (*SamplesResponse, error)
+	// XDSStatus and XDSConfig ask a replica about its own xDS clients.
+	XDSStatus(ctx context.Context, in *XDSStatusRequest, opts ...grpc.CallOption) (*XDSServer, error)
+	XDSConfig(ctx context.Context, in *XDSConfigRequest, opts ...grpc.CallOption) (*XDSConfigResponse, error)
 }
 
 type siblingsClient struct {
@@ -138,6 +143,26 @@ func (c *siblingsClient) Samples(ctx context.Context, in *SamplesRequest, opts .
 	return out, nil
 }
 
+func (c *siblingsClient) XDSStatus(ctx context.Context, in *XDSStatusRequest, opts ...grpc.CallOption) (*XDSServer, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(XDSServer)
+	err := c.cc.Invoke(ctx, Siblings_XDSStatus_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *siblingsClient) XDSConfig(ctx context.Context, in *XDSConfigRequest, opts ...grpc.CallOption) (*XDSConfigResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(XDSConfigResponse)
+	err := c.cc.Invoke(ctx, Siblings_XDSConfig_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SiblingsServer is the server API for Siblings service.
 // All implementations must embed UnimplementedSiblingsServer
 // for forward compatibility.
@@ -168,6 +193,9 @@ type SiblingsServer interface {
 	Announce(context.Context, *AnnounceRequest) (*AnnounceResponse, error)
 	// Samples asks a replica what it answered around a drill that is over.
 	Samples(context.Context, *SamplesRequest) (*SamplesResponse, error)
+	// XDSStatus and XDSConfig ask a replica about its own xDS clients.
+	XDSStatus(context.Context, *XDSStatusRequest) (*XDSServer, error)
+	XDSConfig(context.Context, *XDSConfigRequest) (*XDSConfigResponse, error)
 	mustEmbedUnimplementedSiblingsServer()
 }
 
@@ -198,6 +226,12 @@ func (UnimplementedSiblingsServer) Announce(context.Context, *AnnounceRequest) (
 }
 func (UnimplementedSiblingsServer) Samples(context.Context, *SamplesRequest) (*SamplesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Samples not implemented")
+}
+func (UnimplementedSiblingsServer) XDSStatus(context.Context, *XDSStatusRequest) (*XDSServer, error) {
+	return nil, status.Error(codes.Unimplemented, "method XDSStatus not implemented")
+}
+func (UnimplementedSiblingsServer) XDSConfig(context.Context, *XDSConfigRequest) (*XDSConfigResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method XDSConfig not implemented")
 }
 func (UnimplementedSiblingsServer) mustEmbedUnimplementedSiblingsServer() {}
 func (UnimplementedSiblingsServer) testEmbeddedByValue()                  {}
@@ -346,6 +380,42 @@ func _Siblings_Samples_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Siblings_XDSStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(XDSStatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SiblingsServer).XDSStatus(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Siblings_XDSStatus_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SiblingsServer).XDSStatus(ctx, req.(*XDSStatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Siblings_XDSConfig_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(XDSConfigRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SiblingsServer).XDSConfig(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Siblings_XDSConfig_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SiblingsServer).XDSConfig(ctx, req.(*XDSConfigRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Siblings_ServiceDesc is the grpc.ServiceDesc for Siblings service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -380,6 +450,14 @@ var Siblings_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Samples",
 			Handler:    _Siblings_Samples_Handler,
+		},
+		{
+			MethodName: "XDSStatus",
+			Handler:    _Siblings_XDSStatus_Handler,
+		},
+		{
+			MethodName: "XDSConfig",
+			Handler:    _Siblings_XDSConfig_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -24,9 +24,9 @@ import (
 const (
 	cacheSchema = "1"
 	// knownFields goes up by one whenever records get new fields: session affinity,
-	// properties, details of checks. What a build with fewer took over lacks them for good, for a region
-	// does not send again what has not changed.
-	knownFields    = 3
+	// properties, details of checks, identities. What a build with fewer took over lacks them
+	// for good, for a region does not send again what has not changed.
+	knownFields    = 4
 	fieldsBytes    = 24
 	maxCacheRegion = 1024
 	headBytes      = 24

@@ -78,6 +78,7 @@ func genSet() *rapid.Generator[*catalog.EndpointSet] {
 	return rapid.Custom(func(t *rapid.T) *catalog.EndpointSet {
 		s := &catalog.EndpointSet{SetKey: genKey().Draw(t, "key"), Source: "kube",
 			Headless: rapid.Bool().Draw(t, "headless"), CreatedAt: genTime().Draw(t, "created"),
+			Identities:      rapid.SampledFrom([][]string{nil, {"shop/checkout", "spiffe://acme.example/ns/shop/sa/v2"}}).Draw(t, "identities"),
 			AffinitySeconds: rapid.Uint32Range(0, catalog.MaxAffinitySeconds).Draw(t, "affinity")}
 		if rapid.Bool().Draw(t, "properties") {
 			s.Properties = &catalog.Properties{
@@ -245,6 +246,7 @@ func TestAViolationNamesItsField(t *testing.T) {
 		"check timeout":      {aSet(func(s *pb.EndpointSet) { s.Check.Timeout = nil }), "set.check.timeout"},
 		"check threshold":    {aSet(func(s *pb.EndpointSet) { s.Check.HealthyThreshold = 11 }), "set.check.healthy_threshold"},
 		"too many endpoints": {aSet(func(s *pb.EndpointSet) { s.Endpoints = make([]*pb.Endpoint, maxEndpoints+1) }), "set.endpoints"},
+		"identities":         {aSet(func(s *pb.EndpointSet) { s.Identities = []string{"shop/*"} }), "set.identities"},
 		"affinity":           {aSet(func(s *pb.EndpointSet) { s.AffinitySeconds = 86401 }), "set.affinity_seconds"},
 		"no key":             {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a b": "c"} }), "set.properties"},
 		"no label":           {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a": "b c"} }), "set.properties"},

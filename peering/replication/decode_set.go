@@ -42,7 +42,9 @@ func SetFromPB(p *pb.EndpointSet) (*catalog.EndpointSet, error) {
 		CreatedAt:       f.time("created_at", p.GetCreatedAt()),
 		AffinitySeconds: f.between("affinity_seconds", p.GetAffinitySeconds(), 0, catalog.MaxAffinitySeconds),
 		Properties:      f.properties("properties", p.GetProperties()),
+		Identities:      p.GetIdentities(),
 	}
+	f.fail("identities", catalog.ValidateIdentities(s.Identities...))
 	if f.count("ports", len(p.GetPorts()), maxPorts) {
 		for i, port := range p.GetPorts() {
 			var g fields

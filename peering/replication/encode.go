@@ -89,6 +89,7 @@ func SetToPB(s *catalog.EndpointSet) *pb.EndpointSet {
 		Check:           checkToPB(s.Check),
 		CreatedAt:       timeToPB(s.CreatedAt),
 		AffinitySeconds: s.AffinitySeconds,
+		Identities:      s.Identities,
 		Properties:      propertiesToPB(s.Properties),
 		Endpoints:       make([]*pb.Endpoint, len(s.Endpoints)),
 	}

@@ -32,6 +32,8 @@ var methods = map[string]need{
 	pb.Siblings_SignWorkload_FullMethodName: sibling,
 	pb.Siblings_Announce_FullMethodName:     sibling,
 	pb.Siblings_Samples_FullMethodName:      sibling,
+	pb.Siblings_XDSStatus_FullMethodName:    sibling,
+	pb.Siblings_XDSConfig_FullMethodName:    sibling,
 
 	pb.Federation_RegisterRegion_FullMethodName: replica,
 	pb.Federation_NextEpoch_FullMethodName:      replica,
@@ -69,6 +71,10 @@ var methods = map[string]need{
 	pb.Operator_KeyringStatus_FullMethodName:   viewer,
 	pb.Operator_ListTokens_FullMethodName:      viewer,
 	pb.Operator_ListOperators_FullMethodName:   viewer,
+	pb.Operator_ListMTLS_FullMethodName:        viewer,
+	pb.Operator_ListXDSServers_FullMethodName:  viewer,
+	pb.Operator_ListXDSClients_FullMethodName:  viewer,
+	pb.Operator_GetXDSConfig_FullMethodName:    viewer,
 
 	pb.Operator_ApplyPolicy_FullMethodName:    operator,
 	pb.Operator_DeletePolicy_FullMethodName:   operator,
@@ -97,4 +103,7 @@ var methods = map[string]need{
 	pb.Operator_RemoveRegion_FullMethodName:     admin,
 	pb.Operator_Backup_FullMethodName:           admin,
 	pb.Operator_RotateKeyring_FullMethodName:    admin,
+	pb.Operator_SignSVID_FullMethodName:         admin,
+	pb.Operator_RequireMTLS_FullMethodName:      admin,
+	pb.Operator_DeleteMTLS_FullMethodName:       admin,
 }

@@ -10,6 +10,7 @@
 //	services:
 //	  - name: shop/checkout # NAMESPACE/NAME
 //	    headless: false     # optional
+//	    identities: [shop/checkout]  # optional; offers mTLS
 //	    ports:              # needed unless headless
 //	      - name: http      # needed if there are several
 //	        port: 8080

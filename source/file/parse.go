@@ -179,6 +179,7 @@ func (r *reader) service(n *yaml.Node, at string) catalog.EndpointSet {
 		}),
 		strictyaml.Optional("headless", func(n *yaml.Node, at string) { set.Headless = r.Bool(n, at) }),
 		strictyaml.Optional("ports", func(n *yaml.Node, at string) { portsSeen = true; set.Ports = r.ports(n, at) }),
+		strictyaml.Optional("identities", func(n *yaml.Node, at string) { set.Identities = r.identities(n, at) }),
 		strictyaml.Optional("check", func(n *yaml.Node, at string) { set.Check = r.check(n, at, set.Ports) }),
 		strictyaml.Optional("endpoints", func(n *yaml.Node, at string) { set.Endpoints = r.endpointList(n, at, &set) }),
 	})

@@ -69,6 +69,13 @@ func parseProtocol(s string) (catalog.Protocol, error) {
 	return "", fmt.Errorf("protocol %q: expected TCP, UDP or SCTP", strictyaml.Clip(s))
 }
 
+func (r *reader) identities(n *yaml.Node, at string) (ids []string) {
+	r.List(n, at, catalog.MaxIdentities, func(n *yaml.Node, at string) {
+		ids = append(ids, strictyaml.Parsed(r.Reader, n, at, func(s string) (string, error) { return s, catalog.ValidateIdentities(s) }))
+	})
+	return ids
+}
+
 func (r *reader) endpointList(n *yaml.Node, at string, set *catalog.EndpointSet) []catalog.Endpoint {
 	var endpoints []catalog.Endpoint
 	lines := map[string]int{}

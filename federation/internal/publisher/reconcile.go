@@ -60,7 +60,7 @@ func (s scope) of(sets []*catalog.EndpointSet) (in []*catalog.EndpointSet) {
 
 // extent is what of a set all replicas of the region understand; the rest is left out
 // until they do.
-type extent struct{ affinities, properties, checks bool }
+type extent struct{ affinities, properties, checks, identities bool }
 
 // enqueue has reconcile compare what is in scope.
 func (p *Publisher) enqueue(in scope) {
@@ -72,7 +72,7 @@ func (p *Publisher) enqueue(in scope) {
 // reconcile brings what the sources say into Raft, as far as it may have changed, or
 // what is published may have. What cannot be written now stays in the backlog.
 func (p *Publisher) reconcile(ctx context.Context) {
-	knows := extent{p.Understands(state.AffinityProtocol), p.Understands(state.PropertiesProtocol), p.Understands(state.ChecksProtocol)}
+	knows := extent{p.Understands(state.AffinityProtocol), p.Understands(state.PropertiesProtocol), p.Understands(state.ChecksProtocol), p.Understands(state.IdentitiesProtocol)}
 	p.mu.Lock()
 	if knows != p.knows {
 		p.knows, p.backlog = knows, everything()
@@ -207,6 +207,9 @@ func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, own
 		}
 		if !p.knows.properties {
 			desired[i].Properties = nil
+		}
+		if !p.knows.identities {
+			desired[i].Identities = nil
 		}
 		if !p.knows.checks {
 			desired[i].Check = desired[i].Check.Plain()

@@ -327,7 +327,7 @@ func TestWhatCameWithAProtocolIsLeftOutUntilTheWholeRegionKnowsIt(t *testing.T) 
 	known := state.MinProtocol
 	d.Understands = func(protocol int) bool { return protocol <= known }
 	sticky := setOf("kube", "a", catalog.Healthy)
-	sticky.AffinitySeconds = 60
+	sticky.AffinitySeconds, sticky.Identities = 60, []string{"shop/checkout"}
 	sticky.Properties = &catalog.Properties{Labels: map[string]string{"team": "checkout"}}
 	sticky.Check = &catalog.Check{Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
 	sticky.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true})
@@ -355,6 +355,12 @@ func TestWhatCameWithAProtocolIsLeftOutUntilTheWholeRegionKnowsIt(t *testing.T) 
 	d.reconcile(t.Context())
 	if found := d.set(sticky.Service); *found.Check != *sticky.Check || found.Check.Kind != catalog.CheckTCP || found.Check.Asks() != catalog.CheckHTTP {
 		t.Errorf("protocol %d: expected the check as it is, found %+v", known, found.Check)
+	}
+	before := d.set(sticky.Service).Identities
+	known = state.IdentitiesProtocol
+	d.reconcile(t.Context())
+	if after := d.set(sticky.Service).Identities; len(before) != 0 || len(after) != 1 {
+		t.Errorf("expected identities from protocol %d on, found %v and then %v", known, before, after)
 	}
 }
 

@@ -1,0 +1,56 @@
+package catalog
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// MaxIdentities bounds the identities of one endpoint set.
+const MaxIdentities = 16
+
+const accountPattern = `(?:\*|[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?)`
+
+var workloadForm = regexp.MustCompile(`^(?:spiffe://[a-z0-9._-]{1,255}/ns/[a-z0-9-]{1,63}/sa|[a-z0-9-]{1,63})/` + accountPattern + `$`)
+
+// ValidateIdentities reports whether each names one workload: by its SPIFFE ID, or as
+// NAMESPACE/ACCOUNT in the own trust domain.
+func ValidateIdentities(identities ...string) error {
+	if len(identities) > MaxIdentities {
+		return fmt.Errorf("expected at most %d identities, found %d", MaxIdentities, len(identities))
+	}
+	for _, id := range identities {
+		if !workloadForm.MatchString(id) || strings.HasSuffix(id, "*") {
+			return fmt.Errorf("identity %.100q: expected NAMESPACE/ACCOUNT or spiffe://TRUST-DOMAIN/ns/NAMESPACE/sa/ACCOUNT, for example shop/checkout", id)
+		}
+	}
+	return nil
+}
+
+// ValidateCaller accepts an identity, also with * for every account of its namespace.
+func ValidateCaller(caller string) error {
+	if !workloadForm.MatchString(caller) {
+		return fmt.Errorf("caller %.100q: expected NAMESPACE/ACCOUNT, NAMESPACE/* or the SPIFFE ID of a workload, for example shop/frontend", caller)
+	}
+	return nil
+}
+
+// SPIFFEID returns the long form of an identity or a caller, and whether it belongs to the
+// trust domain.
+func SPIFFEID(trustDomain, written string) (id string, own bool) {
+	prefix := "spiffe://" + trustDomain + "/ns/"
+	if strings.HasPrefix(written, "spiffe://") {
+		return written, strings.HasPrefix(written, prefix)
+	}
+	return prefix + strings.Replace(written, "/", "/sa/", 1), true
+}
+
+// SPIFFEIDs returns the set's identities that belong to the trust domain, in their long form.
+func (s *EndpointSet) SPIFFEIDs(trustDomain string) (ids []string) {
+	for _, written := range s.Identities {
+		if id, own := SPIFFEID(trustDomain, written); own {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}

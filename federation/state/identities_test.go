@@ -1,0 +1,31 @@
+package state
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+func TestIdentitiesAreRefusedWhileAReplicaDoesNotKnowThem(t *testing.T) {
+	// Behind a set that needs an older protocol, which must not decide.
+	naming := func(ids ...string) *PutSets {
+		cmd := overTLS(catalog.CheckDetail{TLS: true})
+		cmd.Upserts = append(cmd.Upserts, putSet("west-1", "file", "cart", "e1").Upserts...)
+		cmd.Upserts[1].Identities = ids
+		return cmd
+	}
+	r := founded(t)
+	only := replica("a", "west-1")
+	only.MaxProtocol = ChecksProtocol
+	r.ok(&UpdateReplica{only})
+	r.refuse(naming("shop/cart"), ErrProtocol)
+	r.ok(naming())
+	only.MaxProtocol = IdentitiesProtocol
+	r.ok(&UpdateReplica{only})
+	r.ok(naming("shop/cart"))
+	if found := r.s.Set(naming().Upserts[1].SetKey).Identities; !slices.Equal(found, []string{"shop/cart"}) {
+		t.Errorf("expected shop/cart, found %v", found)
+	}
+	r.refuse(naming("shop/*"), ErrInvalid)
+}

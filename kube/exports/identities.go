@@ -1,0 +1,36 @@
+package exports
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// identitiesAnnotation lists the service accounts that serve an export.
+const identitiesAnnotation = "federator.dev/identities"
+
+// identitiesOf reads the annotation. An account of another namespace is left out: the export's
+// mTLS policy would decide who may call that namespace's servers.
+func identitiesOf(export *mcs.ServiceExport, left *leftOut) (ids []string) {
+	for id := range strings.FieldsFuncSeq(export.Annotations[identitiesAnnotation], func(c rune) bool { return c == ',' || unicode.IsSpace(c) }) {
+		if !strings.Contains(id, "/") {
+			id = export.Namespace + "/" + id
+		}
+		long, _ := catalog.SPIFFEID("any", id)
+		switch {
+		case slices.Contains(ids, id):
+		case catalog.ValidateIdentities(id) != nil || strings.Split(long, "/")[4] != export.Namespace:
+			left.keys = append(left.keys, fmt.Sprintf("identity %.80q (expected a service account of this namespace)", id))
+		case len(ids) == catalog.MaxIdentities:
+			left.keys = append(left.keys, fmt.Sprintf("identity %.80q (there are more than %d)", id, catalog.MaxIdentities))
+		default:
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
