@@ -112,6 +112,8 @@ func (w *worker) resolveNode(world *world, p peer, d node) {
 		w.apex(zoneAt, p.local)
 	case nodeVersion:
 		w.version()
+	case nodeXDS:
+		w.xds()
 	case nodeHost:
 		w.an = w.host(headerLen, p.local, w.q.qtype)
 	case nodeService, nodePort, nodeEndpoint:

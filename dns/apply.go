@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/locality"
 )
 
 const (
@@ -176,10 +175,4 @@ func (s *Server) newWorld(c *catalog.Conditions) *world {
 	w.clients = newClients(own, c, &s.cfg, &s.ids)
 	w.localities = slices.Clone(s.ids.names)
 	return w
-}
-
-// sameAnswers reports whether two conditions lead to the same answers: services resolve
-// alike, and clients are in the same places.
-func sameAnswers(a, b *catalog.Conditions) bool {
-	return locality.Equivalent(a, b) && maps.Equal(a.Prefixes, b.Prefixes) && maps.EqualFunc(a.Networks, b.Networks, slices.Equal[[]catalog.ClientPrefix])
 }

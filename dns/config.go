@@ -55,6 +55,9 @@ type Config struct {
 	// Announced are the addresses at which clients reach this server, which the name
 	// server's name leads to, at most one a family; none: the one that a question came to.
 	Announced []netip.Addr
+	// XDS returns the addresses of the name xds.ZONE, which it does not change afterwards;
+	// nil: there is no such name.
+	XDS func() []netip.Addr
 	// TTL of every record, 1 s to 24 h in whole seconds; 0 means [DefaultTTL].
 	TTL time.Duration
 	// TrustedECS are the senders whose EDNS client subnet (RFC 7871) counts.

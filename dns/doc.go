@@ -16,6 +16,7 @@
 //	dns-version.ZONE                               TXT       "1.0.0"
 //	ZONE                                           SOA, NS
 //	ns.dns.ZONE                                    A, AAAA   the announced address of this server
+//	xds.ZONE                                       A, AAAA   the region's replicas, for xDS clients
 //
 // ADDRESS is the endpoint's address with '-' for '.' or ':' (10-1-2-3,
 // fd00--12, with a 0 added where it would begin or end with '-'). It is the SRV

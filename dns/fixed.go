@@ -54,6 +54,22 @@ func (w *worker) host(owner int, local netip.Addr, qtype uint16) (n int) {
 	return n
 }
 
+// maxXDS is how many IPv6 addresses fit into 512 bytes beside the longest question and OPT.
+const maxXDS = 6
+
+// xds answers with the region's replicas. It begins anywhere, since clients take the first
+// one that answers.
+func (w *worker) xds() {
+	all := w.s.cfg.XDS()
+	first := int(w.rand.Uint64() >> 40)
+	for i := range all {
+		if a := all[(first+i)%len(all)]; familyOf(a) == w.q.qtype && w.an < maxXDS {
+			w.out = appendAddress(put16(w.out, ownerAtQ), a, w.s.ttl)
+			w.an++
+		}
+	}
+}
+
 // version answers for dns-version (Multi-Cluster Services DNS 1.0.0, 2.2).
 func (w *worker) version() {
 	if w.q.qtype == typeTXT {

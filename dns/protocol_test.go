@@ -313,6 +313,19 @@ func TestTheNameServerIsWhereItIsAnnounced(t *testing.T) {
 	Case{Qname: ns, Qtype: mdns.TypeAAAA, Ns: []string{soa}}.run(t, s)
 }
 
+func TestOneNameLeadsToAllReplicasThatServeXDS(t *testing.T) {
+	const xds = "xds.clusterset.local."
+	s := newFixture(t).server(func(c *Config) {
+		c.XDS = func() []netip.Addr {
+			return []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("192.0.2.2")}
+		}
+	})
+	Case{Qname: xds, Qtype: mdns.TypeA, Answer: []string{xds + " A 192.0.2.1", xds + " A 192.0.2.2"}}.run(t, s)
+	Case{Qname: xds, Qtype: mdns.TypeAAAA, Answer: []string{xds + " AAAA 2001:db8::1"}}.run(t, s)
+	Case{Qname: xds, Qtype: mdns.TypeTXT, Ns: []string{soa}}.run(t, s)
+	Case{Qname: xds, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}}.run(t, newFixture(t).server())
+}
+
 func TestRFC8914StaleAnswersSaySo(t *testing.T) {
 	f := newFixture(t)
 	f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.ControlPlaneLost}}, epoch)

@@ -83,7 +83,7 @@ func New(cfg Config, cat Catalog) (*Server, error) {
 		limit:      newLimiter(cfg.Rate),
 		index:      newIndex(),
 		tables:     newBudget(),
-		follower:   follow.New(cat, sameAnswers),
+		follower:   follow.New(cat, follow.SameForClients),
 		climb:      map[catalog.ServiceName]time.Time{},
 		ready:      make(chan struct{}),
 	}

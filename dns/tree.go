@@ -16,6 +16,7 @@ const (
 	nodeApex                 // the zone itself
 	nodeVersion              // dns-version
 	nodeHost                 // ns.dns
+	nodeXDS                  // xds
 	nodeService              // a service
 	nodePort                 // one port of a service
 	nodeEndpoint             // one endpoint of a service
@@ -57,6 +58,8 @@ func (s *Server) find(w *world, n names) node {
 		return s.findPinned(w, n)
 	case n.is(k-1, "dns-version") && k == 1:
 		return node{kind: nodeVersion}
+	case n.is(k-1, "xds") && k == 1 && s.cfg.XDS != nil:
+		return node{kind: nodeXDS}
 	case n.is(k-1, "dns") && k == 1:
 		return node{kind: nodeEmpty}
 	case n.is(k-1, "dns") && k == 2 && n.is(0, "ns"):

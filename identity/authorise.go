@@ -32,6 +32,13 @@ func AllowOperator(trustDomain string) Authoriser {
 	})
 }
 
+// AllowWorkload admits the workloads of the trust domain.
+func AllowWorkload(trustDomain string) Authoriser {
+	return allow("a workload of "+trustDomain, func(id ID) bool {
+		return id.Kind == Workload && id.TrustDomain == trustDomain
+	})
+}
+
 // AllowID admits exactly one party.
 func AllowID(want ID) Authoriser {
 	return allow(want.String(), func(id ID) bool { return id == want })

@@ -1,8 +1,10 @@
 // Package follow keeps resolutions current as the catalog changes: it says which services to
-// resolve anew, from what, and when. DNS and the imports of a cluster share it.
+// resolve anew, from what, and when. DNS, xDS and the imports of a cluster share it.
 package follow
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,6 +33,12 @@ type Follower struct {
 // same under two conditions.
 func New(c Catalog, alike func(a, b *catalog.Conditions) bool) *Follower {
 	return &Follower{catalog: c, alike: alike, conditions: c.Conditions()}
+}
+
+// SameForClients reports whether services resolve alike under both conditions, and clients
+// are in the same places.
+func SameForClients(a, b *catalog.Conditions) bool {
+	return locality.Equivalent(a, b) && maps.Equal(a.Prefixes, b.Prefixes) && maps.EqualFunc(a.Networks, b.Networks, slices.Equal[[]catalog.ClientPrefix])
 }
 
 // Conditions are those that services are resolved under. The same pointer means that nothing

@@ -28,8 +28,11 @@ type Options struct {
 	// TLS proves both ends.
 	TLS identity.TLS
 	// Protocols says who may speak each protocol that is served to proven peers.
-	// [Enroll] is served always, and to anyone.
+	// [Enroll] is served to anyone, unless the port is for workloads.
 	Protocols map[string]identity.Authoriser
+	// Workloads makes it a port for other people's programs. They may offer several
+	// protocols, cannot enrol, and one address may connect 100 times a second, 1,000 at once.
+	Workloads bool
 	// Guard closes connections whose peer loses its trust; required.
 	Guard *identity.Guard
 	// Gate may refuse proven peers; nil refuses nobody.
@@ -79,7 +82,7 @@ type Port struct {
 	metrics   *metrics
 
 	connections, handshakes, enrolling *limiter
-	enrolls                            *throttle.Table
+	enrolls, workloads                 *throttle.Table
 	warnings                           *rate.Limiter
 	work                               sync.WaitGroup
 }
@@ -100,7 +103,11 @@ func Listen(opt Options) (*Port, error) {
 		enrolls:     throttle.New(opt.EnrollRate, opt.EnrollBurst, 4096, time.Now),
 		warnings:    rate.NewLimiter(rate.Every(10*time.Second), 10),
 	}
-	p.listeners[Enroll] = newListener(tcp.Addr())
+	if opt.Workloads {
+		p.workloads = throttle.New(100, 1000, 4096, time.Now)
+	} else {
+		p.listeners[Enroll] = newListener(tcp.Addr())
+	}
 	for name := range opt.Protocols {
 		p.listeners[name] = newListener(tcp.Addr())
 	}
@@ -172,7 +179,7 @@ func pause(ctx context.Context, d time.Duration) {
 // take counts the connection and starts its handshake, or drops it.
 func (p *Port) take(ctx context.Context, raw net.Conn) {
 	from := remote(raw.RemoteAddr())
-	if !p.connections.take(from) {
+	if p.opt.Workloads && !p.workloads.Allow(from) || !p.connections.take(from) {
 		p.refuse(raw, "connections")
 		return
 	}
@@ -253,6 +260,9 @@ func (p *Port) admit(t *tls.Conn, release func()) (*Conn, error) {
 // serverConfig adds to the rules of package identity that a client names exactly
 // one protocol, and that enrolment is rationed before it costs a signature.
 func (p *Port) serverConfig() *tls.Config {
+	if p.opt.Workloads {
+		return p.opt.TLS.Server(p.opt.Protocols)
+	}
 	config := p.opt.TLS.Server(p.opt.Protocols, Enroll)
 	pick := config.GetConfigForClient
 	known := slices.Sorted(maps.Keys(p.listeners))

@@ -1,0 +1,184 @@
+package xds
+
+import (
+	"encoding/json"
+	"net"
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/svid"
+)
+
+// DefaultSVID is the folder of a workload's certificate unless it is told another.
+const DefaultSVID = "/run/svid"
+
+// Bootstrap is what a client has to know before it can ask. Nothing of it is secret.
+type Bootstrap struct {
+	TrustDomain string
+	Servers     []*pb.XDSServer
+	// Node is the client's name for people, Locality where it is if its address does not tell.
+	Node     string
+	Locality catalog.Locality
+	// SVID is the folder that "federator svid" writes to.
+	SVID string
+}
+
+// Document is a file's content, to be written as JSON or YAML.
+type Document = map[string]any
+
+// Addresses are those of the servers, each once.
+func (b *Bootstrap) Addresses() (out []string) {
+	for _, s := range b.Servers {
+		if !slices.Contains(out, s.GetAddress()) {
+			out = append(out, s.GetAddress())
+		}
+	}
+	return out
+}
+
+func (b *Bootstrap) files() Document {
+	return Document{
+		"certificate_file": path.Join(b.SVID, svid.CertificateFile), "private_key_file": path.Join(b.SVID, svid.KeyFile),
+		"ca_certificate_file": path.Join(b.SVID, svid.BundleFile),
+		"refresh_interval":    "30s", // the default of 10 minutes is longer than a certificate may live
+	}
+}
+
+// GRPC is the bootstrap of gRPC clients and servers that show their SVID to the replicas.
+//
+// gRPC goes on to the next server of the list only while it lacks a resource (gRFC A71). One
+// that has all would wait for its lost replica for ever, so the first servers are a name that
+// leads to all replicas.
+func (b *Bootstrap) GRPC() Document {
+	return b.grpc(Document{"type": "tls", "config": b.files()}, append(b.sharedTargets(), b.Addresses()...)...)
+}
+
+// GRPCByRelay is the bootstrap of those that ask a relay on their machine.
+func (b *Bootstrap) GRPCByRelay(relay netip.AddrPort) Document {
+	return b.grpc(Document{"type": "insecure"}, relay.String())
+}
+
+func (b *Bootstrap) grpc(credentials Document, targets ...string) Document {
+	var servers []Document
+	for _, target := range targets {
+		servers = append(servers, Document{"server_uri": target, "channel_creds": []Document{credentials}, "server_features": []string{"xds_v3"}})
+	}
+	return Document{
+		"node":                                   Document{"id": b.Node, "locality": b.Locality},
+		"xds_servers":                            servers,
+		"certificate_providers":                  Document{certificateProvider: Document{"plugin_name": "file_watcher", "config": b.files()}},
+		"server_listener_resource_name_template": serverPrefix + "%s",
+	}
+}
+
+// sharedTargets name all replicas at once, by the DNS server of each. There are none if their
+// ports differ.
+func (b *Bootstrap) sharedTargets() (targets []string) {
+	ports := map[string]bool{}
+	for _, s := range b.Servers {
+		_, port, _ := net.SplitHostPort(s.GetAddress())
+		ports[port] = true
+		if target := "dns://" + s.GetDnsAddress() + "/" + s.GetSharedName() + ":" + port; s.GetSharedName() != "" && !slices.Contains(targets, target) {
+			targets = append(targets, target)
+		}
+	}
+	if len(ports) > 1 {
+		return nil
+	}
+	return targets
+}
+
+// Roams reports whether a running client of [Bootstrap.GRPC] finds the other replicas.
+func (b *Bootstrap) Roams() bool { return len(b.Addresses()) == 1 || len(b.sharedTargets()) > 0 }
+
+// Envoy is the bootstrap of an Envoy; admin is zero for no admin port.
+func (b *Bootstrap) Envoy(p Proxy, admin netip.AddrPort) Document {
+	replicas := b.replicasCluster(p.Secrets)
+	clusters := []json.RawMessage{envoyJSON(replicas)}
+	for _, at := range inOrder(p.Serve) {
+		program := staticCluster(serverPrefix+at.String(), p.Serve[at].String())
+		program.CircuitBreakers = noBreakers()
+		clusters = append(clusters, envoyJSON(program))
+	}
+	out := Document{
+		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{metadataKey: p}},
+		"dynamic_resources": Document{
+			"ads_config": Document{
+				"api_type": "DELTA_GRPC", "set_node_on_first_message_only": true,
+				"grpc_services": []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}},
+			},
+			"cds_config": envoyJSON(overADS()), "lds_config": envoyJSON(overADS()),
+		},
+		"static_resources": Document{"clusters": clusters},
+	}
+	if admin.IsValid() {
+		out["admin"] = Document{"address": envoyJSON(socketAt(admin))}
+	}
+	return out
+}
+
+// replicasCluster pings, so that Envoy does not listen to a replica whose machine is gone.
+func (b *Bootstrap) replicasCluster(secrets string) *clusterv3.Cluster {
+	c := staticCluster("federator", b.Addresses()...)
+	c.TransportSocket = envoyClientTLS(secrets, []string{"spiffe://" + b.TrustDomain + "/federator/*"})
+	c.TypedExtensionProtocolOptions = speaking(&httpv3.HttpProtocolOptions{UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{
+		ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{
+			Http2ProtocolOptions: &corev3.Http2ProtocolOptions{ConnectionKeepalive: &corev3.KeepaliveSettings{Interval: durationpb.New(10 * time.Second), Timeout: durationpb.New(5 * time.Second)}},
+		}},
+	}})
+	return c
+}
+
+func staticCluster(name string, addresses ...string) *clusterv3.Cluster {
+	all := &endpointv3.LocalityLbEndpoints{}
+	c := &clusterv3.Cluster{
+		Name: name, ConnectTimeout: durationpb.New(connectTimeout),
+		LoadAssignment: &endpointv3.ClusterLoadAssignment{ClusterName: name, Endpoints: []*endpointv3.LocalityLbEndpoints{all}},
+	}
+	for _, address := range addresses {
+		host, written, _ := net.SplitHostPort(address)
+		port, _ := strconv.ParseUint(written, 10, 16)
+		if net.ParseIP(host) == nil {
+			c.ClusterDiscoveryType, c.DnsLookupFamily = &clusterv3.Cluster_Type{Type: clusterv3.Cluster_STRICT_DNS}, clusterv3.Cluster_ALL
+		}
+		all.LbEndpoints = append(all.LbEndpoints, &endpointv3.LbEndpoint{
+			HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{Address: socket(host, uint16(port))}},
+		})
+	}
+	return c
+}
+
+const svidSecret, bundleSecret = "svid", "bundle"
+
+func secretFile(name string) string { return "envoy-" + name + ".json" }
+
+// EnvoySecrets returns, by file name, the SDS resources that lead Envoy to the SVID's files.
+// They belong into [Proxy.Secrets], and hold paths only.
+func (b *Bootstrap) EnvoySecrets() map[string][]byte {
+	file := func(name string) *corev3.DataSource {
+		return &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: path.Join(b.SVID, name)}}
+	}
+	folder := &corev3.WatchedDirectory{Path: b.SVID}
+	out := map[string][]byte{}
+	for _, s := range []*tlsv3.Secret{
+		{Name: svidSecret, Type: &tlsv3.Secret_TlsCertificate{TlsCertificate: &tlsv3.TlsCertificate{CertificateChain: file(svid.CertificateFile), PrivateKey: file(svid.KeyFile), WatchedDirectory: folder}}},
+		{Name: bundleSecret, Type: &tlsv3.Secret_ValidationContext{ValidationContext: &tlsv3.CertificateValidationContext{TrustedCa: file(svid.BundleFile), WatchedDirectory: folder}}},
+	} {
+		out[secretFile(s.GetName())] = append(envoyJSON(&discoveryv3.DiscoveryResponse{Resources: []*anypb.Any{pack(s)}}), '\n')
+	}
+	return out
+}

@@ -1,0 +1,138 @@
+package xds
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// cache holds the resources that somebody watches, and no others.
+type cache struct {
+	mu      sync.Mutex
+	entries map[key]*entry
+	byTopic map[topic]map[*entry]bool
+}
+
+type key struct {
+	kind           kind
+	name, audience string
+}
+
+// entry is what one name stands for, to one audience.
+type entry struct {
+	key
+	recipe   recipe
+	watchers map[*inbox]bool // guarded by cache.mu
+	fresh    atomic.Bool
+
+	mu        sync.Mutex
+	resources []*resource
+}
+
+// get builds the resources if they are stale. A change during the build makes them stale
+// again, and wakes the watchers again.
+func (e *entry) get() []*resource {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.fresh.Swap(true) && e.recipe.build != nil {
+		e.resources = e.recipe.build()
+	}
+	return e.resources
+}
+
+func newCache() *cache {
+	return &cache{entries: map[key]*entry{}, byTopic: map[topic]map[*entry]bool{}}
+}
+
+// watch tells the inbox whenever the name's entry is stale, until unwatch.
+func (c *cache) watch(k kind, name string, r recipe, to *inbox) *entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	id := key{k, name, r.audience}
+	e := c.entries[id]
+	if e == nil {
+		e = &entry{key: id, recipe: r, watchers: map[*inbox]bool{}}
+		c.entries[id] = e
+		for _, t := range r.topics {
+			if c.byTopic[t] == nil {
+				c.byTopic[t] = map[*entry]bool{}
+			}
+			c.byTopic[t][e] = true
+		}
+	}
+	e.watchers[to] = true
+	return e
+}
+
+func (c *cache) unwatch(e *entry, to *inbox) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	to.forget(e.kind, e.name)
+	if delete(e.watchers, to); len(e.watchers) > 0 {
+		return
+	}
+	delete(c.entries, e.key)
+	for _, t := range e.recipe.topics {
+		if delete(c.byTopic[t], e); len(c.byTopic[t]) == 0 {
+			delete(c.byTopic, t)
+		}
+	}
+}
+
+// invalidate marks what depends on the topics.
+func (c *cache) invalidate(topics map[topic]bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	woken := map[*inbox]bool{}
+	for t := range topics {
+		for e := range c.byTopic[t] {
+			e.fresh.Store(false)
+			for to := range e.watchers {
+				to.note(e.kind, e.name)
+				woken[to] = true
+			}
+		}
+	}
+	for to := range woken { // last, so that one change is one response of each kind
+		to.wake()
+	}
+}
+
+// inbox collects the names that a client has to look at. It never holds more than the client
+// watches, however slow that is.
+type inbox struct {
+	ready chan struct{}
+	mu    sync.Mutex
+	names [kinds]map[string]bool
+}
+
+func newInbox() *inbox { return &inbox{ready: make(chan struct{}, 1)} }
+
+func (in *inbox) note(k kind, name string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.names[k] == nil {
+		in.names[k] = map[string]bool{}
+	}
+	in.names[k][name] = true
+}
+
+func (in *inbox) forget(k kind, name string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	delete(in.names[k], name)
+}
+
+func (in *inbox) wake() {
+	select {
+	case in.ready <- struct{}{}:
+	default:
+	}
+}
+
+func (in *inbox) take(k kind) map[string]bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	names := in.names[k]
+	in.names[k] = nil
+	return names
+}

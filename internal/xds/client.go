@@ -1,0 +1,283 @@
+package xds
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// client is one stream. Several may have the same node: gRPC opens one for each target.
+type client struct {
+	server *Server
+	number uint64
+	from   netip.AddrPort
+	since  time.Time
+	delta  bool
+	inbox  *inbox
+
+	mu sync.Mutex
+	audience
+	node, userAgent string
+	says            catalog.Locality    // in its bootstrap
+	printed         bool                // its bootstrap is one of ours for Envoy
+	placedUnder     *catalog.Conditions // nil before its first request
+	placedBy        string
+	subscriptions   [kinds]subscription
+	charged         int // see [quota]
+	closed          bool
+}
+
+// request is one message, in terms that both protocols share.
+type request struct {
+	node   *corev3.Node
+	url    string
+	nonce  uint64
+	reason string // of a refusal
+	// names are all that the client watches, or with delta those that it adds.
+	names, dropped []string
+	versions       map[string]string // what a delta client holds from an earlier stream
+}
+
+// handle takes a request. routine means that it was the reply to a response and no more.
+func (c *client) handle(r request) (routine bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.placedUnder == nil {
+		if err := c.introduce(r.node); err != nil {
+			return false, err
+		}
+	}
+	k, served := kindOf(r.url)
+	if !served || c.closed { // an error would end the kinds that work
+		return false, nil
+	}
+	if err := r.withinBounds(); err != nil {
+		return false, err
+	}
+	s := &c.subscriptions[k]
+	expected := s.reply(r.nonce, r.reason)
+	if expected && r.reason != "" {
+		c.server.refused(c, k, r.reason)
+	}
+	added, dropped := c.difference(k, r)
+	if len(added)+len(dropped) == 0 {
+		s.asked = true
+		return expected, nil
+	}
+	defer c.inbox.wake()
+	return false, c.subscribe(k, added, dropped, r.versions)
+}
+
+// introduce reads the node, which only the first request must have.
+func (c *client) introduce(node *corev3.Node) (err error) {
+	version := node.GetUserAgentVersion()
+	if v := node.GetUserAgentBuildVersion().GetVersion(); v != nil {
+		version = fmt.Sprintf("%d.%d.%d", v.GetMajorNumber(), v.GetMinorNumber(), v.GetPatch())
+	}
+	c.node, c.userAgent = clip(node.GetId(), 128), clip(strings.TrimSpace(node.GetUserAgentName()+" "+version), 80)
+	c.nodeJS = strings.HasPrefix(c.userAgent, "gRPC Node")
+	c.says = catalog.Locality{Region: clip(node.GetLocality().GetRegion(), 64), Zone: clip(node.GetLocality().GetZone(), 64)}
+	said := node.GetMetadata().GetFields()[metadataKey]
+	if c.printed = said != nil; c.printed || node.GetUserAgentName() == "envoy" {
+		if c.proxy, err = readProxy(said); err != nil {
+			return status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator xds bootstrap --envoy\" writes it", metadataKey, err)
+		}
+	}
+	c.locate()
+	return nil
+}
+
+// clip copies the first characters of a client's text.
+func clip(s string, most int) string { return fmt.Sprintf("%.*s", most, s) }
+
+// locate places the client as DNS would, else where it says that it is, else in the
+// replica's region. Its endpoints follow when that changes.
+func (c *client) locate() {
+	cond, before := c.view.follower.Conditions(), c.place
+	if cond == c.placedUnder {
+		return
+	}
+	c.placedUnder = cond
+	_, known := cond.Reach[c.says.Region]
+	switch at, network, _ := cond.Place(c.address, c.server.Self.Cluster); {
+	case network.IsValid():
+		c.place, c.placedBy = at, "address"
+	case slices.Contains(cond.Localities, c.says):
+		c.place, c.placedBy = c.says, "bootstrap"
+	case known: // zones in which nothing is resolve alike
+		c.place, c.placedBy = catalog.Locality{Region: c.says.Region}, "bootstrap"
+	default: // without the zone: it is chance which replica a client gets
+		c.place, c.placedBy = catalog.Locality{Region: c.server.Self.Region}, "replica"
+	}
+	if c.place == before {
+		return
+	}
+	for name, old := range c.subscriptions[eds].watched {
+		c.server.cache.unwatch(old, c.inbox)
+		c.watch(eds, name)
+	}
+}
+
+func (c *client) watch(k kind, name string) {
+	c.subscriptions[k].watched[name] = c.server.cache.watch(k, name, c.recipe(k, name), c.inbox)
+	c.inbox.note(k, name)
+}
+
+// difference returns the names that a request adds and drops.
+func (c *client) difference(k kind, r request) (added, dropped []string) {
+	s := &c.subscriptions[k]
+	// gRPC has no wildcards, and Java sends empty requests for kinds that it does not watch.
+	if s.named = s.named || len(r.names) > 0; !s.named && k.complete() && c.proxy != nil && (!c.delta || !s.asked) {
+		r.names = []string{wildcard}
+	}
+	if c.delta {
+		return r.names, r.dropped
+	}
+	wanted := make(map[string]bool, len(r.names))
+	for _, name := range r.names {
+		if !wanted[name] && (s.watched[name] == nil || !s.asked) {
+			added = append(added, name)
+		}
+		wanted[name] = true
+	}
+	for name := range s.watched {
+		if !wanted[name] {
+			dropped = append(dropped, name)
+		}
+	}
+	return added, dropped
+}
+
+// subscribe changes what the client watches. It gets word of every name that it adds, whatever
+// version it says that it has: Envoy's clusters wait for that after a reconnect.
+func (c *client) subscribe(k kind, added, dropped []string, versions map[string]string) error {
+	s := &c.subscriptions[k]
+	for _, name := range dropped {
+		if e := s.watched[name]; e != nil {
+			c.server.cache.unwatch(e, c.inbox)
+			delete(s.watched, name)
+			s.drop(name)
+		}
+		if k.complete() && s.watched[wildcard] != nil { // which may or may not cover it
+			s.held[name], s.owed = holding{}, true
+		}
+	}
+	if err := c.charge(weight(k) * len(added)); err != nil {
+		return err
+	}
+	for _, name := range added {
+		c.watch(k, name)
+		if s.owed = true; name != wildcard {
+			s.held[name] = holding{}
+		}
+	}
+	if !s.asked && k.complete() {
+		for name, version := range versions {
+			s.held[name] = holding{version: version}
+		}
+	}
+	s.asked = true
+	// An Envoy whose clusters were warming when it reconnected may not ask for clusters
+	// again (envoyproxy/envoy#34334).
+	if k == eds && c.printed && !c.subscriptions[cds].asked {
+		c.watch(cds, wildcard)
+	}
+	return nil
+}
+
+// due returns what the client has to be sent now.
+func (c *client) due() (out []response, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.placedUnder == nil {
+		return nil, nil
+	}
+	c.locate()
+	for k := range kinds {
+		if stale := c.inbox.take(k); len(stale) > 0 || c.subscriptions[k].owed {
+			out = append(out, c.responses(k, stale)...)
+		}
+	}
+	return out, c.charge(0)
+}
+
+func (c *client) responses(k kind, stale map[string]bool) (out []response) {
+	s := &c.subscriptions[k]
+	var all, changed []*resource
+	var removed []string
+	if k.complete() {
+		all, changed, removed = s.compareAll()
+	} else {
+		changed, removed = s.compare(stale)
+	}
+	for _, name := range removed {
+		s.drop(name)
+	}
+	if k == cds && c.proxy != nil {
+		c.warm(changed)
+	}
+	switch {
+	case len(changed)+len(removed) == 0 && !s.owed:
+		return nil
+	case k.complete() && !c.delta:
+		return []response{s.respond(k, all, nil)}
+	}
+	for len(out) == 0 || len(changed) > 0 {
+		n := fitting(changed)
+		out = append(out, s.respond(k, changed[:n], removed))
+		changed, removed = changed[n:], nil
+	}
+	return out
+}
+
+// warm sends the endpoints of changed clusters again. Envoy does not use such a cluster before
+// they have come, even if they are the same.
+func (c *client) warm(clusters []*resource) {
+	s := &c.subscriptions[eds]
+	for _, r := range clusters {
+		if s.watched[r.name] != nil {
+			s.held[r.name] = holding{}
+			c.inbox.note(eds, r.name)
+		}
+	}
+}
+
+// charge has the quota count what the client watches, and so much more.
+func (c *client) charge(more int) error {
+	cost := streamWeight + more
+	for k := range kinds {
+		cost += weight(k) * max(len(c.subscriptions[k].watched), len(c.subscriptions[k].held))
+	}
+	if err := c.server.quota.take(c.identity, cost-c.charged); err != nil {
+		return err
+	}
+	c.charged = cost
+	return nil
+}
+
+func (c *client) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	for k := range kinds {
+		for _, e := range c.subscriptions[k].watched {
+			c.server.cache.unwatch(e, c.inbox)
+		}
+		clear(c.subscriptions[k].watched)
+	}
+	_ = c.server.quota.take(c.identity, -c.charged) // giving back cannot fail
+}
+
+func (c *client) id() string { return fmt.Sprintf("%s/%d", c.server.Self.Name, c.number) }
+
+func oldestFirst(a, b *client) int { return cmp.Compare(a.number, b.number) }

@@ -1,0 +1,180 @@
+package xds
+
+import (
+	"maps"
+	"net/http"
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
+	hostsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/host/previous_hosts/v3"
+	prioritiesv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/priority/previous_priorities/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+const (
+	// httpName names Envoy's HTTP listener and its routes.
+	httpName = "services"
+	// connectAttempts is how many endpoints Envoy tries for one request or connection.
+	connectAttempts = 6
+	connectTimeout  = 2 * time.Second
+)
+
+func (o *outline) envoyCluster(p catalog.Port, secrets string) *clusterv3.Cluster {
+	c := edsCluster(o.cluster(p))
+	c.ConnectTimeout = durationpb.New(connectTimeout)
+	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{
+		LocalityConfigSpecifier: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig_{LocalityWeightedLbConfig: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig{}},
+		HealthyPanicThreshold:   &typev3.Percent{Value: 1}, // ejected endpoints are tried when no other is left
+	}
+	// Envoy, unlike gRPC, keeps choosing an endpoint that takes no connection. This makes it
+	// fail over while no replica tells it to. What an endpoint answers does not count.
+	never := wrapperspb.UInt32(0)
+	c.OutlierDetection = &clusterv3.OutlierDetection{
+		SplitExternalLocalOriginErrors: true, ConsecutiveLocalOriginFailure: wrapperspb.UInt32(2),
+		EnforcingConsecutive_5Xx: never, EnforcingSuccessRate: never, EnforcingLocalOriginSuccessRate: never,
+		MaxEjectionPercent: wrapperspb.UInt32(100),
+		Interval:           durationpb.New(2 * time.Second), BaseEjectionTime: durationpb.New(4 * time.Second), MaxEjectionTime: durationpb.New(30 * time.Second),
+	}
+	c.TypedExtensionProtocolOptions = speaking(&httpv3.HttpProtocolOptions{UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_UseDownstreamProtocolConfig{
+		UseDownstreamProtocolConfig: &httpv3.HttpProtocolOptions_UseDownstreamHttpConfig{HttpProtocolOptions: &corev3.Http1ProtocolOptions{}, Http2ProtocolOptions: &corev3.Http2ProtocolOptions{}},
+	}})
+	if o.mtls.Covers(p) {
+		c.TransportSocket = envoyClientTLS(secrets, o.servers)
+	}
+	return c
+}
+
+func speaking(o *httpv3.HttpProtocolOptions) map[string]*anypb.Any {
+	return map[string]*anypb.Any{string(o.ProtoReflect().Descriptor().FullName()): pack(o)}
+}
+
+// envoyClientTLS resumes no session, which would outlive a certificate.
+func envoyClientTLS(secrets string, servers []string) *corev3.TransportSocket {
+	return overTLS(&tlsv3.UpstreamTlsContext{CommonTlsContext: envoyTLS(secrets, servers), MaxSessionKeys: wrapperspb.UInt32(0)})
+}
+
+// envoyTLS shows the SVID and accepts the peers. Envoy follows a renewal only of files that an
+// SDS resource names; those resources are in the folder secrets.
+func envoyTLS(secrets string, peers []string) *tlsv3.CommonTlsContext {
+	secret := func(name string) *tlsv3.SdsSecretConfig {
+		return &tlsv3.SdsSecretConfig{Name: name, SdsConfig: &corev3.ConfigSource{
+			ConfigSourceSpecifier: &corev3.ConfigSource_PathConfigSource{PathConfigSource: &corev3.PathConfigSource{Path: path.Join(secrets, secretFile(name))}},
+		}}
+	}
+	return &tlsv3.CommonTlsContext{
+		TlsParams:                      &tlsv3.TlsParameters{TlsMaximumProtocolVersion: tlsv3.TlsParameters_TLSv1_3},
+		TlsCertificateSdsSecretConfigs: []*tlsv3.SdsSecretConfig{secret(svidSecret)},
+		ValidationContextType: &tlsv3.CommonTlsContext_CombinedValidationContext{CombinedValidationContext: &tlsv3.CommonTlsContext_CombinedCertificateValidationContext{
+			DefaultValidationContext: accepting(peers), ValidationContextSdsSecretConfig: secret(bundleSecret),
+		}},
+	}
+}
+
+// envoyListener does not share its port: a second Envoy there would get half of the
+// connections, under another identity.
+func envoyListener(name string, at netip.AddrPort, chains []*listenerv3.FilterChain) *resource {
+	return encode(name, &listenerv3.Listener{Name: name, Address: socketAt(at), EnableReusePort: wrapperspb.Bool(false), FilterChains: chains})
+}
+
+func envoyHTTPListener(at netip.AddrPort) *resource {
+	return envoyListener(httpName, at, chain(&hcmv3.HttpConnectionManager{
+		StatPrefix: httpName, RouteSpecifier: routesByName(httpName), HttpFilters: []*hcmv3.HttpFilter{router()},
+		StripTrailingHostDot: true, StreamIdleTimeout: durationpb.New(0),
+		UpgradeConfigs: []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: "websocket"}},
+	}, nil))
+}
+
+func tcpProxy(cluster string) *tcpv3.TcpProxy {
+	return &tcpv3.TcpProxy{StatPrefix: cluster, ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: cluster}, MaxConnectAttempts: wrapperspb.UInt32(connectAttempts)}
+}
+
+// envoyServerListener stands before a program that speaks no TLS. The bootstrap has the way
+// to that program, as a cluster of the listener's name.
+func envoyServerListener(at netip.AddrPort, secrets string, callers []string) *resource {
+	var tls *corev3.TransportSocket
+	if callers != nil {
+		common := envoyTLS(secrets, callers)
+		common.AlpnProtocols = []string{"http/1.1", "h2"} // gRPC demands h2, and offers nothing else
+		tls = overTLS(&tlsv3.DownstreamTlsContext{
+			CommonTlsContext: common, RequireClientCertificate: wrapperspb.Bool(true), DisableStatefulSessionResumption: true,
+			SessionTicketKeysType: &tlsv3.DownstreamTlsContext_DisableStatelessSessionResumption{DisableStatelessSessionResumption: true},
+		})
+	}
+	name := serverPrefix + at.String()
+	return envoyListener(name, at, chain(tcpProxy(name), tls))
+}
+
+const noSuchHost = "federator: expected a host NAME.NAMESPACE[:PORT] of a service; see \"federator services\", and --service in the bootstrap of this Envoy\n"
+
+func envoyRoutes(services []*service, zone string) *routev3.RouteConfiguration {
+	config := forAnyHost(httpName, &routev3.Route{Match: anyPath(), Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{
+		Status: http.StatusNotFound, Body: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: noSuchHost}},
+	}}})
+	retry := retryUnsent()
+	for _, s := range services {
+		domains := s.domains(zone)
+		for _, cluster := range slices.Sorted(maps.Keys(domains)) {
+			action := toCluster(cluster)
+			action.Timeout, action.RetryPolicy = durationpb.New(0), retry // deadlines are the caller's
+			config.VirtualHosts = append(config.VirtualHosts, &routev3.VirtualHost{
+				Name: cluster, Domains: domains[cluster], Routes: []*routev3.Route{{Match: anyPath(), Action: &routev3.Route_Route{Route: action}}},
+			})
+		}
+	}
+	return config
+}
+
+// domains returns the host names that lead to each cluster of the service.
+func (o *outline) domains(zone string) map[string][]string {
+	suffixes := map[string]string{"": ""} // by port
+	for _, p := range o.ports {
+		suffixes[number(p)] = ":" + number(p)
+	}
+	if o.mtls != nil {
+		for from := range o.mtls.Redirect {
+			suffixes[strconv.Itoa(int(from))] = ":" + strconv.Itoa(int(from))
+		}
+	}
+	domains := map[string][]string{}
+	for _, port := range slices.Sorted(maps.Keys(suffixes)) {
+		suffix := suffixes[port]
+		if port == "" && suffixes["80"] != "" { // which HTTP clients leave out
+			port = "80"
+		}
+		if cluster, ok := o.route(port, "http"); ok {
+			domains[cluster] = append(domains[cluster], o.host()+suffix, o.host()+".svc."+zone+suffix)
+		}
+	}
+	return domains
+}
+
+// retryUnsent takes a request that no server has seen to the next priority, as gRPC does by
+// itself. Nothing is ever done twice.
+func retryUnsent() *routev3.RetryPolicy {
+	return &routev3.RetryPolicy{
+		RetryOn: "connect-failure,refused-stream,reset-before-request", NumRetries: wrapperspb.UInt32(connectAttempts - 1),
+		RetryPriority: &routev3.RetryPolicy_RetryPriority{
+			Name: "priorities", ConfigType: &routev3.RetryPolicy_RetryPriority_TypedConfig{TypedConfig: pack(&prioritiesv3.PreviousPrioritiesConfig{UpdateFrequency: 1})},
+		},
+		RetryHostPredicate: []*routev3.RetryPolicy_RetryHostPredicate{{
+			Name: "hosts", ConfigType: &routev3.RetryPolicy_RetryHostPredicate_TypedConfig{TypedConfig: pack(&hostsv3.PreviousHostsPredicate{})},
+		}},
+		HostSelectionRetryMaxAttempts: connectAttempts,
+	}
+}

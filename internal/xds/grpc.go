@@ -1,0 +1,148 @@
+package xds
+
+import (
+	"math"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	rbacfilterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+const (
+	// certificateProvider is the name under which a gRPC bootstrap lists the SVID's files.
+	certificateProvider = "svid"
+	callersFilter       = "callers"
+)
+
+// grpcClientListener sends all calls to one cluster.
+//
+// grpc-go fails calls for a moment when a route changes to a cluster that is new to it. So the
+// clients of a port in the clear also know the ports with mTLS, by routes that no call reaches,
+// and a redirect finds them connected.
+func (o *outline) grpcClientListener(name, cluster string) *listenerv3.Listener {
+	to := func(cluster string) *routev3.Route {
+		return &routev3.Route{Match: anyPath(), Action: &routev3.Route_Route{Route: toCluster(cluster)}}
+	}
+	routes := []*routev3.Route{to(cluster)}
+	own, _ := o.first(func(p catalog.Port) bool { return o.cluster(p) == cluster })
+	for _, p := range o.ports {
+		if o.mtls.Covers(p) && !o.mtls.Covers(own) {
+			routes = append(routes, to(o.cluster(p)))
+		}
+	}
+	return &listenerv3.Listener{Name: name, ApiListener: &listenerv3.ApiListener{ApiListener: pack(&hcmv3.HttpConnectionManager{
+		StatPrefix:     "client",
+		RouteSpecifier: &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: forAnyHost(name, routes...)},
+		HttpFilters:    []*hcmv3.HttpFilter{router()},
+	})}}
+}
+
+func anyPath() *routev3.RouteMatch {
+	return &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: "/"}}
+}
+
+func toCluster(name string) *routev3.RouteAction {
+	return &routev3.RouteAction{ClusterSpecifier: &routev3.RouteAction_Cluster{Cluster: name}}
+}
+
+func forAnyHost(name string, routes ...*routev3.Route) *routev3.RouteConfiguration {
+	return &routev3.RouteConfiguration{Name: name, VirtualHosts: []*routev3.VirtualHost{{Name: name, Domains: []string{"*"}, Routes: routes}}}
+}
+
+// edsCluster is what the clusters of all clients have in common.
+func edsCluster(name string) *clusterv3.Cluster {
+	return &clusterv3.Cluster{
+		Name:                 name,
+		ClusterDiscoveryType: &clusterv3.Cluster_Type{Type: clusterv3.Cluster_EDS},
+		EdsClusterConfig:     &clusterv3.Cluster_EdsClusterConfig{EdsConfig: overADS()},
+		CircuitBreakers:      noBreakers(),
+	}
+}
+
+// noBreakers lifts limits that nobody asked for: by default the 1,025th call at a time fails.
+func noBreakers() *clusterv3.CircuitBreakers {
+	most := wrapperspb.UInt32(math.MaxInt32)
+	return &clusterv3.CircuitBreakers{Thresholds: []*clusterv3.CircuitBreakers_Thresholds{{MaxConnections: most, MaxPendingRequests: most, MaxRequests: most, MaxRetries: most}}}
+}
+
+func (o *outline) grpcCluster(p catalog.Port) *clusterv3.Cluster {
+	c := edsCluster(o.cluster(p))
+	if o.mtls.Covers(p) {
+		c.TransportSocket = overTLS(&tlsv3.UpstreamTlsContext{CommonTlsContext: grpcTLS(o.servers)})
+	}
+	return c
+}
+
+// grpcTLS shows the SVID and accepts the peers. A server must name none (gRFC A29).
+func grpcTLS(peers []string) *tlsv3.CommonTlsContext {
+	files := &tlsv3.CertificateProviderPluginInstance{InstanceName: certificateProvider}
+	validation := accepting(peers)
+	validation.CaCertificateProviderInstance = files
+	for _, id := range peers {
+		//lint:ignore SA1019 Go, Java, C++ and Node read this field only, and accept any identity without it.
+		validation.MatchSubjectAltNames = append(validation.MatchSubjectAltNames, matcher(id))
+	}
+	return &tlsv3.CommonTlsContext{
+		TlsCertificateProviderInstance: files,
+		ValidationContextType:          &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: validation},
+	}
+}
+
+func accepting(peers []string) *tlsv3.CertificateValidationContext {
+	v := &tlsv3.CertificateValidationContext{}
+	for _, id := range peers {
+		v.MatchTypedSubjectAltNames = append(v.MatchTypedSubjectAltNames, &tlsv3.SubjectAltNameMatcher{SanType: tlsv3.SubjectAltNameMatcher_URI, Matcher: matcher(id)})
+	}
+	return v
+}
+
+// grpcServerListener is for a server at an address, which is spelt as the server asked for it
+// (gRFC A36). Any change of it drains the server's connections, so the callers are in its
+// routes. Those given here count where a server ignores that.
+//
+// The filter is there also when every workload may call: a server that was not given xDS
+// credentials ignores the TLS part, and would serve everybody in the clear. It is not
+// optional, so that a server which cannot enforce it says so.
+func grpcServerListener(name string, at *corev3.Address, mtls bool, callers []string) *listenerv3.Listener {
+	manager := &hcmv3.HttpConnectionManager{
+		StatPrefix:     "server",
+		RouteSpecifier: &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: grpcServerRoutes(name, nil)},
+		HttpFilters:    []*hcmv3.HttpFilter{router()},
+	}
+	var tls *corev3.TransportSocket
+	if mtls {
+		manager.RouteSpecifier = routesByName(name)
+		manager.HttpFilters = []*hcmv3.HttpFilter{httpFilter(callersFilter, allowing(callers)), router()}
+		tls = overTLS(&tlsv3.DownstreamTlsContext{CommonTlsContext: grpcTLS(nil), RequireClientCertificate: wrapperspb.Bool(true)})
+	}
+	return &listenerv3.Listener{Name: name, Address: at, TrafficDirection: corev3.TrafficDirection_INBOUND, FilterChains: chain(manager, tls)}
+}
+
+func grpcServerRoutes(name string, callers []string) *routev3.RouteConfiguration {
+	route := &routev3.Route{Match: anyPath(), Action: &routev3.Route_NonForwardingAction{NonForwardingAction: &routev3.NonForwardingAction{}}}
+	if callers != nil {
+		route.TypedPerFilterConfig = map[string]*anypb.Any{callersFilter: pack(&rbacfilterv3.RBACPerRoute{Rbac: allowing(callers)})}
+	}
+	return forAnyHost(name, route)
+}
+
+// allowing lets the callers in and nobody else.
+func allowing(callers []string) *rbacfilterv3.RBAC {
+	rules := &rbacv3.RBAC{Action: rbacv3.RBAC_ALLOW, Policies: map[string]*rbacv3.Policy{}}
+	for _, id := range callers {
+		rules.Policies[id] = &rbacv3.Policy{
+			Permissions: []*rbacv3.Permission{{Rule: &rbacv3.Permission_Any{Any: true}}},
+			Principals:  []*rbacv3.Principal{{Identifier: &rbacv3.Principal_Authenticated_{Authenticated: &rbacv3.Principal_Authenticated{PrincipalName: matcher(id)}}}},
+		}
+	}
+	return &rbacfilterv3.RBAC{Rules: rules}
+}

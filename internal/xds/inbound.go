@@ -1,0 +1,84 @@
+package xds
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// inbound is an mTLS policy as servers see it. A server names only the address that it
+// listens on, so the policy has to recognise it.
+type inbound struct {
+	servers catalog.Servers
+	// addresses recognise a server that runs with the wrong identity, which must not be
+	// told to serve in the clear.
+	addresses map[netip.AddrPort]bool
+	callers   []string // SPIFFE IDs; a * at the end stands for any rest
+}
+
+// newInbound prepares a policy; s is nil if its service is not exported.
+func newInbound(policy *catalog.MTLS, s *catalog.Service, trustDomain string) *inbound {
+	if s == nil {
+		s = &catalog.Service{}
+	}
+	in := &inbound{servers: policy.ServersOf(s, trustDomain), addresses: map[netip.AddrPort]bool{}}
+	for _, b := range s.Backends {
+		for _, p := range b.Set.Ports {
+			for i := 0; policy.Covers(p) && i < len(b.Set.Endpoints); i++ {
+				e := &b.Set.Endpoints[i]
+				in.addresses[netip.AddrPortFrom(e.Address, e.PortNumber(p))] = true
+			}
+		}
+	}
+	for _, written := range policy.Callers {
+		id, _ := catalog.SPIFFEID(trustDomain, written)
+		in.callers = append(in.callers, id)
+	}
+	if len(in.callers) == 0 {
+		in.callers = everyWorkload(trustDomain)
+	}
+	return in
+}
+
+func (in *inbound) concerns(id string, at netip.AddrPort) bool {
+	return in.addresses[at] || slices.Contains(in.servers.Identities, id) && slices.Contains(in.servers.Ports, at.Port())
+}
+
+func everyWorkload(trustDomain string) []string { return []string{"spiffe://" + trustDomain + "/ns/*"} }
+
+// orNobody puts IDs in order. In place of none it returns one that is never signed.
+func orNobody(ids []string, trustDomain string) []string {
+	if len(ids) == 0 {
+		return []string{"spiffe://" + trustDomain + "/nobody"}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// both returns the callers that two lists allow.
+func both(a, b []string) (out []string) {
+	for _, pair := range [][2][]string{{a, b}, {b, a}} {
+		for _, caller := range pair[0] {
+			if slices.ContainsFunc(pair[1], func(other string) bool { return includes(other, caller) }) {
+				out = append(out, caller)
+			}
+		}
+	}
+	return out
+}
+
+func includes(pattern, name string) bool {
+	prefix, open := strings.CutSuffix(pattern, "*")
+	return pattern == name || open && strings.HasPrefix(name, prefix)
+}
+
+func matcher(id string) *matcherv3.StringMatcher {
+	if prefix, open := strings.CutSuffix(id, "*"); open {
+		return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: prefix}}
+	}
+	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: id}}
+}

@@ -1,0 +1,62 @@
+package xds
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Why the server ends a stream.
+const (
+	droppedLimit   = "limit"
+	droppedInvalid = "invalid"
+	droppedSlow    = "slow"
+)
+
+type metrics struct {
+	clients       prometheus.Gauge
+	sent, refused [kinds]prometheus.Counter
+	dropped       *prometheus.CounterVec
+}
+
+func newMetrics(r prometheus.Registerer) *metrics {
+	sent := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_resources_sent_total", Help: "Resources sent to xDS clients."}, []string{"type"})
+	refused := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_refusals_total", Help: "Responses that xDS clients refused."}, []string{"type"})
+	m := &metrics{
+		clients: prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_xds_clients", Help: "Open xDS streams."}),
+		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_dropped_streams_total", Help: "xDS streams that the replica ended."}, []string{"reason"}),
+	}
+	for k := range kinds {
+		m.sent[k], m.refused[k] = sent.WithLabelValues(k.String()), refused.WithLabelValues(k.String())
+	}
+	for _, reason := range []string{droppedLimit, droppedInvalid, droppedSlow} {
+		m.dropped.WithLabelValues(reason)
+	}
+	r.MustRegister(sent, refused, m.clients, m.dropped)
+	return m
+}
+
+// refused counts and logs that a client did not take a response.
+func (s *Server) refused(c *client, k kind, reason string) {
+	s.metrics.refused[k].Inc()
+	if s.warnings.Allow() {
+		s.Log.Warn("an xDS client refused a response, and keeps what it had", "client", c.id(), "id", c.identity, "peer", c.from, "type", k.String(), "reason", reason)
+	}
+}
+
+// ended counts and logs the end of a stream if a limit or a mistake was the cause.
+func (s *Server) ended(conn Conn, err error) {
+	switch end := status.Convert(err); end.Code() {
+	case codes.ResourceExhausted:
+		s.drop(conn, droppedLimit, end.Message())
+	case codes.InvalidArgument:
+		s.drop(conn, droppedInvalid, end.Message())
+	}
+}
+
+func (s *Server) drop(conn Conn, reason, why string) {
+	s.metrics.dropped.WithLabelValues(reason).Inc()
+	if id, _ := conn.Peer(); s.warnings.Allow() {
+		s.Log.Warn("ended the stream of an xDS client", "id", id.String(), "peer", conn.RemoteAddr(), "reason", why)
+	}
+}

@@ -1,0 +1,155 @@
+// Package relay connects xDS clients that cannot show a certificate, as those of gRPC for Java
+// and Node, to the replicas. It takes their connections on loopback and passes the bytes on by
+// mTLS, with the workload's SVID. No call of the workload goes through it.
+package relay
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
+	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
+	"golang.org/x/net/netutil"
+	"golang.org/x/time/rate"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/peering/svid"
+)
+
+const (
+	maxConnections = 1024
+	// dialTimeout bounds the attempt at one replica, so that a silent one leaves time for others.
+	dialTimeout = 3 * time.Second
+)
+
+// Relay is one workload's way to the replicas.
+type Relay struct {
+	Servers []string // HOST:PORT
+	SVID    string   // its folder, which is read for each connection
+	Log     *slog.Logger
+}
+
+// Listen opens the relay's port.
+func Listen(at netip.AddrPort) (net.Listener, error) {
+	if !at.Addr().IsLoopback() {
+		return nil, fmt.Errorf("expected a loopback address such as 127.0.0.1:%d, found %s: whoever reaches the relay reads all endpoints without a certificate", at.Port(), at)
+	}
+	l, err := net.Listen("tcp", at.String())
+	if err != nil {
+		return nil, fmt.Errorf("%w; each identity on a machine needs a relay on a port of its own", err)
+	}
+	return netutil.LimitListener(l, maxConnections), nil
+}
+
+// Serve relays until ctx ends, and closes the listener.
+func (r *Relay) Serve(ctx context.Context, l net.Listener) {
+	var open sync.WaitGroup
+	defer open.Wait()
+	context.AfterFunc(ctx, func() { _ = l.Close() })
+	warn := rate.Sometimes{Interval: 10 * time.Second}
+	for {
+		local, err := l.Accept()
+		if err != nil {
+			if !wait.For(ctx, 100*time.Millisecond) { // out of descriptors, or ended
+				return
+			}
+			continue
+		}
+		open.Go(func() {
+			if err := r.pass(ctx, local); err != nil && ctx.Err() == nil {
+				warn.Do(func() {
+					r.Log.Warn("a client lost its way to the replicas; it keeps what it has, and tries again", "error", err)
+				})
+			}
+		})
+	}
+}
+
+// pass copies both ways until either end stops.
+func (r *Relay) pass(ctx context.Context, local net.Conn) error {
+	defer local.Close()
+	remote, err := r.dial(ctx)
+	if err != nil {
+		return err
+	}
+	var up sync.WaitGroup
+	defer up.Wait()
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	context.AfterFunc(ctx, func() { _, _ = local.Close(), remote.Close() })
+	up.Go(func() {
+		if _, err := io.Copy(remote, local); err != nil {
+			wait.For(ctx, time.Second) // a replica that hung up may have said why
+		}
+		end()
+	})
+	if _, err := io.Copy(local, remote); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// dial tries the replicas in any order.
+func (r *Relay) dial(ctx context.Context) (net.Conn, error) {
+	config, err := r.tls(time.Now())
+	if err != nil {
+		return nil, fmt.Errorf("the certificate in %s: %w; \"federator svid issue --renew\" keeps one there", r.SVID, err)
+	}
+	dialer := tls.Dialer{Config: config, NetDialer: &net.Dialer{
+		Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 2 * time.Second, Count: 3},
+	}}
+	errs := []error{errors.New("no replica answers")}
+	for _, i := range rand.Perm(len(r.Servers)) {
+		conn, err := dialer.DialContext(ctx, "tcp", r.Servers[i])
+		if err == nil {
+			return conn, nil
+		}
+		errs = append(errs, fmt.Errorf("%s: %w", r.Servers[i], err))
+	}
+	return nil, errors.Join(errs...)
+}
+
+// tls accepts any replica of the SVID's trust domain, under whatever name it is dialled.
+func (r *Relay) tls(now time.Time) (*tls.Config, error) {
+	own, err := tls.LoadX509KeyPair(filepath.Join(r.SVID, svid.CertificateFile), filepath.Join(r.SVID, svid.KeyFile))
+	if err != nil {
+		return nil, err
+	}
+	if now.After(own.Leaf.NotAfter) {
+		return nil, fmt.Errorf("it expired at %s", own.Leaf.NotAfter.Format(time.RFC3339))
+	}
+	self, err := x509svid.IDFromCert(own.Leaf)
+	if err != nil {
+		return nil, err
+	}
+	roots, err := x509bundle.Load(self.TrustDomain(), filepath.Join(r.SVID, svid.BundleFile))
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"}, Certificates: []tls.Certificate{own},
+		InsecureSkipVerify: true, // of the host name; the SPIFFE ID counts
+		VerifyConnection: func(cs tls.ConnectionState) error {
+			proven, _, err := x509svid.Verify(cs.PeerCertificates, roots)
+			if err != nil {
+				return err
+			}
+			id, err := identity.ParseID(proven.URL())
+			if err != nil {
+				return err
+			}
+			return identity.AllowReplica(self.TrustDomain().Name())(id)
+		},
+	}, nil
+}

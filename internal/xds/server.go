@@ -1,0 +1,194 @@
+package xds
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/peering/throttle"
+)
+
+// Config is what a [Server] works with.
+type Config struct {
+	Self        catalog.Replica
+	TrustDomain string
+	Zone        string // of DNS, for the long names of services
+	Catalog     *catalog.Catalog
+	Log         *slog.Logger
+	Metrics     prometheus.Registerer
+}
+
+// Server serves xDS.
+type Server struct {
+	Config
+	view     *view
+	cache    *cache
+	quota    quota
+	metrics  *metrics
+	arrivals *throttle.Table
+	warnings *rate.Limiter
+	readers  sync.WaitGroup
+
+	mu      sync.Mutex
+	clients map[*client]bool
+	streams uint64 // ever
+}
+
+// New returns a server that is ready to [Server.Serve].
+func New(c Config) *Server {
+	return &Server{
+		Config: c, view: newView(c.Catalog, c.TrustDomain), cache: newCache(), quota: quota{by: map[string]int{}}, metrics: newMetrics(c.Metrics),
+		arrivals: throttle.New(streamRate, streamBurst, 4096, time.Now), warnings: rate.NewLimiter(rate.Every(time.Second), 20),
+		clients: map[*client]bool{},
+	}
+}
+
+// rampTick is how often ramps that are due are stepped.
+const rampTick = 100 * time.Millisecond
+
+// Serve serves the listener, whose connections are of type [Conn], until ctx ends. It may be
+// called once.
+func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	watch := s.Catalog.Watch()
+	defer watch.Close()
+	s.take(watch.Take())
+	server := s.newGRPC()
+	defer s.readers.Wait()
+	defer server.Stop() // streams never end by themselves, and clients keep what they have
+	failed := make(chan error, 1)
+	s.readers.Go(func() { failed <- server.Serve(l) })
+	ramps := time.NewTicker(rampTick)
+	defer ramps.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-failed:
+			if errors.Is(err, net.ErrClosed) {
+				return nil
+			}
+			return err
+		case <-watch.Changed():
+			s.take(watch.Take())
+		case <-ramps.C:
+			s.cache.invalidate(s.view.stepRamps(time.Now()))
+		}
+	}
+}
+
+func (s *Server) newGRPC() *grpc.Server {
+	server := grpc.NewServer(
+		grpc.Creds(proven{insecure.NewCredentials()}), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(5*time.Second),
+		grpc.MaxRecvMsgSize(maxRequestBytes), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(16<<10),
+		grpc.ReadBufferSize(0), // TLS below has one
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second, MaxConnectionAge: maxConnectionAge, MaxConnectionAgeGrace: 10 * time.Second}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
+	)
+	discoveryv3.RegisterAggregatedDiscoveryServiceServer(server, ads{s})
+	return server
+}
+
+func (s *Server) take(ch catalog.Changes) {
+	changed, all := s.view.take(ch, time.Now())
+	s.cache.invalidate(changed)
+	if all {
+		for _, c := range s.connected() {
+			c.inbox.wake()
+		}
+	}
+}
+
+// Ramp returns how much of a service's returning capacity is let in by now; nil if all is.
+func (s *Server) Ramp(name catalog.ServiceName) locality.Factors {
+	if service := s.view.service(name); service != nil {
+		return service.input.Ramp
+	}
+	return nil
+}
+
+func (s *Server) admit(conn Conn, delta bool) (*client, error) {
+	id, _ := conn.Peer()
+	from, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // without one it is placed by its bootstrap
+	if !s.arrivals.Allow(throttle.Key(from.Addr())) {
+		return nil, status.Errorf(codes.ResourceExhausted, "expected at most %d new streams a second from %s; try again later", streamRate, from.Addr())
+	}
+	c := &client{
+		server: s, from: from, since: time.Now(), delta: delta, inbox: newInbox(),
+		audience: audience{view: s.view, zone: s.Zone, identity: id.String(), address: from.Addr().Unmap()},
+	}
+	for k := range kinds {
+		c.subscriptions[k] = newSubscription()
+	}
+	if err := c.charge(0); err != nil {
+		return nil, err
+	}
+	s.metrics.clients.Inc()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.streams++
+	c.number, s.clients[c] = s.streams, true
+	return c, nil
+}
+
+func (s *Server) dismiss(c *client) {
+	c.close()
+	s.metrics.clients.Dec()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.clients, c)
+}
+
+func (s *Server) connected() []*client {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(s.clients), oldestFirst)
+}
+
+// Conn is a connection whose other end has proven its identity.
+type Conn interface {
+	net.Conn
+	Peer() (identity.ID, bool)
+}
+
+// proven hands each [Conn] through gRPC to its streams.
+type proven struct {
+	credentials.TransportCredentials
+}
+
+type authInfo struct{ conn Conn }
+
+func (authInfo) AuthType() string { return "mtls" }
+
+func (proven) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if conn, ok := raw.(Conn); ok {
+		if _, known := conn.Peer(); known {
+			return raw, authInfo{conn}, nil
+		}
+	}
+	return nil, nil, errors.New("expected a connection with a proven peer")
+}
+
+func connOf(ctx context.Context) Conn {
+	p, _ := peer.FromContext(ctx)
+	return p.AuthInfo.(authInfo).conn
+}

@@ -1,0 +1,99 @@
+package xds
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/locality"
+)
+
+// service is one service at one moment. It is never changed.
+type service struct {
+	outline
+	input locality.Input
+}
+
+// outline is all of a service that listeners, routes and clusters are made of. A flip leaves
+// it as it is.
+type outline struct {
+	name  catalog.ServiceName
+	ports []catalog.Port // those of TCP
+	mtls  *catalog.MTLS  // nil without a policy
+	// servers are the SPIFFE IDs that clients accept. With a policy there is at least one,
+	// because clients take an empty list for "anybody".
+	servers []string
+}
+
+func newService(in locality.Input, trustDomain string) *service {
+	s := &service{input: in, outline: outline{name: in.Service.Name, mtls: in.Conditions.MTLS[in.Service.Name.String()]}}
+	for _, p := range in.Service.Ports {
+		if p.Protocol == catalog.TCP {
+			s.ports = append(s.ports, p)
+		}
+	}
+	if s.mtls != nil {
+		for _, b := range in.Service.Backends {
+			s.servers = append(s.servers, b.Set.SPIFFEIDs(trustDomain)...)
+		}
+		s.servers = orNobody(s.servers, trustDomain)
+	}
+	return s
+}
+
+// port finds a port by its number or name.
+func (o *outline) port(written string) (catalog.Port, bool) {
+	return o.first(func(p catalog.Port) bool { return written != "" && written == p.Name || written == number(p) })
+}
+
+func (o *outline) first(is func(catalog.Port) bool) (catalog.Port, bool) {
+	if i := slices.IndexFunc(o.ports, is); i >= 0 {
+		return o.ports[i], true
+	}
+	return catalog.Port{}, false
+}
+
+// usualPort is where a client goes that names no port and speaks a protocol.
+func (o *outline) usualPort(protocol string) (catalog.Port, bool) {
+	if p, ok := o.port(protocol); ok {
+		return p, true
+	}
+	if p, ok := o.first(func(p catalog.Port) bool { return p.AppProtocol == protocol }); ok {
+		return p, true
+	}
+	return o.first(func(catalog.Port) bool { return true })
+}
+
+// route returns the cluster for a client that names a port, or none. A redirect holds by
+// number, also when the port in the clear is gone.
+func (o *outline) route(written, protocol string) (cluster string, ok bool) {
+	p, ok := o.port(written)
+	if written == "" {
+		p, ok = o.usualPort(protocol)
+	}
+	if n, err := strconv.ParseUint(written, 10, 16); err == nil {
+		p.Number = uint16(n)
+	}
+	if o.mtls != nil && o.mtls.Redirect[p.Number] != 0 {
+		p, ok = o.port(strconv.Itoa(int(o.mtls.Redirect[p.Number])))
+	}
+	return o.cluster(p), ok
+}
+
+func (o *outline) host() string { return o.name.Name + "." + o.name.Namespace }
+
+func (o *outline) cluster(p catalog.Port) string { return o.host() + ":" + number(p) }
+
+func number(p catalog.Port) string { return strconv.Itoa(int(p.Number)) }
+
+// parseTarget reads NAME.NAMESPACE[.svc.ZONE][:PORT]. The name is zero if it is none.
+func parseTarget(target, zone string) (name catalog.ServiceName, port string) {
+	host, port, _ := strings.Cut(strings.ToLower(target), ":")
+	host = strings.TrimSuffix(strings.TrimSuffix(host, "."), ".svc."+zone)
+	name.Name, name.Namespace, _ = strings.Cut(host, ".")
+	if name.Validate() != nil {
+		return catalog.ServiceName{}, ""
+	}
+	return name, port
+}

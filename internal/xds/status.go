@@ -1,0 +1,106 @@
+package xds
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
+)
+
+// shownNames is how many unknown or refused names of a subscription are told.
+const shownNames = 3
+
+// Clients describes the open streams, the oldest first.
+func (s *Server) Clients() (out []*pb.XDSClient) {
+	for _, c := range s.connected() {
+		out = append(out, c.describe())
+	}
+	return out
+}
+
+func (c *client) describe() *pb.XDSClient {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := &pb.XDSClient{
+		Id: c.id(), Identity: c.identity, Address: c.from.String(), Node: c.node, UserAgent: c.userAgent,
+		Locality: c.place.String(), PlacedBy: c.placedBy, Delta: c.delta, Since: timestamppb.New(c.since),
+	}
+	for _, k := range []kind{lds, rds, cds, eds} {
+		s := &c.subscriptions[k]
+		if len(s.watched) == 0 {
+			continue
+		}
+		one := &pb.XDSSubscription{Type: k.String(), Resources: uint32(len(s.held)), State: "acknowledged", Unknown: firstOf(c.unknown(k))}
+		switch {
+		case len(s.refused) > 0:
+			one.State, one.Refused = "refused", firstOf(slices.Collect(maps.Keys(s.refused)))
+			one.Reason = s.refused[one.Refused[0]]
+		case s.owed || s.answered < s.sent:
+			one.State = "pending"
+		}
+		out.Subscriptions = append(out.Subscriptions, one)
+	}
+	return out
+}
+
+// unknown returns what the client asks for in vain.
+func (c *client) unknown(k kind) (names []string) {
+	s := &c.subscriptions[k]
+	for name := range s.watched {
+		if _, ok := s.held[name]; !ok && name != wildcard {
+			names = append(names, name)
+		}
+	}
+	if k == lds && c.proxy != nil {
+		for _, target := range c.proxy.Forward {
+			if _, known := c.forward(target); !known {
+				names = append(names, target)
+			}
+		}
+	}
+	return names
+}
+
+func firstOf(names []string) []string {
+	slices.Sort(names)
+	return names[:min(len(names), shownNames)]
+}
+
+// Configs yields what the streams get that have this id, identity, node or address: the
+// resources with a text in their name, in Envoy's JSON.
+func (s *Server) Configs(who, text string) iter.Seq[*pb.XDSConfig] {
+	return func(yield func(*pb.XDSConfig) bool) {
+		for _, c := range s.connected() {
+			resources, is := c.resourcesIf(who)
+			if !is {
+				continue
+			}
+			config := &pb.XDSConfig{Id: c.id()}
+			for _, r := range resources {
+				if strings.Contains(r.name, text) {
+					config.Resources = append(config.Resources, string(envoyJSON(r.body)))
+				}
+			}
+			if !yield(config) {
+				return
+			}
+		}
+	}
+}
+
+func (c *client) resourcesIf(who string) (out []*resource, is bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if id, _ := catalog.SPIFFEID(c.server.TrustDomain, who); id != c.identity && !slices.Contains([]string{c.id(), c.node, c.from.String(), c.address.String()}, who) {
+		return nil, false
+	}
+	for _, k := range []kind{lds, rds, cds, eds} {
+		out = append(out, byName(slices.Collect(maps.Values(c.subscriptions[k].current())))...)
+	}
+	return out, true
+}

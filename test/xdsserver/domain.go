@@ -1,0 +1,85 @@
+package xdsserver
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/port"
+	"github.com/federator/federator/peering/svid"
+)
+
+// Domain is a trust domain with one region, which was founded a day ago.
+type Domain struct {
+	t    testing.TB
+	root *identity.Root
+	ca   *identity.Intermediate
+}
+
+// must is for what fails only if a test is wrong, or its machine.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// NewDomain makes one, with a root of its own.
+func NewDomain(t testing.TB, name string) *Domain {
+	founded := time.Now().Add(-24 * time.Hour)
+	root, key := must(identity.NewRoot(name, founded)), must(identity.NewKey())
+	cert := must(root.SignIntermediate(Region, 1, key.Public(), founded))
+	return &Domain{t, root, must(identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, must(identity.MarshalKey(key))))}
+}
+
+// SVID returns a new folder with a certificate of NAMESPACE/ACCOUNT, issued at a time for an hour.
+func (d *Domain) SVID(workload string, issued time.Time) string {
+	dir := d.t.TempDir()
+	d.Renew(dir, workload, issued)
+	return dir
+}
+
+// Renew replaces the certificate in a folder.
+func (d *Domain) Renew(dir, workload string, issued time.Time) {
+	namespace, account, _ := strings.Cut(workload, "/")
+	key := must(identity.NewKey())
+	chain := must(d.ca.SignWorkload(identity.WorkloadRequest{Namespace: namespace, ServiceAccount: account, PublicKey: key.Public()}, issued))
+	must(0, svid.Write(dir, svid.Bundle{Chain: chain, Key: key, Roots: []*x509.Certificate{d.root.Certificate}}))
+}
+
+// Showing is the TLS of somebody who shows the SVID in a folder, or none for "", whatever it is
+// asked for, and who takes any server.
+func Showing(dir string) *tls.Config {
+	c := &tls.Config{InsecureSkipVerify: true}
+	if dir != "" {
+		read := func(name string) []byte { return must(os.ReadFile(filepath.Join(dir, name))) }
+		c.Certificates = []tls.Certificate{must(tls.X509KeyPair(read(svid.CertificateFile), read(svid.KeyFile)))}
+		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &c.Certificates[0], nil }
+	}
+	return c
+}
+
+// Listen opens a port on loopback as a replica has it for workloads, until the test ends.
+func (d *Domain) Listen() net.Listener {
+	name := d.ca.TrustDomain()
+	verifier, source := identity.NewVerifier(name, d.root.Certificate), must(identity.NewSource())
+	must(verifier.Update(must(d.root.SignList(identity.List{
+		TrustDomain: name, Sequence: 1, IssuedAt: time.Now(), Roots: [][]byte{d.root.Certificate.Raw},
+		Intermediates: []identity.ListedIntermediate{{Region: Region, Epoch: 1, KeyID: d.ca.KeyID()}},
+	}))))
+	must(0, source.Replace(must(d.ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: source.Signer().Public(), IPs: []net.IP{net.IPv4(127, 0, 0, 1)}}, time.Now()))))
+	p := must(port.Listen(port.Options{
+		Address: "127.0.0.1:0", TLS: identity.TLS{Source: source, Verifier: verifier, Now: time.Now}, Guard: identity.NewGuard(verifier),
+		Workloads: true, Protocols: map[string]identity.Authoriser{port.GRPC: identity.AllowWorkload(name)}, Log: slog.New(slog.DiscardHandler),
+		HandshakeTimeout: Patience,
+	}))
+	untilTheEnd(d.t, p.Run)
+	return p.Listener(port.GRPC)
+}

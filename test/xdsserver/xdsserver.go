@@ -1,0 +1,140 @@
+// Package xdsserver runs the real xDS server on the real port, over a catalog that a test
+// writes itself.
+package xdsserver
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/peering/pb"
+)
+
+// Where the replica is, and how long tests wait for anything on a busy machine.
+const (
+	TrustDomain, Region = "acme.example", "west"
+	Patience            = 90 * time.Second
+)
+
+// Server is one replica's xDS.
+type Server struct {
+	*xds.Server
+	*Domain
+	Address  string
+	Registry *prometheus.Registry
+
+	records map[string]map[catalog.RecordKey]catalog.Record // by region
+	writes  uint64
+}
+
+// New serves an empty catalog until the test ends. Nothing ramps unless a policy says so.
+func New(t testing.TB) *Server {
+	s := Over(t, catalog.New(Region, Region))
+	s.Object(catalog.KindPolicy, catalog.DefaultPolicy, catalog.Policy{Ramp: new(catalog.Duration)})
+	return s
+}
+
+// Over serves a catalog until the test ends.
+func Over(t testing.TB, c *catalog.Catalog) *Server {
+	s := &Server{Domain: NewDomain(t, TrustDomain), Registry: prometheus.NewRegistry(), records: map[string]map[catalog.RecordKey]catalog.Record{}}
+	s.Server = xds.New(xds.Config{
+		Self: catalog.Replica{Name: "a", Region: Region, Cluster: Region + "-1"}, TrustDomain: TrustDomain, Zone: "clusterset.local",
+		Catalog: c, Log: slog.New(slog.DiscardHandler), Metrics: s.Registry,
+	})
+	l := s.Listen()
+	s.Address = l.Addr().String()
+	untilTheEnd(t, func(ctx context.Context) error { return s.Serve(ctx, l) })
+	return s
+}
+
+func untilTheEnd(t testing.TB, run func(context.Context) error) {
+	done := make(chan error, 1)
+	go func() { done <- run(t.Context()) }()
+	t.Cleanup(func() {
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// Bootstrap is that of a new workload NAMESPACE/ACCOUNT.
+func (s *Server) Bootstrap(workload string) *xds.Bootstrap {
+	return &xds.Bootstrap{
+		TrustDomain: TrustDomain, Servers: []*pb.XDSServer{{Address: s.Address}}, Node: workload,
+		Locality: catalog.Locality{Region: Region}, SVID: s.SVID(workload, time.Now()),
+	}
+}
+
+// Set is a service NAMESPACE/NAME in the cluster REGION-1, with the port grpc, 80, and a healthy
+// endpoint at each IP:PORT.
+func Set(service, region string, addresses ...string) *catalog.EndpointSet {
+	set := &catalog.EndpointSet{
+		SetKey: catalog.SetKey{Cluster: region + "-1", Service: must(catalog.ParseServiceName(service))}, Source: "file",
+		Ports: []catalog.Port{{Name: "grpc", Protocol: catalog.TCP, Number: 80}},
+	}
+	for _, address := range addresses {
+		at := netip.MustParseAddrPort(address)
+		set.Endpoints = append(set.Endpoints, catalog.Endpoint{ID: address, Address: at.Addr(), Ports: map[string]uint16{"grpc": at.Port()}, Weight: 1, Health: catalog.Healthy})
+	}
+	return set
+}
+
+func regionOf(set *catalog.EndpointSet) string {
+	region, _, _ := strings.Cut(set.Cluster, "-")
+	return region
+}
+
+// Export publishes sets, of the clusters REGION-1 and REGION-1b.
+func (s *Server) Export(sets ...*catalog.EndpointSet) {
+	byRegion := map[string][]catalog.Record{}
+	for _, set := range sets {
+		byRegion[regionOf(set)] = append(byRegion[regionOf(set)], catalog.Record{Cluster: &catalog.Cluster{Name: set.Cluster}}, catalog.Record{Set: set})
+	}
+	for region, records := range byRegion {
+		s.Publish(Region, catalog.Record{Region: &catalog.Region{Name: region, Epoch: 1, Clusters: []string{region + "-1", region + "-1b"}}})
+		s.Publish(region, records...)
+	}
+}
+
+// Object writes an object, or deletes it if spec is nil.
+func (s *Server) Object(kind catalog.ObjectKind, name string, spec any) {
+	s.Publish(Region, catalog.Record{Object: &catalog.Object{
+		ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: must(json.Marshal(spec)), Deleted: spec == nil,
+		Version: catalog.ObjectVersion{Generation: s.writes + 1, Region: Region},
+	}})
+}
+
+// Publish adds records to those of a region.
+func (s *Server) Publish(region string, records ...catalog.Record) {
+	if s.records[region] == nil {
+		s.records[region] = map[catalog.RecordKey]catalog.Record{}
+	}
+	for _, r := range records {
+		s.records[region][r.Key()] = r
+	}
+	s.writes++
+	all := catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: s.writes}, Records: slices.Collect(maps.Values(s.records[region]))}
+	must(0, s.Catalog.Reset(all, time.Now()))
+}
+
+// Metric adds up a counter or gauge over its labels.
+func (s *Server) Metric(name string) (sum float64) {
+	for _, family := range must(s.Registry.Gather()) {
+		for _, m := range family.GetMetric() {
+			if family.GetName() == name {
+				sum += m.GetCounter().GetValue() + m.GetGauge().GetValue()
+			}
+		}
+	}
+	return sum
+}
