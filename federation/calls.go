@@ -226,6 +226,22 @@ func (s *siblingsServer) Samples(ctx context.Context, req *pb.SamplesRequest) (*
 	return s.r.drills.OwnSamples(req.GetDrill())
 }
 
+// XDSStatus tells a sibling how this replica serves xDS.
+func (s *siblingsServer) XDSStatus(ctx context.Context, req *pb.XDSStatusRequest) (*pb.XDSServer, error) {
+	if _, err := s.member(ctx); err != nil {
+		return nil, err
+	}
+	return s.r.xds.Status(req), nil
+}
+
+// XDSConfig tells a sibling what clients of this replica get.
+func (s *siblingsServer) XDSConfig(ctx context.Context, req *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
+	if _, err := s.member(ctx); err != nil {
+		return nil, err
+	}
+	return s.r.xds.OwnConfig(req)
+}
+
 // SignWorkload signs the certificate of a pod that a sibling attested.
 func (s *siblingsServer) SignWorkload(ctx context.Context, req *pb.SignWorkloadRequest) (*pb.SignResponse, error) {
 	id, err := s.member(ctx)

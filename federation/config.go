@@ -115,6 +115,9 @@ type Listen struct {
 	// HTTP serves /metrics, /healthz and /readyz. Default "127.0.0.1:7480"; "off"
 	// turns it off. It is plain HTTP: anything but loopback needs a reason.
 	HTTP string `json:"http,omitempty"`
+	// XDSPort is the port of xDS, at the host of Peer; 0 turns it off. Default: 7444 if the
+	// port of Peer is 7443, else off.
+	XDSPort *int `json:"xdsPort,omitempty"`
 	// Socket is the operator's unix socket. Default DATADIR/federator.sock.
 	Socket string `json:"socket,omitempty"`
 }
@@ -228,6 +231,9 @@ func (c Config) Validate() error {
 	}
 	for i, addr := range c.Listen.DNS {
 		errs = append(errs, whereabouts.ValidateHostPort(fmt.Sprintf("listen.dns[%d]", i), addr))
+	}
+	if n := c.Listen.XDSPort; n != nil && (*n < 0 || *n > 65535) {
+		bad("listen.xdsPort: expected a port from 1 to 65535, or 0 for none, found %d", *n)
 	}
 	ttl := time.Duration(*c.DNS.TTL)
 	if ttl < time.Second || ttl > 24*time.Hour || ttl%time.Second != 0 {

@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,9 +17,11 @@ import (
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
 	"github.com/federator/federator/federation/internal/whereabouts"
+	"github.com/federator/federator/federation/internal/xdsport"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/machine"
+	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/kube"
 	kubeexports "github.com/federator/federator/kube/exports"
 	"github.com/federator/federator/peering/enroll"
@@ -144,6 +147,30 @@ func (v gossipView) RTTs() map[string]time.Duration {
 	return out
 }
 
+func (r *Replica) xdsPort() int {
+	return xdsport.Number(r.cfg.Listen.XDSPort, cmp.Or(r.cfg.Listen.Peer, r.card.Replica.PeerAddress))
+}
+
+// xdsName is the name by which xDS clients dial any replica; "" if this one serves none.
+func (r *Replica) xdsName() string {
+	switch {
+	case r.xdsPort() == 0:
+		return ""
+	case r.pod != nil: // the headless Service, which is called alike in every cluster
+		return "federator-peers." + r.pod.Namespace + ".svc"
+	}
+	return "xds." + r.cfg.Zone
+}
+
+func (r *Replica) openXDS() error {
+	host, _, err := net.SplitHostPort(r.port.Addr().String())
+	r.xds = &xdsport.Port{
+		Server:  xds.New(xds.Config{Self: r.card.Replica, TrustDomain: r.card.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics}),
+		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.xdsPort(), SharedName: r.xdsName(), InPod: r.pod != nil,
+	}
+	return err
+}
+
 func (r *Replica) openServers() (err error) {
 	access := &rpc.Access{TrustDomain: r.card.TrustDomain, Region: r.card.Replica.Region, Role: r.role, Log: r.log}
 	if r.servers, err = rpc.NewServers(access, r.metrics); err != nil {
@@ -222,6 +249,9 @@ func (r *Replica) openOutside(ctx context.Context) (err error) {
 	}
 	if r.kube != nil {
 		config.Cluster, config.VIPs = r.card.Replica.Cluster, r.kube.VIPs
+	}
+	if r.xds.Number != 0 && r.pod == nil {
+		config.XDS = r.xds.Replicas
 	}
 	r.dns, err = dns.New(config, r.catalog)
 	if err == nil {

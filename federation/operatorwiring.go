@@ -17,7 +17,7 @@ func (r *Replica) operatorServer() pb.OperatorServer {
 		Self: r.card.Replica, TrustDomain: r.card.TrustDomain, Authority: r.card.Authority,
 		Zone: r.cfg.Zone, DNS: len(r.cfg.Listen.DNS) > 0 || r.card.Replica.DNSAddress != "", Started: r.started,
 
-		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier,
+		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier, XDS: r.xds,
 
 		Links: r.importer.Status, ReachSince: r.observer.Since, WaitingFor: r.ready.WaitingFor,
 		CacheError: r.cache.Err, Unreached: r.unreached,
@@ -30,7 +30,7 @@ func (r *Replica) operatorServer() pb.OperatorServer {
 	}
 	c.Ramp = func(service catalog.ServiceName) locality.Factors {
 		if r.dns == nil { // it is opened later, if at all
-			return nil
+			return r.xds.Ramp(service)
 		}
 		return r.dns.Ramp(service)
 	}

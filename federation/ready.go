@@ -12,6 +12,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/readiness"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/wait"
 )
 
 // firstImports is how long DNS waits for what it can do without: a leader of the
@@ -19,13 +21,10 @@ import (
 // they are or that they are lost, and the clusterset IPs of the own cluster.
 const firstImports = 3 * time.Second
 
-// answer opens DNS once the first catalog is there. It waits for the own region,
+// answer opens DNS and xDS once the first catalog is there. It waits for the own region,
 // and for a bounded time for the others: a replica must start while remotes are
 // down.
 func (r *Replica) answer(ctx context.Context) error {
-	if r.dns == nil {
-		return nil
-	}
 	t := time.NewTicker(50 * time.Millisecond)
 	defer t.Stop()
 	var since time.Time
@@ -46,9 +45,32 @@ func (r *Replica) answer(ctx context.Context) error {
 		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return r.dns.Run(ctx) })
-	g.Go(func() error { return r.drills.Sampler.Run(ctx) })
+	g.Go(func() error { return r.serveXDS(ctx) })
+	if r.dns != nil {
+		g.Go(func() error { return r.dns.Run(ctx) })
+		g.Go(func() error { return r.drills.Sampler.Run(ctx) })
+	}
 	return g.Wait()
+}
+
+// xdsPatience is how long xDS waits for the newest state of a region that may have no leader.
+const xdsPatience = 15 * time.Second
+
+// serveXDS waits longer than DNS does. Its clients keep what they have meanwhile, and a replica
+// that is behind would take services and mTLS policies away from them.
+func (r *Replica) serveXDS(ctx context.Context) error {
+	if r.xds.Number == 0 {
+		return nil
+	}
+	patience, cancel := context.WithTimeout(ctx, xdsPatience)
+	defer cancel()
+	for r.region.CatchUp(patience) != nil && wait.For(patience, time.Second) {
+	}
+	var agreed catalog.Version
+	r.region.Read(func(s *state.State) { agreed = s.Version() })
+	for (r.catalog.Version(r.card.Replica.Region).Compare(agreed) < 0 || !r.importsKnown()) && wait.For(patience, 20*time.Millisecond) {
+	}
+	return r.xds.Run(ctx)
 }
 
 func (r *Replica) importsKnown() bool {

@@ -32,6 +32,7 @@ import (
 	"github.com/federator/federator/federation/internal/readiness"
 	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/federation/internal/whereabouts"
+	"github.com/federator/federator/federation/internal/xdsport"
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
@@ -87,6 +88,7 @@ type Replica struct {
 	moved     Advertise // set by the process, for the next run
 	rights    *kube.Rights
 	dns       *dns.Server
+	xds       *xdsport.Port
 	servers   *rpc.Servers
 	founding  *datadir.Founding
 
@@ -153,7 +155,7 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 func (r *Replica) open(ctx context.Context, log *slog.Logger) error {
 	for _, step := range []func() error{
 		r.openDirectory, func() error { return r.openIdentity(log) }, r.openCatalog, func() error { return r.openPort(ctx) },
-		r.openRaft, r.openImports, func() error { return r.openGossip(ctx) }, r.openHealth, r.openServers, func() error { return r.openOutside(ctx) },
+		r.openRaft, r.openImports, func() error { return r.openGossip(ctx) }, r.openHealth, r.openXDS, r.openServers, func() error { return r.openOutside(ctx) },
 	} {
 		if err := step(); err != nil {
 			return err
@@ -243,6 +245,7 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	r.certs = &certificates.Certificates{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Source: r.keys.Source, Verifier: r.verifier, Dir: r.dir,
 		Founded: r.founded, Log: r.log, LeafLifetime: time.Duration(r.cfg.LeafLifetime), WorkloadLifetime: time.Duration(r.cfg.Kubernetes.SVIDLifetime),
+		SharedName: r.xdsName(),
 	}
 	r.rotation = &rotation.Rotation{Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Seal: r.keys.Seal, Dir: r.dir, Founded: r.founded, Log: r.log}
 	r.authority = &authority.Authority{

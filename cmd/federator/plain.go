@@ -29,3 +29,14 @@ func harmless(s string) string {
 
 // cell is a text that stays in its cell of a table.
 func cell(s string) string { return strings.NewReplacer("\n", " ", "\t", " ").Replace(s) }
+
+// shellWord quotes a text for a command that is to be pasted, if a shell would read it otherwise.
+func shellWord(s string) string {
+	special := func(c rune) bool {
+		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune("/.,:_-", c)
+	}
+	if !strings.ContainsFunc(s, special) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

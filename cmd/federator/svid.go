@@ -27,10 +27,10 @@ import (
 )
 
 func (a *app) svidCmd() *cobra.Command {
-	cmd := parent("svid", "Identities of pods: fetch one, or tell pods whom to trust")
+	cmd := parent("svid", "Identities of workloads: fetch one in a pod, or issue one on a machine")
 	fetch := a.svidFetchCmd()
 	fetch.Annotations = withLocal(fetch.Annotations)
-	cmd.AddCommand(fetch, a.svidTrustCmd())
+	cmd.AddCommand(fetch, a.svidIssueCmd(), a.svidTrustCmd())
 	return cmd
 }
 
@@ -115,15 +115,7 @@ nobody, and the token goes to no other cluster.`,
 				return err
 			}
 			f := &fetcher{podTrust: trust, pins: pins, timeout: a.timeout}
-			keeper := &svid.Keeper{Dir: dir, ID: id, Fetch: f.fetch, Now: time.Now, Jitter: rand.Float64, Log: a.logger(federation.Log{Level: "info", Format: "text"})}
-			if renew {
-				return keeper.Run(cmd.Context())
-			}
-			got, err := keeper.Once(cmd.Context())
-			if err != nil {
-				return err
-			}
-			return a.printFetched(id, dir, got)
+			return a.keepSVID(cmd.Context(), id, dir, renew, f.fetch)
 		},
 	}
 	trust.flags(cmd.Flags(), a.env)
@@ -131,6 +123,19 @@ nobody, and the token goes to no other cluster.`,
 	cmd.Flags().BoolVar(&renew, "renew", false, "stay, and renew half-way through the life of each certificate")
 	required(cmd, "out")
 	return cmd
+}
+
+// keepSVID puts a certificate into a directory, once or for good.
+func (a *app) keepSVID(ctx context.Context, id identity.ID, dir string, renew bool, fetch func(context.Context, crypto.Signer) (svid.Fetched, error)) error {
+	keeper := &svid.Keeper{Dir: dir, ID: id, Fetch: fetch, Now: time.Now, Jitter: rand.Float64, Log: a.logger(federation.Log{Level: "info", Format: "text"})}
+	if renew {
+		return keeper.Run(ctx)
+	}
+	got, err := keeper.Once(ctx)
+	if err != nil {
+		return err
+	}
+	return a.printFetched(id, dir, got)
 }
 
 func (a *app) printFetched(id identity.ID, dir string, got svid.Fetched) error {

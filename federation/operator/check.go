@@ -69,6 +69,8 @@ func examinations() []examination {
 		{"scheduled drills", (*view).checkSchedules},
 		{"writes that were lost or refused", (*view).checkWrites},
 		{"DNS", (*view).checkDNS},
+		{"xDS and its clients", (*view).checkXDS},
+		{"services that require mTLS", (*view).checkMTLS},
 	}
 }
 

@@ -303,6 +303,10 @@ func serviceTroubles() []trouble {
 		{"nothing of a service is healthy", put(serviceOf("checkout", catalog.Unhealthy, catalog.Draining)), "error no-healthy-endpoint service shop/checkout", "none of 2"},
 		{"health is not decided yet", put(serviceOf("checkout", catalog.Unknown)), "warning health-unknown service shop/checkout", "none of 1"},
 		{"nothing of a region is healthy", put(spreadOf("checkout", catalog.Unhealthy, catalog.Healthy)), "warning no-healthy-endpoint-in-region service shop/checkout in region us-west", "none of 1"},
+		{"the port of xDS is taken", func(v *view) { v.xds = &pb.XDSServer{Error: "waits for xDS: the port is taken; stop that server"} }, "warning xds-port " + well().me(), "taken|stop that"},
+		{"an xDS client misspells its target", func(v *view) {
+			v.xds = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Unknown: []string{"chekout.shop"}}}}}}
+		}, "info xds-unknown xDS client a/1 (ID at AT)", "chekout.shop"},
 		{"degraded is enough", put(serviceOf("checkout", catalog.Degraded)), "", ""},
 	}
 }

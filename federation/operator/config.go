@@ -76,6 +76,7 @@ type Config struct {
 	Proposer Proposer
 	Gossip   Gossip
 	Trust    Trust
+	XDS      XDS // may be nil
 
 	// Links are the streams from the other regions.
 	Links func() []replication.LinkStatus

@@ -41,6 +41,10 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 		why := fmt.Sprintf("DNS answers clients in cluster %s with its clusterset IP %s, which leads there", s.Self.Cluster, strings.Join(vips, ", "))
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
+	for _, cluster := range cond.MTLS[service.Name.String()].Lacking(service, s.TrustDomain) {
+		why := fmt.Sprintf("xDS clients are not sent to cluster %s: the service requires mTLS, and it names no identity", cluster)
+		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
+	}
 	for _, refusal := range s.Catalog.RefusalsOf(service.Name) {
 		why := fmt.Sprintf("cluster %s of %s exports it, refused by %s", refusal.Cluster, refusal.Region, rulesNamed(refusal.Rules))
 		out.Omissions = append(out.Omissions, &pb.Omission{Subject: "cluster " + refusal.Cluster, Reason: why})
@@ -138,21 +142,13 @@ func (s *Server) placeAddress(cond *catalog.Conditions, written string) (place, 
 		return place{}, invalid("client address %q: expected an IP address, for example 10.1.2.3", written)
 	}
 	addr = addr.Unmap().WithZone("")
-	best := netip.Prefix{}
-	found := place{Locality: s.own(), reason: fmt.Sprintf("(no cluster announces a network with %s, so where this replica is)", addr)}
-	for prefix, at := range cond.Prefixes {
-		if prefix.Contains(addr) && (!best.IsValid() || prefix.Bits() > best.Bits()) {
-			best = prefix
-			found = place{Locality: at, reason: fmt.Sprintf("(%s is in %s)", addr, best), known: true}
-		}
+	switch at, network, inside := cond.Place(addr, s.Self.Cluster); {
+	case inside:
+		return place{Locality: at, reason: fmt.Sprintf("(%s is in %s of this cluster)", addr, network), known: true, inside: true}, nil
+	case network.IsValid():
+		return place{Locality: at, reason: fmt.Sprintf("(%s is in %s)", addr, network), known: true}, nil
 	}
-	for _, own := range cond.Networks[s.Self.Cluster] { // which count where another is as narrow
-		if own.Prefix.Contains(addr) && (!best.IsValid() || own.Prefix.Bits() >= best.Bits()) {
-			best = own.Prefix
-			found = place{Locality: catalog.Locality{Region: s.Self.Region, Zone: own.Zone}, reason: fmt.Sprintf("(%s is in %s of this cluster)", addr, best), known: true, inside: true}
-		}
-	}
-	return found, nil
+	return place{Locality: s.own(), reason: fmt.Sprintf("(no cluster announces a network with %s, so where this replica is)", addr)}, nil
 }
 
 // resolution puts a resolution and its reasons on the wire.

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
 )
 
@@ -50,6 +51,7 @@ type view struct {
 	rights   []MissingRight
 
 	unreached []Unreached
+	xds       *pb.XDSServer // with its clients
 
 	renewal identity.RenewerState
 	// unattested says why pods get no certificates, and since when.
@@ -116,6 +118,9 @@ func (s *Server) look() *view {
 	}
 	if s.Imports != nil {
 		v.imports = new(s.Imports())
+	}
+	if s.XDS != nil {
+		v.xds = s.XDS.Status(&pb.XDSStatusRequest{Clients: true})
 	}
 	if s.Unreached != nil {
 		v.unreached = s.Unreached()

@@ -70,14 +70,17 @@ federation/internal/authority: federation/internal/certificates federation/inter
 federation/internal/admission: federation/gossip federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/keystore federation/internal/membership federation/state kube/attest peering/enroll peering/rpc peering/token
 federation/internal/drillrun: dns federation/drill federation/internal/consensus federation/internal/membership federation/state peering/port source/probe
 federation/internal/kubecluster: federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
+federation/internal/xdsport: federation/internal/membership federation/internal/whereabouts internal/xds peering/port peering/rpc
 
-federation: dns federation/gossip federation/internal/admission federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/datadir federation/internal/drillrun federation/internal/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rotation federation/internal/whereabouts federation/operator federation/state kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
+federation: dns federation/gossip federation/internal/admission federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/datadir federation/internal/drillrun federation/internal/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rotation federation/internal/whereabouts federation/internal/xdsport federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
 federation/inpod: federation kube kube/pod peering/enroll peering/token
 
 internal/convert: source/file
 internal/follow: locality
 internal/pages:
 internal/systemd:
+internal/xds: internal/follow locality peering/svid
+internal/xds/relay: peering/svid
 `
 
 func TestPackagesImportWhatThePlanSays(t *testing.T) {

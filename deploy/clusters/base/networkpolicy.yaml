@@ -18,6 +18,10 @@ spec:
           protocol: TCP
         - port: 7946
           protocol: UDP
+    # xDS for workloads: mutual TLS.
+    - ports:
+        - port: 7444
+          protocol: TCP
     # DNS.
     - ports:
         - port: 8053

@@ -21,7 +21,7 @@ spec:
 ---
 # The name of each pod, by which replicas of this cluster find each other when all
 # their addresses have changed; also of pods that are not ready, because they become
-# ready by finding each other.
+# ready by finding each other. xDS clients dial its own name, which leads to all.
 apiVersion: v1
 kind: Service
 metadata:
@@ -43,3 +43,7 @@ spec:
       protocol: UDP
       port: 7946
       targetPort: gossip
+    - name: xds
+      protocol: TCP
+      port: 7444
+      targetPort: xds

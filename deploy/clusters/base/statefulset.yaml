@@ -105,6 +105,9 @@ spec:
             - name: gossip
               containerPort: 7946
               protocol: UDP
+            - name: xds
+              containerPort: 7444
+              protocol: TCP
             - name: dns
               containerPort: 8053
               protocol: UDP

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -37,7 +38,9 @@ type Certificates struct {
 	// LeafLifetime and WorkloadLifetime are the lifetimes of the certificates that this
 	// replica signs.
 	LeafLifetime, WorkloadLifetime time.Duration
-	Renewer                        *identity.Renewer
+	// SharedName is the name by which xDS clients dial any replica; "" if it serves none.
+	SharedName string
+	Renewer    *identity.Renewer
 }
 
 // Open makes the renewer; a voter whose certificate has expired mints its
@@ -46,7 +49,7 @@ type Certificates struct {
 // and lookups need no certificate.
 func (c *Certificates) Open(metrics prometheus.Registerer) {
 	self := c.Members.Self
-	names, ips := identity.NamesAt(self.PeerAddress)
+	names, ips := c.names()
 	c.Renewer = &identity.Renewer{
 		Source: c.Source, Verifier: c.Verifier,
 		ID:       identity.ReplicaID(c.Members.TrustDomain, self.Region, self.Name),
@@ -63,6 +66,23 @@ func (c *Certificates) Open(metrics prometheus.Registerer) {
 		return
 	}
 	c.Log.Info("minted a new certificate, the old one was not valid")
+}
+
+// names are those that the replica's certificate is to have.
+func (c *Certificates) names() ([]string, []net.IP) {
+	names, ips := identity.NamesAt(c.Members.Self.PeerAddress)
+	return withSharedName(names, c.SharedName), ips
+}
+
+// withSharedName adds the first of the wished names that is one for xDS clients. A replica
+// chooses it, since it depends on its DNS zone or its namespace.
+func withSharedName(names []string, wished ...string) []string {
+	for _, name := range wished {
+		if (strings.HasPrefix(name, "xds.") || strings.HasPrefix(name, "federator-peers.")) && !slices.Contains(names, name) {
+			return append(names, name)
+		}
+	}
+	return names
 }
 
 // renew has a request certified: by the region's authority if it is unsealed
@@ -90,7 +110,7 @@ func (c *Certificates) renewExpired(ctx context.Context) ([][]byte, error) {
 	for _, root := range c.Verifier.Roots() {
 		pins = append(pins, identity.CertKeyID(root))
 	}
-	names, ips := identity.NamesAt(c.Members.Self.PeerAddress)
+	names, ips := c.names()
 	joiner := &enroll.Joiner{Now: time.Now}
 	renewed, err := joiner.Renew(ctx, enroll.RenewRequest{
 		ID:  identity.ReplicaID(c.Members.TrustDomain, c.Members.Self.Region, c.Members.Self.Name),
@@ -137,30 +157,29 @@ func validFor(leaf *x509.Certificate) time.Duration {
 	return leaf.NotAfter.Sub(leaf.NotBefore)
 }
 
-// Recertify renews a certificate that names another address than the replica's. A
-// sibling that signs takes the address from the record, which comes first.
+// Recertify renews a certificate that has other names than it should. A sibling that signs
+// takes the address from the record, which comes first.
 func (c *Certificates) Recertify(ctx context.Context) error {
-	for !c.certified() {
-		if !wait.For(ctx, time.Second) {
-			return nil
-		}
+	for pause := time.Second; !c.certified() && wait.For(ctx, pause); {
 		record := c.Region.Self()
 		if record == nil || record.PeerAddress != c.Members.Self.PeerAddress {
 			continue
 		}
 		if err := c.Renewer.RenewNow(ctx); err != nil {
-			c.Log.Debug("could not renew the certificate for the new address", "error", err)
+			c.Log.Debug("could not renew the certificate for its new names", "error", err)
+		} else { // a voter of an older build leaves the shared name out, until it is upgraded
+			pause = min(2*pause, time.Minute)
 		}
 	}
 	return nil
 }
 
-// certified reports whether the certificate names the address of the replica.
+// certified reports whether the certificate has the names of the replica.
 func (c *Certificates) certified() bool {
 	leaf := c.Source.Leaf()
 	if leaf == nil {
 		return true // the renewer gets one anyway
 	}
-	names, ips := identity.NamesAt(c.Members.Self.PeerAddress)
+	names, ips := c.names()
 	return slices.Equal(leaf.DNSNames, names) && slices.EqualFunc(leaf.IPAddresses, ips, net.IP.Equal)
 }

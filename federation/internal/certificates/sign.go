@@ -25,7 +25,7 @@ func (c *Certificates) Sign(ca *identity.Intermediate, replica catalog.Replica, 
 	}
 	names, ips := identity.NamesAt(replica.PeerAddress)
 	return ca.SignReplica(identity.ReplicaRequest{
-		Name: replica.Name, PublicKey: req.PublicKey, DNSNames: names, IPs: ips, TTL: c.LeafLifetime,
+		Name: replica.Name, PublicKey: req.PublicKey, DNSNames: withSharedName(names, req.DNSNames...), IPs: ips, TTL: c.LeafLifetime,
 	}, time.Now())
 }
 

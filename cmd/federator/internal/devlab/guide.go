@@ -48,6 +48,8 @@ Practise it, and read what happened:
   federator drill start --evacuate us-west --ramp 10s --hold 30s --return 10s --wait
   federator drill report -o html --file report.html
 
+gRPC and Envoy, without DNS: federator xds bootstrap --help, and docs/xds.md
+
 Ctrl-C ends everything.`,
 		l.dir, dig(west[0]), dig(central[0]), dig(east[0]), checkout, catalog,
 		east[0].Socket, sick.FailURL, sick.RecoverURL, agents, sick.PID, l.alias())

@@ -13,6 +13,7 @@ const (
 
 	replicasPerRegion = 3
 	dnsBase           = 8600
+	xdsBase           = 8700
 )
 
 // site is one region of the demo. Its number k counts from 1.
@@ -40,6 +41,7 @@ type Replica struct {
 	Name   string `json:"name"`
 	PID    int    `json:"pid"`
 	DNS    string `json:"dns"`
+	XDS    string `json:"xds"`
 	RPC    string `json:"rpc"`
 	Gossip string `json:"gossip"`
 	HTTP   string `json:"http"`
@@ -90,7 +92,7 @@ func NewPlan(dir string, ports []int) *Plan {
 			name := fmt.Sprintf("%s-%d", s.region, r)
 			data := filepath.Join(dir, s.region, name)
 			p.Replicas = append(p.Replicas, &Replica{
-				Region: s.region, Name: name, DNS: local(dnsBase + 10*s.k + r),
+				Region: s.region, Name: name, DNS: local(dnsBase + 10*s.k + r), XDS: local(xdsBase + 10*s.k + r),
 				RPC: local(ports[0]), Gossip: local(ports[1]), HTTP: local(ports[2]),
 				Socket: filepath.Join(data, "federator.sock"), site: s, zone: zoneOf(r), dir: data,
 			})

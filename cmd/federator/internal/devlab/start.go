@@ -11,8 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/child"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/federator/federator/internal/child"
 )
 
 const (
@@ -174,8 +175,9 @@ func placing(r *Replica) []string {
 }
 
 func (l *Lab) startAgent(r *Replica, show bool) error {
+	_, xds, _ := strings.Cut(r.XDS, ":")
 	return l.launch(r.Name, filepath.Join(l.dir, r.Region, r.Name+".log"), show, "agent", "--data-dir", r.dir,
-		"--services", l.servicesFile(r.site), "--dns", r.DNS, "--http", r.HTTP)
+		"--services", l.servicesFile(r.site), "--dns", r.DNS, "--http", r.HTTP, "--xds-port", xds)
 }
 
 // ready waits until a replica says that it is.

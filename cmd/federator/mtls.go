@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/peering/pb"
+)
+
+func (a *app) mtlsCmd() *cobra.Command {
+	cmd := parent("mtls", "Require mutual TLS of a service's xDS clients, and say who may call")
+	cmd.AddCommand(a.mtlsRequireCmd(),
+		list(a, "list", "List the services that require mTLS", cobra.NoArgs, pb.OperatorClient.ListMTLS,
+			func([]string) *pb.ListMTLSRequest { return &pb.ListMTLSRequest{Page: &pb.Page{}} },
+			func(p *printer, r *pb.ListMTLSResponse) { mtlsTable(p, r.GetPolicies()...) }),
+		a.ask("delete SERVICE", "Let a service's clients and servers speak in the clear again", cobra.ExactArgs(1),
+			func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, show, error) {
+				r, err := agent.DeleteMTLS(ctx, &pb.DeleteMTLSRequest{Service: args[0]})
+				return r, said("%s no longer requires mTLS: anybody may call it, in the clear", args[0]), err
+			}))
+	return cmd
+}
+
+func (a *app) mtlsRequireCmd() *cobra.Command {
+	request := &pb.RequireMTLSRequest{}
+	cmd := a.ask("require SERVICE", "Turn mTLS on for a service, in every region", cobra.ExactArgs(1),
+		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, show, error) {
+			request.Service = args[0]
+			r, err := agent.RequireMTLS(ctx, request)
+			return r, func(p *printer) { mtlsTable(p, r) }, err
+		})
+	cmd.Long = `xDS clients then accept only the identities that the service's clusters name, and its
+xDS servers only callers with an SVID. It replaces the service's mTLS policy as a whole.
+
+A port speaks TLS or not, never both. To move a running service without a failed call,
+give it a second port, require mTLS there, and then redirect the first.`
+	cmd.Example = `  federator mtls require shop/checkout --allow shop/frontend --allow 'billing/*'
+  federator mtls require shop/cart --port grpc-tls --redirect grpc=grpc-tls`
+	f := cmd.Flags()
+	f.StringSliceVar(&request.Callers, "allow", nil, "who may call: NAMESPACE/ACCOUNT or NAMESPACE/*, repeatable (default: every workload)")
+	f.StringSliceVar(&request.Ports, "port", nil, "name or number of a port that speaks TLS, repeatable (default: all)")
+	f.StringToStringVar(&request.Redirect, "redirect", nil, "send the clients of a port in the clear to one with TLS, as `FROM=TO`")
+	f.BoolVar(&request.Loosen, "loosen", false, "also if it leaves out a port, a redirect or the callers of the policy before")
+	return cmd
+}
+
+func mtlsTable(p *printer, policies ...*pb.MTLSInfo) {
+	p.heading("SERVICE", "PORTS", "REDIRECT", "CALLERS", "CLUSTERS LEFT OUT")
+	for _, m := range policies {
+		var ports, redirects []string
+		for _, port := range m.GetPorts() {
+			ports = append(ports, count(port))
+		}
+		for _, from := range slices.Sorted(maps.Keys(m.GetRedirect())) {
+			redirects = append(redirects, count(from)+"="+count(m.GetRedirect()[from]))
+		}
+		p.row(m.GetService(), or(strings.Join(ports, ","), "all"), strings.Join(redirects, ","), or(strings.Join(m.GetCallers(), ","), "every workload"), strings.Join(m.GetLacking(), ","))
+	}
+}

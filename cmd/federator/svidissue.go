@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/svid"
+)
+
+func (a *app) svidIssueCmd() *cobra.Command {
+	var dir string
+	var ttl time.Duration
+	var renew bool
+	cmd := &cobra.Command{
+		Use: "issue NAMESPACE/ACCOUNT", Short: "Give a workload on a machine its certificate", Args: usage(cobra.ExactArgs(1)),
+		Long: `Make a key here and have a voter certify it as spiffe://TRUST-DOMAIN/ns/NAMESPACE/sa/ACCOUNT.
+It writes the same files as "svid fetch". It takes the role admin, and is audited.`,
+		Example: `  federator svid issue shop/frontend --out /run/svid --renew`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := a.workloadID(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return a.keepSVID(cmd.Context(), id, dir, renew, func(ctx context.Context, key crypto.Signer) (svid.Fetched, error) {
+				return a.signSVID(ctx, id, key, ttl)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&dir, "out", xds.DefaultSVID, "the directory to write to")
+	cmd.Flags().DurationVar(&ttl, "ttl", identity.MaxWorkloadTTL, "how long the certificate lives")
+	cmd.Flags().BoolVar(&renew, "renew", false, "stay, and renew half-way through the life of each certificate")
+	within(cmd, "ttl", &ttl, identity.MinWorkloadTTL, identity.MaxWorkloadTTL)
+	return cmd
+}
+
+// workloadID completes an identity with the agent's trust domain.
+func (a *app) workloadID(ctx context.Context, written string) (id identity.ID, err error) {
+	if err := catalog.ValidateIdentities(written); err != nil {
+		return id, usageError{err}
+	}
+	err = a.call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
+		trust, err := agent.GetTrust(ctx, &pb.GetTrustRequest{})
+		if err != nil {
+			return err
+		}
+		long, own := catalog.SPIFFEID(trust.GetTrustDomain(), written)
+		if !own {
+			return usageError{fmt.Errorf("identity %s: expected one of the trust domain %s", written, trust.GetTrustDomain())}
+		}
+		id, err = identity.ParseIDString(long)
+		return err
+	})
+	return id, err
+}
+
+func (a *app) signSVID(ctx context.Context, id identity.ID, key crypto.Signer, ttl time.Duration) (got svid.Fetched, err error) {
+	csr, err := identity.NewRequest(key, id, nil, nil)
+	if err != nil {
+		return got, err
+	}
+	err = a.call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
+		r, err := agent.SignSVID(ctx, &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(ttl)})
+		if err != nil {
+			return err
+		}
+		if got.Chain, got.From = r.GetChain(), a.reach.String(); len(got.Chain) == 0 {
+			return errors.New("expected a certificate, found none: this is a mistake of the agent")
+		}
+		if got.Leaf, err = identity.ParseCertificate(got.Chain[0]); err == nil {
+			got.Roots, err = identity.ParseCertificates(r.GetRoots())
+		}
+		return err
+	})
+	return got, err
+}

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/federation"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/xds/relay"
+	"github.com/federator/federator/peering/pb"
+)
+
+// defaultRelay is where Java and Node look for their relay.
+const defaultRelay = "127.0.0.1:15010"
+
+func (a *app) xdsCmd() *cobra.Command {
+	cmd := parent("xds", "Proxyless gRPC and Envoy: their bootstrap, and what they get")
+	cmd.AddCommand(a.xdsBootstrapCmd(), a.xdsClientsCmd(), a.xdsConfigCmd(), a.xdsRelayCmd())
+	return cmd
+}
+
+func (a *app) xdsClientsCmd() *cobra.Command {
+	return list(a, "clients", "List the xDS clients of this region, and what they refuse", cobra.NoArgs, pb.OperatorClient.ListXDSClients,
+		func([]string) *pb.ListXDSClientsRequest { return &pb.ListXDSClientsRequest{Page: &pb.Page{}} },
+		func(p *printer, r *pb.ListXDSClientsResponse) {
+			p.heading("ID", "IDENTITY", "NODE", "ADDRESS", "PLACE", "KIND", "HOLDS", "STATE")
+			for _, c := range r.GetClients() {
+				_, path, _ := strings.Cut(c.GetIdentity(), "/ns/")
+				holds, state := subscriptions(c)
+				p.row(c.GetId(), strings.Replace(path, "/sa/", "/", 1), c.GetNode(), c.GetAddress(), c.GetLocality(), c.GetUserAgent(), holds, state)
+			}
+			for _, gap := range r.GetGaps() {
+				p.line("Not listed: %s", gap)
+			}
+		})
+}
+
+func subscriptions(c *pb.XDSClient) (holds, state string) {
+	var counts, troubles []string
+	for _, s := range c.GetSubscriptions() {
+		counts = append(counts, s.GetType()+":"+count(s.GetResources()))
+		switch {
+		case len(s.GetRefused()) > 0:
+			troubles = append(troubles, fmt.Sprintf("refused %s %s: %s", s.GetType(), strings.Join(s.GetRefused(), ", "), s.GetReason()))
+		case len(s.GetUnknown()) > 0:
+			troubles = append(troubles, "no such service or port: "+strings.Join(s.GetUnknown(), ", "))
+		case s.GetState() == "pending":
+			troubles = append(troubles, s.GetType()+" pending")
+		}
+	}
+	return strings.Join(counts, " "), or(strings.Join(troubles, "; "), "acknowledged")
+}
+
+func (a *app) xdsConfigCmd() *cobra.Command {
+	request := &pb.XDSConfigRequest{}
+	cmd := &cobra.Command{
+		Use: "config", Short: "Show what an xDS client gets, in Envoy's JSON", Args: usage(cobra.NoArgs),
+		Example: `  federator xds config --for shop/frontend --name checkout`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
+				r, err := agent.GetXDSConfig(ctx, request)
+				if err != nil {
+					return err
+				}
+				var clients []xds.Document
+				for _, c := range r.GetClients() {
+					resources := []json.RawMessage{}
+					for _, text := range c.GetResources() {
+						resources = append(resources, json.RawMessage(text))
+					}
+					clients = append(clients, xds.Document{"id": c.GetId(), "resources": resources})
+				}
+				return a.printJSON(xds.Document{"clients": clients})
+			})
+		},
+	}
+	cmd.Flags().StringVar(&request.Client, "for", "", "its ID, identity, node or address, as \"xds clients\" lists them")
+	cmd.Flags().StringVar(&request.Name, "name", "", "only resources with this in their name")
+	required(cmd, "for")
+	return cmd
+}
+
+func (a *app) xdsRelayCmd() *cobra.Command {
+	var r relay.Relay
+	var listen string
+	cmd := &cobra.Command{
+		Use: "relay", Short: "Connect gRPC for Java and Node to the replicas", Args: usage(cobra.NoArgs), Annotations: withLocal(nil),
+		Long: `Run this beside a program whose gRPC cannot show a certificate to its control plane.
+It takes xDS connections on loopback and passes them on by mTLS to any replica that
+answers. The program's own calls do not go through it. "xds bootstrap --language java"
+prints the command.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			at, err := localAddress("--listen", listen)
+			if err != nil {
+				return err
+			}
+			for _, server := range r.Servers {
+				if _, _, err := net.SplitHostPort(server); err != nil {
+					return usageError{fmt.Errorf("--server %q: expected HOST:PORT of a replica's xDS, for example 10.0.0.5:7444", server)}
+				}
+			}
+			l, err := relay.Listen(at)
+			if err != nil {
+				return fmt.Errorf("--listen: %w", err)
+			}
+			r.Log = a.logger(federation.Log{Level: "info", Format: "text"})
+			r.Log.Info("relaying xDS", "listen", at, "servers", strings.Join(r.Servers, ","))
+			r.Serve(cmd.Context(), l)
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&listen, "listen", defaultRelay, "the loopback [IP:]PORT that the bootstrap names")
+	cmd.Flags().StringSliceVar(&r.Servers, "server", nil, "HOST:PORT of a replica's xDS, repeatable")
+	cmd.Flags().StringVar(&r.SVID, "svid", xds.DefaultSVID, "the directory of the workload's certificate")
+	required(cmd, "server")
+	return cmd
+}

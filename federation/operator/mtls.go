@@ -1,0 +1,180 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
+)
+
+const (
+	maxCallers = 256
+
+	nameIdentities = "set \"identities\" in the services file, or annotate the ServiceExport with federator.dev/identities (docs/xds.md)"
+)
+
+// RequireMTLS turns mTLS on for a service that every cluster offers it for.
+func (s *Server) RequireMTLS(ctx context.Context, r *pb.RequireMTLSRequest) (*pb.MTLSInfo, error) {
+	service, err := s.service(r.GetService())
+	if err != nil {
+		return nil, err
+	}
+	policy, err := mtlsPolicy(r, service, s.TrustDomain)
+	if err != nil {
+		return nil, err
+	}
+	var before *catalog.MTLS
+	if o, err := s.object(catalog.KindMTLS, r.GetService()); err == nil {
+		before = catalog.ReadMTLS(o)
+	}
+	// A cluster that is left out already must not keep anybody from taking a caller away.
+	known := before.Lacking(service, s.TrustDomain)
+	lacking := slices.DeleteFunc(policy.Lacking(service, s.TrustDomain), func(c string) bool { return slices.Contains(known, c) })
+	if len(lacking) > 0 {
+		return nil, unmet("NOT_OFFERED", "expected identities of %s in every cluster that exports %s, found none in %s; %s", s.TrustDomain, service.Name, strings.Join(most(lacking, maxSuggested), ", "), nameIdentities)
+	}
+	if lost := loosened(before, policy, service); lost != "" && !r.GetLoosen() {
+		return nil, unmet("LOOSENS", "this replaces the policy of %s, and %s; repeat what is to stay (federator mtls list), or say --loosen", service.Name, lost)
+	}
+	if before != nil && !r.GetLoosen() { // some may be withdrawn just now
+		policy.Servers = before.Servers
+	}
+	policy.Servers = policy.ServersOf(service, s.TrustDomain)
+	o, err := s.write(ctx, catalog.ObjectKey{Kind: catalog.KindMTLS, Name: r.GetService()}, policy)
+	if err != nil {
+		return nil, err
+	}
+	return s.mtlsInfo(o), nil
+}
+
+// mtlsPolicy checks a request against its service.
+func mtlsPolicy(r *pb.RequireMTLSRequest, service *catalog.Service, trustDomain string) (*catalog.MTLS, error) {
+	policy := &catalog.MTLS{Callers: slices.Compact(slices.Sorted(slices.Values(r.GetCallers()))), Redirect: map[uint16]uint16{}}
+	if len(policy.Callers) > maxCallers {
+		return nil, invalid("expected at most %d callers, found %d; allow whole namespaces as NAMESPACE/*", maxCallers, len(policy.Callers))
+	}
+	for _, caller := range policy.Callers {
+		if err := catalog.ValidateCaller(caller); err != nil {
+			return nil, invalid("%v", err)
+		}
+		if _, own := catalog.SPIFFEID(trustDomain, caller); !own {
+			return nil, invalid("caller %s: expected one of the trust domain %s", caller, trustDomain)
+		}
+	}
+	for _, written := range r.GetPorts() {
+		p, err := tcpPort(service, written)
+		if err != nil {
+			return nil, err
+		}
+		policy.Ports = append(policy.Ports, p.Number)
+	}
+	policy.Ports = slices.Compact(slices.Sorted(slices.Values(policy.Ports)))
+	if !slices.ContainsFunc(service.Ports, policy.Covers) {
+		return nil, invalid("expected a service with a TCP port, found none in %s", service.Name)
+	}
+	for _, from := range slices.Sorted(maps.Keys(r.GetRedirect())) {
+		if err := redirect(policy, service, from, r.GetRedirect()[from]); err != nil {
+			return nil, err
+		}
+	}
+	return policy, nil
+}
+
+// redirect adds one to the policy. The port in the clear may be gone, and known by its number only.
+func redirect(policy *catalog.MTLS, service *catalog.Service, plain, secure string) error {
+	from, err := tcpPort(service, plain)
+	if n, notNumber := strconv.ParseUint(plain, 10, 16); notNumber == nil && n > 0 {
+		from, err = catalog.Port{Protocol: catalog.TCP, Number: uint16(n)}, nil
+	}
+	if err != nil {
+		return err
+	}
+	to, err := tcpPort(service, secure)
+	if err != nil {
+		return err
+	}
+	if policy.Covers(from) || !policy.Covers(to) {
+		return invalid("redirect %s=%s: expected it to lead from a port in the clear to one with mTLS; give --port %s", plain, secure, secure)
+	}
+	for _, b := range service.Backends {
+		_, before := b.Set.Exposes(from)
+		if _, after := b.Set.Exposes(to); before && !after {
+			return unmet("NOT_OFFERED", "expected port %s in every cluster that exports port %s of %s, found none in %s; export it there first", secure, plain, service.Name, b.Set.Cluster)
+		}
+	}
+	policy.Redirect[from.Number] = to.Number
+	return nil
+}
+
+// tcpPort finds a port by its name or number.
+func tcpPort(service *catalog.Service, written string) (catalog.Port, error) {
+	var known []string
+	for _, p := range service.Ports {
+		number := strconv.Itoa(int(p.Number))
+		switch {
+		case p.Protocol != catalog.TCP:
+		case written == number || written == p.Name && written != "":
+			return p, nil
+		default:
+			known = append(known, strings.TrimSpace(p.Name+" "+number))
+		}
+	}
+	return catalog.Port{}, invalid("port %.40q: expected the name or number of a TCP port of %s, which has: %s", written, service.Name, strings.Join(known, ", "))
+}
+
+// loosened says what a policy gives up of the one before by leaving something out; "" if nothing.
+func loosened(before, next *catalog.MTLS, service *catalog.Service) string {
+	if before == nil {
+		return ""
+	}
+	for _, p := range service.Ports {
+		if before.Covers(p) && !next.Covers(p) {
+			return fmt.Sprintf("port %d would be in the clear", p.Number)
+		}
+	}
+	for _, from := range slices.Sorted(maps.Keys(before.Redirect)) {
+		if next.Redirect[from] == 0 {
+			return fmt.Sprintf("the clients of port %d would no longer be redirected", from)
+		}
+	}
+	if len(before.Callers) > 0 && len(next.Callers) == 0 {
+		return "every workload could call it"
+	}
+	return ""
+}
+
+func (s *Server) mtlsInfo(o *catalog.Object) *pb.MTLSInfo {
+	policy := catalog.ReadMTLS(o)
+	out := &pb.MTLSInfo{Service: o.Name, Callers: policy.Callers, Redirect: map[uint32]uint32{}, Meta: metaOf(o)}
+	for _, p := range policy.Ports {
+		out.Ports = append(out.Ports, uint32(p))
+	}
+	for from, to := range policy.Redirect {
+		out.Redirect[uint32(from)] = uint32(to)
+	}
+	name, _ := catalog.ParseServiceName(o.Name) // there is no service of a bad name
+	if service := s.Catalog.Service(name); service != nil {
+		out.Lacking = policy.Lacking(service, s.TrustDomain)
+	}
+	return out
+}
+
+// ListMTLS lists the services that require mTLS.
+func (s *Server) ListMTLS(_ context.Context, r *pb.ListMTLSRequest) (*pb.ListMTLSResponse, error) {
+	part, next, err := list(r.GetPage(), living(s.objects(), catalog.KindMTLS), objectName, s.mtlsInfo)
+	return &pb.ListMTLSResponse{Policies: part, NextPage: next}, err
+}
+
+// DeleteMTLS turns mTLS off, which nothing else does.
+func (s *Server) DeleteMTLS(ctx context.Context, r *pb.DeleteMTLSRequest) (*pb.DeleteMTLSResponse, error) {
+	o, err := s.object(catalog.KindMTLS, r.GetService())
+	if err == nil {
+		_, err = s.write(ctx, o.ObjectKey, nil)
+	}
+	return &pb.DeleteMTLSResponse{}, err
+}

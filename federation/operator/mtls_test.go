@@ -1,0 +1,82 @@
+package operator
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/pb"
+)
+
+func cart(identities string) string {
+	return "services: [{name: shop/cart, identities: [" + identities + "], ports: [{name: old, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1, ports: {tls: 8443}}]}]"
+}
+
+func TestMTLSIsTurnedOnWhenOfferedAndOffOnlyOnPurpose(t *testing.T) {
+	w := newWorld(t)
+	require := func(r *pb.RequireMTLSRequest) error {
+		r.Service = "shop/cart"
+		_, err := w.server.RequireMTLS(w.as(), r)
+		return err
+	}
+	tls, moved, few := []string{"tls"}, map[string]string{"old": "443"}, []string{"shop/*"}
+	w.apply(cart("spiffe://other.example/ns/shop/sa/cart"))
+	wants(t, require(&pb.RequireMTLSRequest{}), codes.FailedPrecondition, "NOT_OFFERED")
+	w.apply(cart("shop/cart"))
+	for _, r := range []*pb.RequireMTLSRequest{
+		{Ports: []string{"8443"}}, {Redirect: moved}, {Ports: tls, Redirect: map[string]string{"tls": "old"}},
+		{Callers: []string{"*"}}, {Callers: []string{"shop/a*"}}, {Callers: []string{""}}, {Callers: []string{"spiffe://other.example/ns/a/sa/b"}},
+	} {
+		wants(t, require(r), codes.InvalidArgument, "INVALID")
+	}
+	w.must(require(&pb.RequireMTLSRequest{Ports: tls, Redirect: moved, Callers: few}))
+	for _, r := range []*pb.RequireMTLSRequest{{Ports: tls, Redirect: moved}, {Ports: tls, Callers: few}, {Ports: []string{"old"}, Callers: few}} {
+		wants(t, require(r), codes.FailedPrecondition, "LOOSENS")
+	}
+	w.must(require(&pb.RequireMTLSRequest{Ports: tls, Loosen: true}))
+
+	w.apply(cart(""))
+	w.must(require(&pb.RequireMTLSRequest{Ports: tls, Callers: few}))
+	if s := w.server.Catalog.Conditions().MTLS["shop/cart"].Servers; len(s.Identities) != 1 || !slices.Equal(s.Ports, []uint16{8443}) {
+		t.Errorf("expected the policy to remember its servers, found %v", s)
+	}
+	resolved, err := w.server.Resolve(w.as(), &pb.ResolveRequest{Service: "shop/cart"})
+	w.must(err)
+	if w.problems()["mtls-not-offered"] == nil || !strings.Contains(strings.Join(resolved.GetRemarks(), "\n"), "not sent to cluster west-1") {
+		t.Errorf("expected check and resolve to name the cluster, found %v and %v", w.codes(), resolved.GetRemarks())
+	}
+	_, err = w.server.DeleteMTLS(w.as(), &pb.DeleteMTLSRequest{Service: "shop/cart"})
+	w.must(err)
+	if left := w.server.Catalog.Conditions().MTLS; len(left) > 0 {
+		t.Errorf("expected no policy, found %v", left)
+	}
+}
+
+func TestOnlyAWorkloadWithoutHostNamesGetsAnSVID(t *testing.T) {
+	w := newWorld(t)
+	key, err := identity.NewKey()
+	w.must(err)
+	sign := func(id identity.ID, ttl time.Duration, names ...string) error {
+		csr, err := identity.NewRequest(key, id, names, nil)
+		w.must(err)
+		_, err = w.server.SignSVID(w.as(), &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(ttl)})
+		return err
+	}
+	td := w.server.TrustDomain
+	id := identity.WorkloadID(td, "shop", "cart")
+	for _, err := range []error{
+		sign(identity.OperatorID(td, "eve"), 0), sign(identity.ReplicaID(td, "us-west", "a"), 0), sign(identity.WorkloadID("other.example", "shop", "cart"), 0),
+		sign(id, 0, "xds.clusterset.local"), sign(id, 25*time.Hour),
+	} {
+		wants(t, err, codes.InvalidArgument, "INVALID")
+	}
+	w.must(sign(id, 0))
+	if lines := audited(t, w, "sign-svid"); len(lines) != 1 {
+		t.Errorf("expected one line in the audit trail, found %v", lines)
+	}
+}

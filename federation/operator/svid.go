@@ -1,0 +1,48 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/pb"
+)
+
+// SignSVID certifies the key of a workload on a machine, for which no API server can vouch.
+func (s *Server) SignSVID(ctx context.Context, r *pb.SignSVIDRequest) (*pb.SignSVIDResponse, error) {
+	request, err := identity.ParseRequest(r.GetCsr())
+	if err == nil {
+		err = request.CheckWorkload(identity.WorkloadID(s.TrustDomain, request.ID.Namespace, request.ID.Name))
+	}
+	if err != nil {
+		return nil, invalid("%v", err)
+	}
+	ttl := cmp.Or(r.GetTtl().AsDuration(), identity.MaxWorkloadTTL)
+	if ttl < identity.MinWorkloadTTL || ttl > identity.MaxWorkloadTTL {
+		return nil, invalid("a workload's certificate is good for %s to %s, found %s", identity.MinWorkloadTTL, identity.MaxWorkloadTTL, ttl)
+	}
+	s.awaitFounding(ctx)
+	ca, ok := s.Signer()
+	if !ok {
+		return nil, s.notVoter()
+	}
+	chain, err := ca.SignWorkload(identity.WorkloadRequest{Namespace: request.ID.Namespace, ServiceAccount: request.ID.Name, PublicKey: request.PublicKey, TTL: ttl}, s.Now())
+	if err != nil {
+		return nil, refused(err)
+	}
+	leaf, err := identity.ParseCertificate(chain[0])
+	if err != nil {
+		return nil, refused(err)
+	}
+	// The certificate leaves only when it is on record.
+	if _, err := s.note(ctx, "sign-svid", request.ID.String(), fmt.Sprintf("serial %s, until %s", identity.Serial(leaf), leaf.NotAfter.Format(time.RFC3339))); err != nil {
+		return nil, err
+	}
+	out := &pb.SignSVIDResponse{Chain: chain}
+	for _, root := range s.Trust.Roots() {
+		out.Roots = append(out.Roots, root.Raw)
+	}
+	return out, nil
+}

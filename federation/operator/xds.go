@@ -1,0 +1,61 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/peering/pb"
+)
+
+// XDS knows the xDS clients of this replica, and asks for those of its region.
+type XDS interface {
+	Status(*pb.XDSStatusRequest) *pb.XDSServer
+	RegionStatus(context.Context, *pb.XDSStatusRequest) []*pb.XDSServer
+	RegionConfig(context.Context, *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error)
+}
+
+// ListXDSServers tells where the replicas of the region serve xDS.
+func (s *Server) ListXDSServers(ctx context.Context, r *pb.ListXDSServersRequest) (*pb.ListXDSServersResponse, error) {
+	if s.XDS == nil {
+		return s.UnimplementedOperatorServer.ListXDSServers(ctx, r)
+	}
+	return &pb.ListXDSServersResponse{
+		TrustDomain: s.TrustDomain, Region: s.Self.Region, Regions: s.Known.Regions(), Servers: s.XDS.RegionStatus(ctx, &pb.XDSStatusRequest{}),
+	}, nil
+}
+
+// ListXDSClients lists the streams at all replicas of the region.
+func (s *Server) ListXDSClients(ctx context.Context, r *pb.ListXDSClientsRequest) (_ *pb.ListXDSClientsResponse, err error) {
+	if s.XDS == nil {
+		return s.UnimplementedOperatorServer.ListXDSClients(ctx, r)
+	}
+	servers := s.XDS.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})
+	slices.SortFunc(servers, func(a, b *pb.XDSServer) int { return strings.Compare(a.GetReplica(), b.GetReplica()) })
+	out := &pb.ListXDSClientsResponse{}
+	for _, server := range servers {
+		out.Clients = append(out.Clients, server.GetClients()...)
+		if server.GetError() != "" {
+			out.Gaps = append(out.Gaps, "replica "+server.GetReplica()+" "+server.GetError())
+		}
+		if n := server.GetUnlisted(); n > 0 {
+			out.Gaps = append(out.Gaps, fmt.Sprintf("replica %s has %d more", server.GetReplica(), n))
+		}
+	}
+	if out.Clients, out.NextPage, err = list(r.GetPage(), out.Clients, (*pb.XDSClient).GetId, itself); out.NextPage != "" {
+		out.Gaps = nil
+	}
+	return out, err
+}
+
+// GetXDSConfig shows what clients get.
+func (s *Server) GetXDSConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
+	if s.XDS == nil {
+		return s.UnimplementedOperatorServer.GetXDSConfig(ctx, r)
+	}
+	if r.GetClient() == "" {
+		return nil, invalid("expected an ID, identity, node or address that \"federator xds clients\" lists, found none")
+	}
+	return s.XDS.RegionConfig(ctx, r)
+}
