@@ -11,8 +11,8 @@
 //	namespaces_test.go  what disturbs nobody else, side by side
 //	privileges_test.go  what is granted, and what is used
 //	severed_test.go     a region that is cut off from the others
-//	users_test.go       what the users of a namespace do with policies and drills, and
-//	                    who their pods are
+//	users_test.go       what the users of a namespace do with policies and drills
+//	identity_test.go    who their pods are, and proxyless gRPC between them
 //	without_test.go     an API server that is away
 //	wiped_test.go       a cluster that is built anew under its old name
 //

@@ -16,7 +16,7 @@ func TestNamespaces(t *testing.T) {
 		{"callers use their own cluster, and the next while that has no pods", ownThenNext},
 		{"the pods of a StatefulSet have names in other clusters while they are ready", podsHaveNames},
 		{"a policy of a namespace sends the callers of all clusters", policySends},
-		{"the pod of the manual gets its certificate from the replicas of its cluster", podOfTheManual},
+		{"the pod of the manual gets its certificate, and calls by xDS and mTLS", podOfTheManual},
 		{"a drill of a namespace moves its callers and brings them back", drillMoves},
 	} {
 		t.Run(story.name, func(t *testing.T) {

@@ -6,17 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
-
-	"github.com/federator/federator/test/controlplane"
 )
 
 func policySends(t *testing.T) {
@@ -133,55 +128,6 @@ func (s *shop) apply(c *cluster, text string) {
 	ok(s.T, yaml.Unmarshal([]byte(text), &o.Object))
 	o.SetNamespace(s.namespace)
 	ok(s.T, c.apply(s.Context(), []*unstructured.Unstructured{o}))
-}
-
-func podOfTheManual(t *testing.T) {
-	f := need(t)
-	s := newShop(t, f, "identity")
-	for _, c := range f.clusters {
-		s.certified(c)
-	}
-}
-
-// certified runs the pod of docs/kubernetes.md in a cluster, and waits until it has its
-// certificate.
-func (s *shop) certified(c *cluster) {
-	s.Helper()
-	trust, err := s.federator(s.Context(), "svid", "trust", "--context", c.context)
-	ok(s.T, err)
-	s.apply(c, trust)
-	s.apply(c, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: checkout}}`)
-	page, err := os.ReadFile(root + "/docs/kubernetes.md")
-	ok(s.T, err)
-	_, rest, _ := strings.Cut(string(page), "```yaml\napiVersion: v1\nkind: Pod\n")
-	manifest, _, found := strings.Cut(rest, "```")
-	if !found {
-		s.Fatal("docs/kubernetes.md has no pod")
-	}
-	manifest = strings.ReplaceAll(manifest, "image: example.com/checkout", "image: "+controlplane.WorkloadImage+"\n      args: [serve]")
-	s.apply(c, "apiVersion: v1\nkind: Pod\n"+manifest)
-	// A first try may take the 30 s that the command gives it, and is repeated after pauses.
-	eventually(s.T, 3*time.Minute, "the pod in "+c.name+" to run, which begins with its certificate", func(ctx context.Context) error {
-		p, err := c.Core.CoreV1().Pods(s.namespace).Get(ctx, "checkout", metav1.GetOptions{})
-		if err == nil && (len(p.Status.ContainerStatuses) == 0 || !p.Status.ContainerStatuses[0].Ready) {
-			err = fmt.Errorf("found it %s, %+v", p.Status.Phase, p.Status.InitContainerStatuses)
-		}
-		return err
-	})
-	said, err := c.said(s.Context(), s.namespace, "checkout", "svid", 10)
-	want := fmt.Sprintf("spiffe://%s/ns/%s/sa/checkout until ", trustDomain, s.namespace)
-	if err != nil || !strings.Contains(said, want) {
-		s.Errorf("%s: expected the pod to say %q, found %q, %v", c.name, want, said, err)
-	}
-	// The sidecar can renew: with the token that the kubelet has put there, as the user of
-	// the pod, into the volume.
-	s.until(c, "the sidecar to renew the certificate", func(ctx context.Context) error {
-		said, err := c.execIn(ctx, s.namespace, "checkout", "svid-renew", "/federator", "svid", "fetch", "--out", "/run/svid")
-		if err == nil && !strings.Contains(said, want) {
-			err = fmt.Errorf("it said %q", said)
-		}
-		return err
-	})
 }
 
 func drillMoves(t *testing.T) {

@@ -65,6 +65,18 @@ func BuildFederator(ctx context.Context, checkout, tar string) error {
 	return nil
 }
 
+// ExampleImage has the gRPC server and client of docs/example.
+const ExampleImage = "federator.test/example:1"
+
+// BuildExample builds it as a tar that [Cluster.Load] takes.
+func BuildExample(ctx context.Context, checkout, tar string) error {
+	program := tar + ".program"
+	if err := BuildStatic(ctx, filepath.Join(checkout, "docs", "example"), program); err != nil {
+		return err
+	}
+	return WriteImage(tar, Image{Names: []string{ExampleImage}, Program: program})
+}
+
 // WriteImage writes an image as a tar that [Cluster.Load] takes.
 func WriteImage(path string, image Image) (err error) {
 	layer, err := os.CreateTemp(filepath.Dir(path), "layer-")

@@ -144,11 +144,13 @@ func deletion(clusters []cluster) string {
 	return command
 }
 
-// images builds the image of make image, and the one that pods of the tests run, for
+// images builds the image of make image, and those that pods of the tests run, for
 // this machine, and returns their archives.
 func images(ctx context.Context, dir string) ([]string, error) {
 	federator, program, workload := filepath.Join(dir, "federator.tar"), filepath.Join(dir, "workload"), filepath.Join(dir, "workload.tar")
-	return []string{federator, workload}, errors.Join(
+	example := filepath.Join(dir, "example.tar")
+	return []string{federator, workload, example}, errors.Join(
+		controlplane.BuildExample(ctx, ".", example),
 		controlplane.BuildFederator(ctx, ".", federator),
 		controlplane.BuildStatic(ctx, "test/controlplane/workload", program),
 		controlplane.WriteImage(workload, controlplane.Image{Names: []string{controlplane.WorkloadImage}, Program: program}),

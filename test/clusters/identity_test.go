@@ -1,0 +1,126 @@
+//go:build linux
+
+package clusters
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/test/controlplane"
+)
+
+// podOfTheManual runs the pod of docs/kubernetes.md in each cluster, with the gRPC server and
+// client of docs/xds.md in it, by one bootstrap for all.
+func podOfTheManual(t *testing.T) {
+	f := need(t)
+	s, west := newShop(t, f, "identity"), f.cluster("us-west")
+	if f.world != nil { // other clusters come with their images
+		tar := filepath.Join(t.TempDir(), "example.tar")
+		ok(t, controlplane.BuildExample(t.Context(), root, tar))
+		ok(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.real.Load(ctx, tar) }))
+	}
+	bootstrap := s.command(west, "xds", "bootstrap")
+	for _, c := range f.clusters {
+		s.apply(c, s.command(c, "svid", "trust"))
+		s.apply(c, fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, metadata: {name: federator-xds}, data: {GRPC_XDS_BOOTSTRAP_CONFIG: %q}}`, bootstrap))
+		s.apply(c, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: checkout}}`)
+		s.apply(c, `{apiVersion: v1, kind: Service, metadata: {name: checkout}, spec: {selector: {app: checkout}, ports: [{port: 80, targetPort: 9000}]}}`)
+		s.apply(c, `{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceExport, metadata: {name: checkout, annotations: {federator.dev/identities: checkout}}}`)
+		s.apply(c, s.manifest())
+	}
+	s.command(west, "mtls", "require", s.namespace+"/checkout", "--allow", s.namespace+"/checkout")
+	defer s.command(west, "mtls", "delete", s.namespace+"/checkout")
+	var others []string
+	for _, c := range f.clusters {
+		address := s.certified(c)
+		s.callsGoTo(c, address)
+		if c != west {
+			others = append(others, address)
+		}
+	}
+	ok(t, west.MCS.MulticlusterV1beta1().ServiceExports(s.namespace).Delete(t.Context(), "checkout", metav1.DeleteOptions{}))
+	s.callsGoTo(west, others...)
+	// check would name clients that ask for a service which is gone.
+	ok(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error {
+		return c.Core.CoreV1().Pods(s.namespace).Delete(ctx, "checkout", metav1.DeleteOptions{})
+	}))
+}
+
+// command runs federator for a cluster until it succeeds.
+func (s *shop) command(c *cluster, args ...string) (out string) {
+	s.Helper()
+	s.until(c, strings.Join(args, " "), func(ctx context.Context) (err error) {
+		out, err = s.federator(ctx, append(args, "--context", c.context)...)
+		return err
+	})
+	return out
+}
+
+func (s *shop) manifest() string {
+	page, err := os.ReadFile(root + "/docs/kubernetes.md")
+	ok(s.T, err)
+	_, rest, _ := strings.Cut(string(page), "```yaml\napiVersion: v1\nkind: Pod\n")
+	pod, _, found := strings.Cut(rest, "  containers:\n")
+	if !found {
+		s.Fatal("docs/kubernetes.md has no pod")
+	}
+	const container = "    - {name: %s, args: [%[1]s, %q], image: %q, envFrom: [{configMapRef: {name: federator-xds}}], volumeMounts: [{name: svid, mountPath: /run/svid, readOnly: true}]}\n"
+	return "apiVersion: v1\nkind: Pod\n" + strings.Replace(pod, "namespace: shop", "labels: {app: checkout}", 1) + "  containers:\n" +
+		fmt.Sprintf(container, "serve", ":9000", controlplane.ExampleImage) + fmt.Sprintf(container, "call", "xds:///checkout."+s.namespace, controlplane.ExampleImage)
+}
+
+func (s *shop) spiffeID() string {
+	return "spiffe://" + trustDomain + "/ns/" + s.namespace + "/sa/checkout"
+}
+
+// certified waits until the pod has its certificate, and returns its address.
+func (s *shop) certified(c *cluster) (address string) {
+	s.Helper()
+	// A first try may take the 30 s that the command gives it, and is repeated after pauses.
+	eventually(s.T, 3*time.Minute, "the pod in "+c.name+" to run, which begins with its certificate", func(ctx context.Context) error {
+		p, err := c.Core.CoreV1().Pods(s.namespace).Get(ctx, "checkout", metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		if address = p.Status.PodIP; len(p.Status.ContainerStatuses) == 0 || !p.Status.ContainerStatuses[0].Ready {
+			return fmt.Errorf("found it %s, %+v", p.Status.Phase, p.Status.InitContainerStatuses)
+		}
+		return nil
+	})
+	said, err := c.said(s.Context(), s.namespace, "checkout", "svid", 10)
+	want := s.spiffeID() + " until "
+	if err != nil || !strings.Contains(said, want) {
+		s.Errorf("%s: expected the pod to say %q, found %q, %v", c.name, want, said, err)
+	}
+	// The sidecar can renew: with the token that the kubelet has put there, as the user of
+	// the pod, into the volume.
+	s.until(c, "the sidecar to renew the certificate", func(ctx context.Context) error {
+		said, err := c.execIn(ctx, s.namespace, "checkout", "svid-renew", "/federator", "svid", "fetch", "--out", "/run/svid")
+		if err == nil && !strings.Contains(said, want) {
+			err = fmt.Errorf("it said %q", said)
+		}
+		return err
+	})
+	return address
+}
+
+// callsGoTo waits until one of the addresses has answered the pod's last calls, by mTLS.
+func (s *shop) callsGoTo(c *cluster, addresses ...string) {
+	s.Helper()
+	eventually(s.T, 3*time.Minute, fmt.Sprintf("gRPC calls in %s to go to %v", c.name, addresses), func(ctx context.Context) error {
+		said, err := c.said(ctx, s.namespace, "checkout", "call", 5)
+		for _, address := range addresses {
+			if strings.Count(said, address+":9000 as "+s.spiffeID()) == 5 {
+				return nil
+			}
+		}
+		return fmt.Errorf("found %q, %v", said, err)
+	})
+}

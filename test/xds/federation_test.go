@@ -1,0 +1,260 @@
+package xds
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/internal/child"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/test/e2e/fleet"
+)
+
+// shop is a federation of agents with a server of shop/checkout in each region, which requires
+// mTLS, and each kind of client in west. All is set up by the command line.
+type shop struct {
+	*fleet.Fleet
+	root       *testing.T // what is started lives as long
+	west, east *fleet.Replica
+	servers    map[string]*server
+	bootstraps map[string]string // of the servers
+	clients    map[string]client
+	frontend   string // the folder of the clients' SVID
+}
+
+func TestThreeRegions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts many processes; run without -short")
+	}
+	t.Parallel()
+	s := newShop(t)
+	for _, step := range []struct {
+		name string
+		lost int // calls of each client: the one in flight, where a server dies
+		do   func(*testing.T)
+	}{
+		{"operators see the clients", 0, s.seen},
+		{"a refusal is named", 0, s.refusal},
+		{"a region is evacuated and back", 0, s.evacuation},
+		{"a region is drilled", 0, s.drill},
+		{"clients leave each replica that is lost", 0, s.replicasLost},
+		{"a region is killed and back", 1, s.regionKilled},
+		{"clients fail over without any replica", 1, s.alone},
+	} {
+		if !t.Run(step.name, func(t *testing.T) {
+			s.TB = t
+			defer func() { s.TB = s.root }()
+			losing(t, step.lost, s.clients, func() { step.do(t) })
+		}) {
+			return
+		}
+	}
+}
+
+func newShop(t *testing.T) *shop {
+	binary, err := fleet.Binary("../..", t.TempDir())
+	ok(t, err)
+	s := &shop{Fleet: fleet.New(t, binary), root: t, servers: map[string]*server{}, bootstraps: map[string]string{}}
+	regions, addresses := []string{"east", "west", "south"}, map[string]string{}
+	for _, region := range regions {
+		addresses[region] = s.Address()
+		s.Serve(region, fmt.Sprintf("services: [{name: shop/checkout, identities: [shop/checkout], ports: [{port: 9000}], endpoints: [{address: %s}]}]", addresses[region]))
+	}
+	s.Grow(1, regions...)
+	s.west, s.east = s.Replicas("west")[0], s.Replicas("east")[0]
+	s.Join(s.west, "west", "west-1")
+	s.Join(s.west, "west", "west-2")
+	s.Voters("west")
+	s.done(s.east, "policy", "apply", "-f", s.Write("policy.yaml", "{kind: Policy, name: default, spec: {regionOrder: [south, east], ramp: 1s}}"))
+	s.done(s.east, "mtls", "require", "shop/checkout", "--allow", "shop/frontend")
+	s.frontend = s.svid(s.west, "shop/frontend")
+	for _, region := range regions {
+		r := s.Replicas(region)[0]
+		s.says(r, "shop/frontend", "mtls", "list")
+		s.bootstraps[region] = s.done(r, "xds", "bootstrap", "--svid", s.svid(r, "shop/checkout")).Out
+		s.servers[region] = xdsServer(t, s.bootstraps[region], region, addresses[region]+":9000")
+		proxyless(t, s.done(r, "xds", "bootstrap", "--svid", s.frontend).Out, "checkout.shop").reaches(t, region)
+	}
+	s.connect(t)
+	s.reach(t, "west")
+	return s
+}
+
+// done repeats a command until it succeeds: on a busy machine a region may lack its leader.
+func (s *shop) done(r *fleet.Replica, args ...string) fleet.Result {
+	s.Helper()
+	return s.says(r, "", args...)
+}
+
+func (s *shop) says(r *fleet.Replica, text string, args ...string) (said fleet.Result) {
+	s.Helper()
+	until(s, fmt.Sprintf("%v to say %q", args, text), func() error {
+		if said = r.CLI(args...); said.Code != 0 || !strings.Contains(said.Out, text) || strings.Contains(said.Err, "Left out") {
+			return errors.New(said.Out + said.Err)
+		}
+		return nil
+	})
+	return said
+}
+
+func (s *shop) svid(r *fleet.Replica, workload string) string {
+	dir := s.root.TempDir()
+	s.done(r, "svid", "issue", workload, "--out", dir)
+	return dir
+}
+
+func (s *shop) bootstrap(node string, more ...string) fleet.Result {
+	return s.done(s.west, append([]string{"xds", "bootstrap", "--svid", s.frontend, "--node", node}, more...)...)
+}
+
+func (s *shop) connect(t *testing.T) {
+	for _, r := range s.Replicas("west") {
+		until(t, "the name of all replicas", func() error {
+			if found, err := r.Lookup("xds." + fleet.Zone + "."); len(found) != 3 {
+				return fmt.Errorf("found %v, %v", found, err)
+			}
+			return nil
+		})
+	}
+	relayed := s.bootstrap("relayed", "--language", "java", "--relay", freeAddress(t).String())
+	_, command, _ := strings.Cut(relayed.Err, "  federator ")
+	relay, err := child.Launch(s.Start, filepath.Join(s.Dir, "relay.log"), s.Command(strings.Fields(command)...))
+	ok(t, err)
+	t.Cleanup(relay.Kill)
+	s.clients = map[string]client{"grpc": proxyless(t, s.bootstrap("grpc").Out, "checkout.shop"), "relayed": proxyless(t, relayed.Out, "checkout.shop")}
+	if at := freeAddress(t); envoyPath() != "" {
+		runEnvoy(t, s.bootstrap("envoy", "--envoy", "--listen", at.String()).Out, at)
+		s.clients["envoy"] = through(t, at, "checkout.shop")
+	}
+}
+
+func (s *shop) reach(t *testing.T, region string) {
+	t.Helper()
+	for _, c := range s.clients {
+		c.reaches(t, region)
+	}
+}
+
+// listed waits until a client is at a replica that answers, with a subscription in a state.
+func (s *shop) listed(asked *fleet.Replica, node, state string) (found *pb.XDSClient) {
+	s.Helper()
+	until(s, "client "+node+" to be listed as "+state, func() error {
+		var all pb.ListXDSClientsResponse
+		err := asked.Ask(&all, "xds", "clients")
+		for _, found = range all.GetClients() {
+			if found.GetNode() == node && slices.ContainsFunc(found.GetSubscriptions(), func(s *pb.XDSSubscription) bool { return s.GetState() == state }) {
+				return nil
+			}
+		}
+		return fmt.Errorf("found %v, %v", &all, err)
+	})
+	return found
+}
+
+func (s *shop) seen(t *testing.T) {
+	for node := range s.clients {
+		c := s.listed(s.west, node, "acknowledged")
+		if c.GetIdentity() != "spiffe://"+fleet.TrustDomain+"/ns/shop/sa/frontend" || c.GetLocality() != "west" {
+			t.Errorf("expected shop/frontend in west, found %v", c)
+		}
+		for _, r := range s.Replicas("west") {
+			s.says(r, `"sub_zone": "south-1"`, "xds", "config", "--for", node)
+		}
+	}
+	s.west.CLI("xds", "config", "--for", "nobody").Fails(t, 1, "federator xds clients")
+	s.says(s.west, "sign-svid", "audit")
+}
+
+func (s *shop) refusal(t *testing.T) {
+	taken, err := net.Listen("tcp", anyPort)
+	ok(t, err)
+	defer taken.Close()
+	at := freeAddress(t)
+	runEnvoy(t, s.bootstrap("clumsy", "--envoy", "--listen", at.String(), "--forward", taken.Addr().String()+"=checkout.shop").Out, at)
+	replica, _, _ := strings.Cut(s.listed(s.west, "clumsy", "refused").GetId(), "/")
+	all := s.Replicas("west")
+	problems, err := all[slices.IndexFunc(all, func(r *fleet.Replica) bool { return r.Name == replica })].Problems()
+	if !strings.Contains(problems["xds-refused"].GetFound(), "Address already in use") {
+		t.Errorf("expected check to tell Envoy's words, found %v, %v", problems, err)
+	}
+}
+
+func (s *shop) evacuation(t *testing.T) {
+	s.done(s.east, "evacuate", "west", "--for", "10m", "--reason", "test")
+	s.reach(t, "south")
+	s.done(s.east, "evacuate", "west", "--stop")
+	s.reach(t, "west")
+}
+
+// drill begins another one if a busy machine has made the regions refuse or abort the first.
+func (s *shop) drill(t *testing.T) {
+	var id string
+	tries := 0
+	until(t, "a drill to move all clients", func() error {
+		var d pb.DrillInfo
+		if id == "" || s.east.Ask(&d, "drill", "status", id) == nil && d.GetState() == "ended" {
+			tries++
+			id = fmt.Sprint("try-", tries)
+			s.done(s.east, "drill", "start", "--id", id, "--evacuate", "west", "--ramp", "1s", "--hold", "5m")
+		}
+		for kind, c := range s.clients {
+			if name, _, err := c(); name != "south" || d.GetPhase() != "hold" {
+				return fmt.Errorf("%s found %q in phase %q, %v", kind, name, d.GetPhase(), err)
+			}
+		}
+		return nil
+	})
+	s.east.CLI("drill", "stop", id)
+	s.reach(t, "west")
+}
+
+func (s *shop) replicasLost(t *testing.T) {
+	all := s.Replicas("west")
+	for i, lost := range all {
+		lost.Kill()
+		for node := range s.clients {
+			s.listed(all[(i+1)%len(all)], node, "acknowledged")
+		}
+		lost.Start()
+		lost.Ready()
+	}
+	s.evacuation(t)
+}
+
+func (s *shop) regionKilled(t *testing.T) {
+	s.done(s.east, "evacuate", "west", "--for", "10m", "--reason", "test")
+	s.reach(t, "south")
+	south := s.Replicas("south")[0]
+	south.Kill()
+	s.servers["south"].Stop()
+	s.reach(t, "east")
+	until(t, "south to be withdrawn", func() error {
+		if said := s.done(s.west, "xds", "config", "--for", "grpc").Out; strings.Contains(said, "south") {
+			return errors.New(said)
+		}
+		return nil
+	})
+	south.Start()
+	south.Ready()
+	s.servers["south"] = xdsServer(s.root, s.bootstraps["south"], "south", s.servers["south"].address)
+	s.reach(t, "south")
+	s.done(s.east, "evacuate", "west", "--stop")
+	s.reach(t, "west")
+}
+
+func (s *shop) alone(t *testing.T) {
+	// While west and south still ramp, east has a share, which it would keep.
+	for node := range s.clients {
+		s.says(s.west, `"priority": 2`, "xds", "config", "--for", node)
+		s.listed(s.west, node, "acknowledged")
+	}
+	for _, r := range slices.Concat(s.Replicas("west"), s.Replicas("south"), s.Replicas("east")) {
+		r.Kill()
+	}
+	s.servers["west"].Stop()
+	s.reach(t, "south")
+}
