@@ -25,6 +25,8 @@ var commandsOfCalls = map[string][]string{
 	"KeyringStatus": {"keyring status"}, "RotateKeyring": {"keyring rotate"},
 	"ListTokens": {"token list"}, "CreateToken": {"token create"}, "RevokeToken": {"token revoke"},
 	"ListOperators": {"operator list"}, "CreateOperator": {"operator create"}, "DeleteOperator": {"operator delete"},
+	"SignSVID": {"svid issue"}, "RequireMTLS": {"mtls require"}, "ListMTLS": {"mtls list"}, "DeleteMTLS": {"mtls delete"},
+	"ListXDSServers": {"xds bootstrap"}, "ListXDSClients": {"xds clients"}, "GetXDSConfig": {"xds config"},
 	"Leave": {"leave"}, "RemoveRegion": {"region remove"}, "Backup": {"backup"},
 }
 
