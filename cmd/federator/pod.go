@@ -113,7 +113,7 @@ func (a *agentFlags) flags(f *pflag.FlagSet, env func(string) string) {
 	f.StringVar(&c.Listen.Peer, "listen-peer", "", "HOST:PORT to listen on for mTLS (default: as others reach it)")
 	f.StringVar(&c.Listen.Gossip, "listen-gossip", "", "HOST:PORT to listen on for gossip (default: as others reach it)")
 	f.StringVar(&c.Listen.HTTP, "http", "127.0.0.1:7480", "HOST:PORT of /metrics, /healthz and /readyz, or off")
-	c.Listen.XDSPort = f.Int("xds-port", 0, "the port of xDS, at the host of the mTLS port; 0 for none (default: 7444 if that port is 7443)")
+	c.Listen.XDSPort = f.Int("xds-port", 0, "the port of xDS, at the host of the mTLS port; 0 for none (default: 7444 beside the peer port 7443)")
 	f.StringVar(&c.Log.Level, "log-level", "info", "debug, info, warn or error")
 	f.StringVar(&c.Log.Format, "log-format", "text", "text or json")
 }

@@ -49,7 +49,7 @@ needs is said on standard error.`,
 	f.StringVar(&flags.node, "node", "workload", "a name for the client in \"xds clients\"")
 	f.StringVar(&flags.from, "from", "", "REGION[/ZONE] of a client that no announced network places (default: its replica's region)")
 	f.StringVar(&flags.language, "language", "go", "of gRPC: go, cpp, python, java or node")
-	f.StringVar(&flags.relay, "relay", "", "ask \"xds relay\" at this [IP:]PORT (default: "+defaultRelay+" for java and node)")
+	f.StringVar(&flags.relay, "relay", "", "ask \"xds relay\" at this [IP:]PORT (default: "+defaultRelay+" for Java and Node)")
 	flags.envoy.flags(cmd)
 	exclusive(cmd, "envoy", "language")
 	exclusive(cmd, "envoy", "relay")

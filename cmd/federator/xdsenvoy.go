@@ -30,7 +30,7 @@ func (e *envoyFlags) flags(cmd *cobra.Command) {
 	f.StringSliceVar(&e.forward, "forward", nil, "a TCP port of Envoy for one service: [IP:]PORT=NAME.NAMESPACE[:PORT], repeatable")
 	f.StringSliceVar(&e.serve, "serve", nil, "have Envoy speak mTLS for a local program: IP:PORT=[IP:]PORT of the program, repeatable")
 	f.StringVar(&e.admin, "admin", "off", "[IP:]PORT of Envoy's admin pages")
-	f.StringVar(&e.secrets, "sds-dir", "", "where to write the two files that lead Envoy to the certificate (default: --svid)")
+	f.StringVar(&e.secrets, "sds-dir", "", "the directory for two files that lead Envoy to the certificate (default: that of the certificate)")
 	before(cmd, func() error {
 		for _, name := range []string{"listen", "service", "forward", "serve", "admin", "sds-dir"} {
 			if f.Changed(name) && !e.wanted {
