@@ -247,16 +247,16 @@ func (l *voterLoop) act(ctx context.Context, plan Plan, replica catalog.Replica,
 	timeout := l.node.opts.Timing.Apply
 	switch plan.Action {
 	case ActAdd:
-		return l.node.raft.AddNonvoter(id, address, index, timeout).Error()
+		return l.node.await(l.node.raft.AddNonvoter(id, address, index, timeout))
 	case ActPromote:
 		if err := l.prove(ctx, plan.ID, replica); err != nil {
 			return err
 		}
-		return l.node.raft.AddVoter(id, address, index, timeout).Error()
+		return l.node.await(l.node.raft.AddVoter(id, address, index, timeout))
 	case ActDemote:
-		return l.node.raft.DemoteVoter(id, index, timeout).Error()
+		return l.node.await(l.node.raft.DemoteVoter(id, index, timeout))
 	case ActRemove:
-		return l.node.raft.RemoveServer(id, index, timeout).Error()
+		return l.node.await(l.node.raft.RemoveServer(id, index, timeout))
 	case ActTransfer:
 		return l.transfer(id)
 	}
@@ -269,7 +269,7 @@ func (l *voterLoop) transfer(id raft.ServerID) error {
 	if err != nil {
 		return err
 	}
-	return l.node.raft.LeadershipTransferToServer(id, address).Error()
+	return l.node.await(l.node.raft.LeadershipTransferToServer(id, address))
 }
 
 func (l *voterLoop) prove(ctx context.Context, id string, replica catalog.Replica) error {

@@ -220,7 +220,7 @@ func (n *Node) Snapshot() error {
 
 // TransferLeadership hands the lead to another voter.
 func (n *Node) TransferLeadership() error {
-	if err := n.raft.LeadershipTransfer().Error(); err != nil {
+	if err := n.await(n.raft.LeadershipTransfer()); err != nil {
 		return fmt.Errorf("hand over the Raft lead: %w", err)
 	}
 	return nil

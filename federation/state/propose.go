@@ -116,7 +116,7 @@ func (n *Node) enqueueTimeout(ctx context.Context) time.Duration {
 // wait waits for Raft, or for the context: then the outcome is uncertain.
 func (n *Node) wait(ctx context.Context, future raft.Future) error {
 	done := make(chan error, 1)
-	go func() { done <- future.Error() }() // ends with Raft at the latest
+	go func() { done <- n.await(future) }()
 	select {
 	case err := <-done:
 		return n.translate(err)

@@ -1,0 +1,42 @@
+package state
+
+import (
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hashicorp/raft"
+)
+
+// stuck is a state machine that applies nothing until it is let go.
+type stuck struct {
+	raft.MockFSM
+	free chan struct{}
+}
+
+func (s *stuck) Apply(*raft.Log) any                           { return <-s.free }
+func (s *stuck) StoreConfiguration(uint64, raft.Configuration) {}
+
+func TestNobodyWaitsForAQueuedEntryAfterShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config, store, machine := raft.DefaultConfig(), raft.NewInmemStore(), &stuck{free: make(chan struct{})}
+		config.LocalID, config.LogOutput = "a", io.Discard
+		address, transport := raft.NewInmemTransport("a")
+		r, err := raft.NewRaft(config, machine, store, store, raft.NewInmemSnapshotStore(), transport)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Shutdown()
+		defer close(machine.free)
+		r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: address}}})
+		<-r.LeaderCh()
+		n := &Node{closing: make(chan struct{})}
+		close(n.closing)
+		for _, future := range []raft.Future{r.Apply(nil, 0), r.Barrier(0), r.AddVoter("a", address, 0, 0)} {
+			if err := n.await(future); !errors.Is(err, raft.ErrRaftShutdown) {
+				t.Errorf("%T: expected the shutdown to end the wait, found %v", future, err)
+			}
+		}
+	})
+}
