@@ -28,12 +28,10 @@ func podOfTheManual(t *testing.T) {
 	}
 	bootstrap := s.command(west, "xds", "bootstrap")
 	for _, c := range f.clusters {
-		s.apply(c, s.command(c, "svid", "trust"))
 		s.apply(c, fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, metadata: {name: federator-xds}, data: {GRPC_XDS_BOOTSTRAP_CONFIG: %q}}`, bootstrap))
-		s.apply(c, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: checkout}}`)
-		s.apply(c, `{apiVersion: v1, kind: Service, metadata: {name: checkout}, spec: {selector: {app: checkout}, ports: [{port: 80, targetPort: 9000}]}}`)
+		s.apply(c, `{apiVersion: v1, kind: Service, metadata: {name: checkout}, spec: {selector: {app: grpc}, ports: [{port: 80, targetPort: 9000}]}}`)
 		s.apply(c, `{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceExport, metadata: {name: checkout, annotations: {federator.dev/identities: checkout}}}`)
-		s.apply(c, s.manifest())
+		s.startPod(c, example("serve", ":9000"), example("call", "xds:///checkout."+s.namespace))
 	}
 	s.command(west, "mtls", "require", s.namespace+"/checkout", "--allow", s.namespace+"/checkout")
 	defer s.command(west, "mtls", "delete", s.namespace+"/checkout")
@@ -63,7 +61,16 @@ func (s *shop) command(c *cluster, args ...string) (out string) {
 	return out
 }
 
-func (s *shop) manifest() string {
+func example(role, argument string) string {
+	return fmt.Sprintf("{name: %s, args: [%[1]s, %q], image: %q, envFrom: [{configMapRef: {name: federator-xds}}], volumeMounts: [{name: svid, mountPath: /run/svid, readOnly: true}]}",
+		role, argument, controlplane.ExampleImage)
+}
+
+// startPod starts the pod of the manual with other containers.
+func (s *shop) startPod(c *cluster, containers ...string) {
+	s.Helper()
+	s.apply(c, s.command(c, "svid", "trust"))
+	s.apply(c, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: checkout}}`)
 	page, err := os.ReadFile(root + "/docs/kubernetes.md")
 	ok(s.T, err)
 	_, rest, _ := strings.Cut(string(page), "```yaml\napiVersion: v1\nkind: Pod\n")
@@ -71,9 +78,7 @@ func (s *shop) manifest() string {
 	if !found {
 		s.Fatal("docs/kubernetes.md has no pod")
 	}
-	const container = "    - {name: %s, args: [%[1]s, %q], image: %q, envFrom: [{configMapRef: {name: federator-xds}}], volumeMounts: [{name: svid, mountPath: /run/svid, readOnly: true}]}\n"
-	return "apiVersion: v1\nkind: Pod\n" + strings.Replace(pod, "namespace: shop", "labels: {app: checkout}", 1) + "  containers:\n" +
-		fmt.Sprintf(container, "serve", ":9000", controlplane.ExampleImage) + fmt.Sprintf(container, "call", "xds:///checkout."+s.namespace, controlplane.ExampleImage)
+	s.apply(c, "apiVersion: v1\nkind: Pod\n"+strings.Replace(pod, "namespace: shop", "labels: {app: grpc}", 1)+"  containers: ["+strings.Join(containers, ", ")+"]")
 }
 
 func (s *shop) spiffeID() string {

@@ -19,6 +19,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
+
+	"github.com/federator/federator/test/controlplane"
 )
 
 // request is one of the API server's audit log (audit.k8s.io/v1), as far as it matters.
@@ -106,6 +108,7 @@ func TestEverythingThatIsGrantedIsUsedAndNothingElseIsAskedFor(t *testing.T) {
 	f := needWorld(t)
 	s := newShop(t, f, "privileges")
 	s.live()
+	s.startPod(f.cluster("us-west"), fmt.Sprintf("{name: checkout, image: %q, args: [serve]}", controlplane.WorkloadImage))
 	s.certified(f.cluster("us-west"))
 	used, unused := map[grant]int{}, map[grant]bool{}
 	for _, c := range f.clusters {
