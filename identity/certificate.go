@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/pem"
 	"fmt"
 	"net"
 	"net/url"
@@ -14,10 +15,13 @@ import (
 
 // Lifetimes. A leaf may be asked for down to seconds; nothing outlives its signer.
 const (
+	// RootTTL and IntermediateTTL are for CAs that no rotation replaces: the spare root, and the
+	// CA of a region whose build cannot rotate.
 	RootTTL         = 10 * 365 * 24 * time.Hour
 	IntermediateTTL = 365 * 24 * time.Hour
-	ReplicaTTL      = 24 * time.Hour
-	OperatorTTL     = 8 * time.Hour
+
+	ReplicaTTL  = 24 * time.Hour
+	OperatorTTL = 8 * time.Hour
 
 	// Backdate is how long before its issue a certificate becomes valid, so that
 	// clocks a little apart do not matter.
@@ -95,17 +99,42 @@ func ParseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
 	return out, nil
 }
 
-func regionSubject(region string, epoch uint64) pkix.Name {
+// DER is the reverse of [ParseCertificates].
+func DER(certificates []*x509.Certificate) [][]byte {
+	var ders [][]byte
+	for _, c := range certificates {
+		ders = append(ders, c.Raw)
+	}
+	return ders
+}
+
+// PEM writes DER certificates as the text of a file.
+func PEM(certificates ...[]byte) []byte {
+	var text []byte
+	for _, der := range certificates {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	return text
+}
+
+// commonName ends in the key, because some TLS libraries try only the first CA of a subject. It
+// keeps within the 64 characters of RFC 5280.
+func commonName(name string, key crypto.PublicKey) string {
+	suffix := " " + PublicKeyID(key).Short()
+	return name[:min(len(name), 64-len(suffix))] + suffix
+}
+
+func regionSubject(region string, epoch uint64, key crypto.PublicKey) pkix.Name {
 	e := strconv.FormatUint(epoch, 10)
 	return pkix.Name{
-		CommonName:         truncate(fmt.Sprintf("federator %s epoch %s", region, e)),
+		CommonName:         commonName(fmt.Sprintf("federator %s epoch %s", region, e), key),
 		OrganizationalUnit: []string{region},
 		SerialNumber:       e,
 	}
 }
 
-// regionOf reads the region and epoch that a root wrote into an intermediate.
-func regionOf(c *x509.Certificate) (string, uint64, error) {
+// RegionOf reads the region and epoch that a root wrote into an intermediate.
+func RegionOf(c *x509.Certificate) (string, uint64, error) {
 	ou := c.Subject.OrganizationalUnit
 	epoch, err := strconv.ParseUint(c.Subject.SerialNumber, 10, 64)
 	if len(ou) != 1 || !isLabel(ou[0]) || err != nil {

@@ -62,7 +62,7 @@ func newChain(certs []*x509.Certificate) (*chain, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.region, c.epoch, err = regionOf(c.intermediate); err != nil {
+	if c.region, c.epoch, err = RegionOf(c.intermediate); err != nil {
 		return nil, err
 	}
 	if td != c.id.TrustDomain {

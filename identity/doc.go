@@ -8,8 +8,8 @@
 // this replica's own certificate; [TLS] joins the two into tls.Config values;
 // a [Renewer] keeps the Source fresh.
 //
-//	root (10 years, key sealed) --signs--> list: roots, intermediates, revoked
-//	  └─ intermediate of a region (1 year, key sealed to its voters)
+//	root (1 year, key sealed) --signs--> list: roots, intermediates, revoked
+//	  └─ intermediate of a region (60 days, key sealed to its voters)
 //	       └─ leaf of a replica (24 h), operator (8 h), workload (1 h; 8 h from a kubelet)
 //
 // # What is checked
@@ -29,14 +29,13 @@
 //
 // # Keys
 //
-// The key that a replica enrols with is its TLS key for good: renewal makes a
-// new certificate for the same key. The renewal request, a CSR signed by that
-// key, is thereby also the proof that lets a replica renew with a certificate
-// that has expired while it slept, because the key is on record in its region.
-// A stolen key is answered by revoking its [KeyID], which covers every
-// certificate it ever had; the replica then enrols anew.
+// A replica's region has its key on record. A request signed by that key is the proof that lets
+// it renew a certificate that expired while it slept, and a statement signed by it ([NextKey])
+// puts its next key on record. A stolen key is answered by revoking its [KeyID], which covers
+// every certificate it ever had; the replica then enrols anew.
 //
 // CA keys leave memory only sealed (filippo.io/age) to the [SealKey] of each
 // holder. A list holds several roots and several intermediates per region, so
-// that they can be rotated by publishing the new before dropping the old.
+// that they can be rotated by publishing the new before dropping the old. Each
+// root names its successor in the [Lineage], so that old pins and old lists lead to the new one.
 package identity

@@ -13,13 +13,13 @@ type Guard struct {
 	cancel   func()
 
 	mu    sync.Mutex
-	conns map[io.Closer][][]byte
+	conns map[io.Closer]guarded
 }
 
 // NewGuard returns a guard that judges its connections anew whenever the trust
 // list changes. Close ends it.
 func NewGuard(v *Verifier) *Guard {
-	g := &Guard{verifier: v, conns: map[io.Closer][][]byte{}}
+	g := &Guard{verifier: v, conns: map[io.Closer]guarded{}}
 	g.cancel = v.OnChange(g.sweep)
 	return g
 }
@@ -28,15 +28,7 @@ func NewGuard(v *Verifier) *Guard {
 // called. conn must be comparable, as pointers are, and closing it must not
 // block: of a [tls.Conn], which sends a farewell first, give the NetConn.
 func (g *Guard) Track(conn io.Closer, cs tls.ConnectionState) (release func()) {
-	raw := make([][]byte, len(cs.PeerCertificates))
-	for i, c := range cs.PeerCertificates {
-		raw[i] = c.Raw
-	}
-	g.mu.Lock()
-	g.conns[conn] = raw
-	g.mu.Unlock()
-	// The list may have changed between the handshake and now.
-	if _, err := g.verifier.VerifyTrust(raw); err != nil {
+	if err := g.admit(conn, cs); err != nil {
 		_ = conn.Close()
 	}
 	return func() {
@@ -46,11 +38,43 @@ func (g *Guard) Track(conn io.Closer, cs tls.ConnectionState) (release func()) {
 	}
 }
 
+func (g *Guard) admit(conn io.Closer, cs tls.ConnectionState) error {
+	c, err := newChain(cs.PeerCertificates)
+	if err != nil {
+		return err
+	}
+	g.mu.Lock()
+	g.conns[conn] = guarded{c, revocationsOf(g.verifier.List(), c)}
+	g.mu.Unlock()
+	// The list may have changed between the handshake and now.
+	_, err = g.verifier.trust(c)
+	return err
+}
+
+// guarded is the peer of a connection, and how many revocations concerned it when it was last
+// found trusted.
+type guarded struct {
+	*chain
+	revocations int
+}
+
+// revocationsOf counts those that match a chain or name its region.
+func revocationsOf(l List, c *chain) (n int) {
+	for i := range l.Revoked {
+		if r := &l.Revoked[i]; r.Region == c.region || r.matches(c) {
+			n++
+		}
+	}
+	return n
+}
+
 // Close stops watching; the connections stay as they are.
 func (g *Guard) Close() { g.cancel() }
 
 // sweep closes the connections that the list no longer allows. The clock does
-// not matter: a peer that renewed keeps its older connections.
+// not matter: a peer that renewed keeps its older connections. It also keeps them
+// when its CA or root is replaced, until anything of its region is revoked: a revocation
+// names the keys of today, and not those that an old connection was made with.
 func (g *Guard) sweep() {
 	for _, conn := range g.distrusted() {
 		_ = conn.Close() // outside the lock: it may call release
@@ -61,8 +85,14 @@ func (g *Guard) distrusted() []io.Closer {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var out []io.Closer
-	for conn, raw := range g.conns {
-		if _, err := g.verifier.VerifyTrust(raw); err != nil {
+	list := g.verifier.List()
+	for conn, peer := range g.conns {
+		revocations := revocationsOf(list, peer.chain)
+		if revocations == peer.revocations && list.ListsRegion(peer.region, peer.epoch) {
+			continue
+		}
+		g.conns[conn] = guarded{peer.chain, revocations}
+		if _, err := g.verifier.trust(peer.chain); err != nil {
 			out = append(out, conn)
 			delete(g.conns, conn)
 		}

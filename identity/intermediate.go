@@ -58,7 +58,7 @@ func OpenIntermediate(certDER, rootDER, key []byte) (*Intermediate, error) {
 	if err != nil {
 		return nil, err
 	}
-	region, epoch, err := regionOf(cert)
+	region, epoch, err := RegionOf(cert)
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +107,22 @@ func (i *Intermediate) SignRequest(r *Request, ttl time.Duration, now time.Time)
 		return nil, fmt.Errorf("request for %s: expected a replica of region %s in %s", r.ID, i.Region, i.trustDomain)
 	}
 	return i.SignReplica(ReplicaRequest{Name: r.ID.Name, PublicKey: r.PublicKey, DNSNames: r.DNSNames, IPs: r.IPs, TTL: ttl}, now)
+}
+
+// Test signs a certificate for a key that is thrown away, and verifies it as a peer would.
+func (i *Intermediate) Test(now time.Time) error {
+	key, err := NewKey()
+	if err != nil {
+		return err
+	}
+	chain, err := i.SignReplica(ReplicaRequest{Name: "test", PublicKey: key.Public(), TTL: time.Minute}, now)
+	if err == nil {
+		_, err = Pins{TrustDomain: i.trustDomain, Roots: []KeyID{CertKeyID(i.Root)}}.VerifyChain(chain)
+	}
+	if err != nil {
+		return fmt.Errorf("test certificate: %w", err)
+	}
+	return nil
 }
 
 func (i *Intermediate) signLeaf(template *x509.Certificate, id ID, pub crypto.PublicKey, now time.Time) ([][]byte, error) {

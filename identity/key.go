@@ -23,6 +23,24 @@ func CertKeyID(c *x509.Certificate) KeyID { return sha256.Sum256(c.RawSubjectPub
 // SPKIKeyID is the KeyID of a DER SubjectPublicKeyInfo, as recorded for replicas.
 func SPKIKeyID(spki []byte) KeyID { return sha256.Sum256(spki) }
 
+// KeyIDs does as [CertKeyID] for several certificates.
+func KeyIDs(certificates []*x509.Certificate) []KeyID {
+	var ids []KeyID
+	for _, c := range certificates {
+		ids = append(ids, CertKeyID(c))
+	}
+	return ids
+}
+
+// PublicKeyID is the KeyID of a public key; zero if X.509 has no encoding for it.
+func PublicKeyID(pub crypto.PublicKey) KeyID {
+	spki, err := MarshalPublic(pub)
+	if err != nil {
+		return KeyID{}
+	}
+	return SPKIKeyID(spki)
+}
+
 // ParseKeyID parses 64 hex digits.
 func ParseKeyID(s string) (KeyID, error) {
 	var id KeyID
@@ -36,6 +54,9 @@ func ParseKeyID(s string) (KeyID, error) {
 }
 
 func (id KeyID) String() string { return hex.EncodeToString(id[:]) }
+
+// Short is enough of the text form to tell keys apart.
+func (id KeyID) Short() string { return hex.EncodeToString(id[:6]) }
 
 // IsZero reports whether the id names no key.
 func (id KeyID) IsZero() bool { return id == KeyID{} }

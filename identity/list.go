@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -40,6 +38,16 @@ type List struct {
 	IssuedAt      time.Time            `json:"issuedAt"`
 }
 
+// Lists reports whether the key is that of an intermediate that may sign.
+func (l List) Lists(intermediate KeyID) bool {
+	return slices.ContainsFunc(l.Intermediates, func(in ListedIntermediate) bool { return in.KeyID == intermediate })
+}
+
+// ListsRegion reports whether a region, as it was founded in an epoch, has such an intermediate.
+func (l List) ListsRegion(region string, epoch uint64) bool {
+	return slices.ContainsFunc(l.Intermediates, func(in ListedIntermediate) bool { return in.Region == region && in.Epoch == epoch })
+}
+
 // ListedIntermediate is an intermediate that may sign for its region.
 type ListedIntermediate struct {
 	Region string `json:"region"`
@@ -69,15 +77,6 @@ type Revocation struct {
 // Serial is the text form of a certificate's serial number in a [Revocation].
 func Serial(c *x509.Certificate) string { return c.SerialNumber.Text(16) }
 
-// envelope is a list on the wire and on disk.
-type envelope struct {
-	Format int    `json:"format"`
-	List   []byte `json:"list"` // the exact bytes that are signed
-	Signer KeyID  `json:"signer"`
-	// Signature is ECDSA over SHA-256 of the domain and List, in ASN.1.
-	Signature []byte `json:"signature"`
-}
-
 // SignList checks a list, puts it into canonical order and signs it.
 func (r *Root) SignList(l List) ([]byte, error) {
 	l = l.canonical()
@@ -91,19 +90,7 @@ func (r *Root) SignList(l List) ([]byte, error) {
 	if findRoot(roots, r.KeyID()) == nil {
 		return nil, errors.New("trust list: the signing root is not in it; sign with a root that stays")
 	}
-	payload, err := json.Marshal(l)
-	if err != nil {
-		return nil, fmt.Errorf("encode trust list: %w", err)
-	}
-	sig, err := signDomain(domainList, payload, r.key)
-	if err != nil {
-		return nil, fmt.Errorf("trust list: %w", err)
-	}
-	signed, err := json.Marshal(envelope{Format: listFormat, List: payload, Signer: r.KeyID(), Signature: sig})
-	if err == nil && len(signed) > maxList {
-		err = fmt.Errorf("trust list of %d bytes: expected at most %d; drop revocations of expired certificates", len(signed), maxList)
-	}
-	return signed, err
+	return r.signEnvelope("trust list", domainList, l)
 }
 
 // canonical returns a sorted copy in UTC, so that equal lists have equal bytes.
@@ -139,21 +126,14 @@ type opened struct {
 
 // openList parses and checks a signed list from outside.
 func openList(signed []byte) (*opened, error) {
-	if len(signed) > maxList {
-		return nil, fmt.Errorf("trust list of %d bytes: expected at most %d", len(signed), maxList)
-	}
-	var e envelope
-	if err := strictJSON(signed, &e); err != nil {
-		return nil, fmt.Errorf("trust list: %w", err)
-	}
-	if e.Format != listFormat {
-		return nil, fmt.Errorf("trust list of format %d: this build understands %d; upgrade it", e.Format, listFormat)
+	e, err := openEnvelope("trust list", signed)
+	if err != nil {
+		return nil, err
 	}
 	o := &opened{signer: e.Signer, payload: e.List, signed: bytes.Clone(signed)}
 	if err := strictJSON(e.List, &o.list); err != nil {
 		return nil, fmt.Errorf("trust list: %w", err)
 	}
-	var err error
 	if o.roots, err = o.list.check(); err != nil {
 		return nil, fmt.Errorf("trust list: %w", err)
 	}
@@ -175,18 +155,6 @@ func ReadList(signed []byte) (List, error) {
 		return List{}, err
 	}
 	return o.list, nil
-}
-
-func strictJSON(b []byte, v any) error {
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	if err := d.Decode(v); err != nil {
-		return fmt.Errorf("decode: %w", err)
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("decode: bytes after the end")
-	}
-	return nil
 }
 
 func findRoot(roots []*x509.Certificate, id KeyID) *x509.Certificate {

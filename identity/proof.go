@@ -12,9 +12,32 @@ import (
 
 // Domains keep a signature made for one purpose from passing for another.
 const (
-	domainProof = "federator proof of unsealing v1\x00"
-	domainList  = "federator trust list v1\x00"
+	domainProof      = "federator proof of unsealing v1\x00"
+	domainList       = "federator trust list v1\x00"
+	domainLineage    = "federator lineage v1\x00"
+	domainSuccession = "federator succession v1\x00"
 )
+
+// Statement is a kind of message that a replica or a region's CA signs.
+type Statement string
+
+const (
+	// NextKey is the SubjectPublicKeyInfo of a replica's next key, signed with its present one.
+	NextKey Statement = "federator next key v1\x00"
+	// RegionReport is what a region acknowledges of the rotations.
+	RegionReport Statement = "federator region report v1\x00"
+)
+
+// Sign signs a message of this kind.
+func (s Statement) Sign(message []byte, key crypto.Signer) ([]byte, error) {
+	return signDomain(string(s), message, key)
+}
+
+// SignedBy checks a signature against a SubjectPublicKeyInfo.
+func (s Statement) SignedBy(message, signature, spki []byte) bool {
+	key, err := x509.ParsePKIXPublicKey(spki)
+	return err == nil && verifyDomain(string(s), message, signature, key)
+}
 
 // Nonce sizes in bytes that proofs accept.
 const (

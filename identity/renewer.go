@@ -127,7 +127,7 @@ func newPause() *backoff.ExponentialBackOff {
 // the life of short certificates.
 func (r *Renewer) retryIn(pause time.Duration) time.Duration {
 	if leaf := r.Source.Leaf(); leaf != nil {
-		pause = min(pause, max(firstRetry, lifeOf(leaf)/8))
+		pause = min(pause, max(firstRetry, Life(leaf)/8))
 	}
 	return pause - time.Duration(float64(pause)/4*r.Jitter())
 }
@@ -213,7 +213,7 @@ func (r *Renewer) State() RenewerState {
 	defer r.mu.Unlock()
 	s := r.state
 	if leaf := r.Source.Leaf(); leaf != nil {
-		s.NotBefore, s.NotAfter, s.Life, s.RenewAt = leaf.NotBefore, leaf.NotAfter, lifeOf(leaf), r.due.of(leaf, r.Jitter)
+		s.NotBefore, s.NotAfter, s.Life, s.RenewAt = leaf.NotBefore, leaf.NotAfter, Life(leaf), r.due.of(leaf, r.Jitter)
 	}
 	return s
 }

@@ -4,10 +4,13 @@ import (
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -53,7 +56,7 @@ func NewRequest(key crypto.Signer, id ID, dnsNames []string, ips []net.IP) ([]by
 }
 
 // ParseRequest parses a PKCS #10 request from outside: at most 8 KiB, ECDSA
-// P-256, its signature valid, at most one SPIFFE ID, no e-mail addresses.
+// P-256, its signature valid, at most one SPIFFE ID, no e-mail addresses, no CA.
 func ParseRequest(der []byte) (*Request, error) {
 	if len(der) > maxRequest {
 		return nil, fmt.Errorf("certificate request of %d bytes: expected at most %d", len(der), maxRequest)
@@ -71,6 +74,9 @@ func ParseRequest(der []byte) (*Request, error) {
 	if len(csr.URIs) > 1 || len(csr.EmailAddresses) > 0 {
 		return nil, errors.New("certificate request: expected at most one URI and no e-mail address")
 	}
+	if slices.ContainsFunc(csr.Extensions, asksToSign) {
+		return nil, errors.New("certificate request: expected one for a leaf, found CA:true or a key usage for signing certificates")
+	}
 	if err := checkNames(csr.DNSNames, csr.IPAddresses); err != nil {
 		return nil, fmt.Errorf("certificate request: %w", err)
 	}
@@ -79,6 +85,28 @@ func ParseRequest(der []byte) (*Request, error) {
 		r.ID, err = ParseID(csr.URIs[0])
 	}
 	return r, err
+}
+
+// oidBasicConstraints is id-ce-basicConstraints (RFC 5280 4.2.1.9).
+var oidBasicConstraints = asn1.ObjectIdentifier{2, 5, 29, 19}
+
+// asksToSign finds the wish for the rights of a CA. No extension of a request is ever copied;
+// it is refused so that the attempt shows.
+func asksToSign(e pkix.Extension) bool {
+	const keyCertSign, cRLSign = 5, 6
+	switch {
+	case e.Id.Equal(oidBasicConstraints):
+		var constraints struct {
+			CA bool `asn1:"optional"`
+		}
+		_, err := asn1.Unmarshal(e.Value, &constraints)
+		return err != nil || constraints.CA
+	case e.Id.Equal(oidKeyUsage):
+		var usage asn1.BitString
+		_, err := asn1.Unmarshal(e.Value, &usage)
+		return err != nil || usage.At(keyCertSign)+usage.At(cRLSign) > 0
+	}
+	return false
 }
 
 func checkNames(dnsNames []string, ips []net.IP) error {

@@ -17,8 +17,13 @@ type Root struct {
 	key         crypto.Signer
 }
 
-// NewRoot makes the root of a new trust domain.
+// NewRoot makes a root that lives for [RootTTL].
 func NewRoot(trustDomain string, now time.Time) (*Root, error) {
+	return NewRootFor(trustDomain, RootTTL, now)
+}
+
+// NewRootFor makes a root with a lifetime.
+func NewRootFor(trustDomain string, ttl time.Duration, now time.Time) (*Root, error) {
 	if err := ValidateTrustDomain(trustDomain); err != nil {
 		return nil, err
 	}
@@ -26,8 +31,8 @@ func NewRoot(trustDomain string, now time.Time) (*Root, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make root key: %w", err)
 	}
-	subject := pkix.Name{CommonName: truncate("federator root " + trustDomain)}
-	template := authorityTemplate(trustDomain, subject, 1, now, RootTTL)
+	subject := pkix.Name{CommonName: commonName("federator root "+trustDomain, key.Public())}
+	template := authorityTemplate(trustDomain, subject, 1, now, ttl)
 	cert, err := sign(template, nil, key.Public(), key)
 	if err != nil {
 		return nil, err
@@ -64,21 +69,65 @@ func (r *Root) KeyID() KeyID { return CertKeyID(r.Certificate) }
 // MarshalKey encodes the private key, to be given to [Seal] and nothing else.
 func (r *Root) MarshalKey() ([]byte, error) { return MarshalKey(r.key) }
 
-// SignIntermediate certifies the key of a region's intermediate for one epoch.
-// The caller must have checked that the region holds the key ([ParseRequest]).
+// SignIntermediate is [Root.SignIntermediateFor] for [IntermediateTTL].
 func (r *Root) SignIntermediate(region string, epoch uint64, pub crypto.PublicKey, now time.Time) (*x509.Certificate, error) {
+	return r.SignIntermediateFor(region, epoch, pub, IntermediateTTL, now)
+}
+
+// SignIntermediateFor certifies the key of a region's intermediate for one epoch.
+// The caller must have checked that the region holds the key ([ParseRequest]).
+func (r *Root) SignIntermediateFor(region string, epoch uint64, pub crypto.PublicKey, ttl time.Duration, now time.Time) (*x509.Certificate, error) {
 	if !isLabel(region) {
 		return nil, fmt.Errorf("region %q: expected a DNS label", region)
 	}
 	if err := checkP256(pub); err != nil {
 		return nil, err
 	}
+	return r.certify(authorityTemplate(r.trustDomain, regionSubject(region, epoch, pub), 0, now, ttl), pub, now)
+}
+
+// Recertify gives an intermediate another certificate, whichever root signed the one it has. Its
+// leaves are valid under both.
+func (r *Root) Recertify(intermediate *x509.Certificate, ttl time.Duration, now time.Time) (*x509.Certificate, error) {
+	return r.certify(r.sameAuthority(intermediate, ttl, now), intermediate.PublicKey, now)
+}
+
+func (r *Root) certify(template *x509.Certificate, pub crypto.PublicKey, now time.Time) (*x509.Certificate, error) {
 	if err := checkTime("root certificate", r.Certificate, now); err != nil {
 		return nil, err
 	}
-	template := authorityTemplate(r.trustDomain, regionSubject(region, epoch), 0, now, IntermediateTTL)
 	template.NotAfter = earlier(template.NotAfter, r.Certificate.NotAfter)
 	return sign(template, r.Certificate, pub, r.key)
+}
+
+// Prolong returns the same root with a certificate that lives for ttl from now on.
+func (r *Root) Prolong(ttl time.Duration, now time.Time) (*Root, error) {
+	cert, err := sign(r.sameAuthority(r.Certificate, ttl, now), nil, r.key.Public(), r.key)
+	if err != nil {
+		return nil, err
+	}
+	return &Root{Certificate: cert, trustDomain: r.trustDomain, key: r.key}, nil
+}
+
+// sameAuthority keeps the subject, by which Go finds an issuer, and the key identifier, by which
+// OpenSSL does. It also keeps the beginning, so that a clock that is far ahead locks nobody out.
+func (r *Root) sameAuthority(old *x509.Certificate, ttl time.Duration, now time.Time) *x509.Certificate {
+	template := authorityTemplate(r.trustDomain, old.Subject, old.MaxPathLen, now, ttl)
+	template.RawSubject, template.SubjectKeyId, template.NotBefore = old.RawSubject, old.SubjectKeyId, earlier(old.NotBefore, template.NotBefore)
+	return template
+}
+
+// Test has the root certify a CA that is thrown away, and tests that one.
+func (r *Root) Test(now time.Time) error {
+	key, err := NewKey()
+	if err != nil {
+		return err
+	}
+	cert, err := r.SignIntermediateFor("test", 1, key.Public(), time.Minute, now)
+	if err != nil {
+		return err
+	}
+	return (&Intermediate{Region: "test", Certificate: cert, Root: r.Certificate, trustDomain: r.trustDomain, key: key}).Test(now)
 }
 
 // parseRoot parses a certificate and checks that it is a self-signed authority.
@@ -95,9 +144,6 @@ func parseRoot(der []byte) (*x509.Certificate, error) {
 	}
 	return cert, nil
 }
-
-// truncate keeps a common name within the 64 characters of RFC 5280.
-func truncate(cn string) string { return cn[:min(len(cn), 64)] }
 
 func earlier(a, b time.Time) time.Time {
 	if a.Before(b) {

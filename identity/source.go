@@ -12,27 +12,32 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
 // Files of a source in its folder.
 const (
-	keyFile  = "key.pem"
-	svidFile = "svid.pem"
-	maxPEM   = 64 << 10 // bytes
+	keyFile     = "key.pem"
+	nextKeyFile = "next-key.pem"
+	svidFile    = "svid.pem"
+	maxPEM      = 64 << 10 // bytes
 )
 
 // ErrNoSVID: the source has a key but no certificate yet.
 var ErrNoSVID = errors.New("no certificate yet: this replica has not joined")
 
-// Source is a party's own identity: one key for good and its current
-// certificate, which can be replaced at any moment without disturbing
+// Source is a party's own identity: its key and its current
+// certificate. Both can be replaced at any moment without disturbing
 // connections. It is safe for concurrent use.
 type Source struct {
 	dir string // empty: memory only
-	key *ecdsa.PrivateKey
 	now atomic.Pointer[svid]
+
+	mu   sync.Mutex
+	key  *ecdsa.PrivateKey
+	next *ecdsa.PrivateKey // nil unless the key is being replaced
 }
 
 // svid is one certificate of the source, immutable.
@@ -64,6 +69,11 @@ func OpenSource(dir string) (*Source, error) {
 		return nil, fmt.Errorf("open identity: %w", err)
 	}
 	s := &Source{dir: dir, key: key}
+	if _, err := os.Stat(filepath.Join(dir, nextKeyFile)); err == nil {
+		if _, err := s.NextKey(); err != nil {
+			return nil, fmt.Errorf("open identity: %w", err)
+		}
+	}
 	path := filepath.Join(dir, svidFile)
 	raw, err := loadChain(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -125,40 +135,72 @@ func loadChain(path string) ([][]byte, error) {
 }
 
 // Signer is the source's key.
-func (s *Source) Signer() crypto.Signer { return s.key }
+func (s *Source) Signer() crypto.Signer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.key
+}
+
+// NextKey returns the key that is to replace the present one, and makes and stores it first if
+// there is none. It takes over when [Source.Replace] is given a certificate for it.
+func (s *Source) NextKey() (crypto.Signer, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.next != nil {
+		return s.next, nil
+	}
+	get := NewKey
+	if s.dir != "" {
+		get = func() (*ecdsa.PrivateKey, error) { return loadOrMakeKey(filepath.Join(s.dir, nextKeyFile)) }
+	}
+	key, err := get()
+	if err != nil {
+		return nil, err
+	}
+	s.next = key
+	return key, nil
+}
 
 // SPKI is the DER of the public key, as the catalog records it.
-func (s *Source) SPKI() ([]byte, error) { return MarshalPublic(s.key.Public()) }
+func (s *Source) SPKI() ([]byte, error) { return MarshalPublic(s.Signer().Public()) }
 
 // Request makes a certificate request for the source's key.
 func (s *Source) Request(id ID, dnsNames []string, ips []net.IP) ([]byte, error) {
-	return NewRequest(s.key, id, dnsNames, ips)
+	return NewRequest(s.Signer(), id, dnsNames, ips)
 }
 
 // Replace stores a new chain (leaf, intermediate, root in DER) for the source's
-// key and uses it for every handshake from now on. It does not judge trust.
-func (s *Source) Replace(raw [][]byte) error {
-	if _, err := s.newSVID(raw); err != nil {
-		return err
-	}
-	if s.dir != "" {
-		var b []byte
-		for _, der := range raw {
-			b = append(b, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
-		}
-		if err := WriteFile(filepath.Join(s.dir, svidFile), b, 0o644); err != nil {
-			return err
-		}
-	}
-	return s.use(raw)
-}
+// key or its next key, and uses it for every handshake from now on. It does not judge trust.
+func (s *Source) Replace(raw [][]byte) error { return s.take(raw, s.dir != "") }
 
-func (s *Source) use(raw [][]byte) error {
+func (s *Source) use(raw [][]byte) error { return s.take(raw, false) }
+
+// take writes the certificate before it moves the next key into place. After a crash in between,
+// [OpenSource] finds both and does the rest.
+func (s *Source) take(raw [][]byte, store bool) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	v, err := s.newSVID(raw)
+	if err == nil && store {
+		err = WriteFile(filepath.Join(s.dir, svidFile), PEM(raw...), 0o644)
+	}
+	if err == nil && !s.key.Equal(v.short.PrivateKey) {
+		err = s.promote()
+	}
 	if err == nil {
 		s.now.Store(v)
 	}
 	return err
+}
+
+func (s *Source) promote() error {
+	if s.dir != "" {
+		if err := os.Rename(filepath.Join(s.dir, nextKeyFile), filepath.Join(s.dir, keyFile)); err != nil {
+			return err
+		}
+	}
+	s.key, s.next = s.next, nil
+	return nil
 }
 
 func (s *Source) newSVID(raw [][]byte) (*svid, error) {
@@ -169,12 +211,16 @@ func (s *Source) newSVID(raw [][]byte) (*svid, error) {
 	if c.sentRoot == nil {
 		return nil, errors.New("certificate chain: expected leaf, intermediate and root")
 	}
-	if err := checkPair(c.leaf, s.key); err != nil {
+	key := s.key
+	if s.next != nil && s.next.PublicKey.Equal(c.leaf.PublicKey) {
+		key = s.next
+	}
+	if err := checkPair(c.leaf, key); err != nil {
 		return nil, err
 	}
 	v := &svid{id: c.id, leaf: c.leaf, raw: raw}
-	v.short = tls.Certificate{Certificate: raw[:2], PrivateKey: s.key, Leaf: c.leaf}
-	v.full = tls.Certificate{Certificate: raw, PrivateKey: s.key, Leaf: c.leaf}
+	v.short = tls.Certificate{Certificate: raw[:2], PrivateKey: key, Leaf: c.leaf}
+	v.full = tls.Certificate{Certificate: raw, PrivateKey: key, Leaf: c.leaf}
 	return v, nil
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/federator/federator/internal/brief"
 )
 
 // TLS makes the configurations of every connection of a replica: TLS 1.3, a
@@ -16,6 +18,8 @@ type TLS struct {
 	Verifier *Verifier
 	// Now is the clock that certificates are judged by.
 	Now func() time.Time
+	// Skew tells how far the clock of a peer is ahead of ours, if that was measured. It may be nil.
+	Skew func(ID) (time.Duration, bool)
 }
 
 // ErrALPN: the peers agree on no protocol of this port.
@@ -78,9 +82,25 @@ func (t TLS) Client(alpn string, authorise Authoriser) *tls.Config {
 func (t TLS) verify(cs tls.ConnectionState, authorise Authoriser) error {
 	id, err := t.Verifier.VerifyPeer(cs, t.Now())
 	if err != nil {
-		return err
+		return t.withSkew(err, cs)
 	}
 	return authorise(id)
+}
+
+// withSkew adds what was measured to an error that only a clock has caused.
+func (t TLS) withSkew(err error, cs tls.ConnectionState) error {
+	if _, clock := errors.AsType[*TimeError](err); !clock || t.Skew == nil {
+		return err
+	}
+	id, _ := checkLeaf(cs.PeerCertificates[0]) // it has passed already
+	skew, measured := t.Skew(id)
+	switch {
+	case !measured:
+		return err
+	case skew < 0:
+		return fmt.Errorf("%w; measured, its clock is %s behind this one", err, brief.About(-skew))
+	}
+	return fmt.Errorf("%w; measured, its clock is %s ahead of this one", err, brief.About(skew))
 }
 
 // PeerID is the identity that a finished mutual handshake has proven. It must

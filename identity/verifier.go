@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"sync"
 	"time"
@@ -33,6 +34,7 @@ type Verifier struct {
 	mu       sync.RWMutex
 	roots    []*x509.Certificate
 	current  *opened
+	lineage  openedLineage
 	listed   map[KeyID]ListedIntermediate
 	watchers map[int]func()
 	nextID   int
@@ -57,14 +59,27 @@ func LoadVerifier(trustDomain, path string) (*Verifier, error) {
 	}
 	v := NewVerifier(trustDomain, o.roots...)
 	_, err = v.Update(signed)
+	// A lineage that is missing or damaged is fetched again.
+	if lineage, err := readBounded(path+lineageSuffix, maxList); err == nil {
+		v.lineage, _ = openLineage(lineage)
+	}
 	return v, err
 }
 
-// SaveList writes the list in force to a file, atomically.
+const lineageSuffix = ".lineage"
+
+// SaveList writes the list in force to a file, and the lineage to one beside it, each atomically.
 func (v *Verifier) SaveList(path string) error {
 	signed := v.Signed()
 	if signed == nil {
 		return fmt.Errorf("save trust list: %w", ErrNoList)
+	}
+	if lineage := v.SignedLineage(); lineage != nil {
+		if err := WriteFile(path+lineageSuffix, lineage, 0o644); err != nil {
+			return err
+		}
+	} else if err := os.Remove(path + lineageSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	return WriteFile(path, signed, 0o644)
 }
@@ -104,7 +119,7 @@ func (v *Verifier) replace(o *opened) (bool, error) {
 			return false, fmt.Errorf("%w: two lists of sequence %d differ; check whether two regions act as the authority", ErrListConflict, o.list.Sequence)
 		}
 	}
-	if findRoot(v.roots, o.signer) == nil {
+	if !v.maySign(o.signer, v.lineage.Successions) {
 		return false, fmt.Errorf("%w: its signer is %s", ErrUntrustedList, o.signer)
 	}
 	v.current, v.roots = o, o.roots
@@ -115,8 +130,8 @@ func (v *Verifier) replace(o *opened) (bool, error) {
 	return true, nil
 }
 
-// OnChange calls fn after every change of the list, until the returned function
-// is called. fn must not block.
+// OnChange calls fn after every change of the list or the lineage, until the returned
+// function is called. fn must not block.
 func (v *Verifier) OnChange(fn func()) (cancel func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -162,13 +177,6 @@ func (v *Verifier) Signed() []byte {
 	return v.current.signed
 }
 
-// Roots returns the certificates of the roots that are trusted now.
-func (v *Verifier) Roots() []*x509.Certificate {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return v.roots
-}
-
 // VerifyChain judges a chain in DER, leaf first, at a time. The error is or
 // wraps a [*TimeError] if nothing but a clock speaks against the chain.
 func (v *Verifier) VerifyChain(raw [][]byte, now time.Time) (ID, error) {
@@ -188,8 +196,8 @@ func (v *Verifier) VerifyPeer(cs tls.ConnectionState, now time.Time) (ID, error)
 	return v.judge(c, now)
 }
 
-// VerifyTrust judges all of a chain but its times: whether a connection that was
-// made with it may stay open, or a new certificate is sound though a clock is off.
+// VerifyTrust judges all of a chain but its times: whether a new certificate is
+// sound though a clock is off.
 func (v *Verifier) VerifyTrust(raw [][]byte) (ID, error) {
 	c, err := parseChain(raw)
 	if err != nil {

@@ -26,6 +26,8 @@ type WorkloadRequest struct {
 	// TTL is MinWorkloadTTL to MaxWorkloadTTL, zero means WorkloadTTL; it is cut to
 	// what the intermediate has left.
 	TTL time.Duration
+	// Limit, if set, cuts the TTL further: that of a pod down to an hour at most.
+	Limit time.Duration
 }
 
 // SignWorkload returns the chain leaf, intermediate, root in DER. The leaf names its
@@ -40,7 +42,7 @@ func (i *Intermediate) SignWorkload(r WorkloadRequest, now time.Time) ([][]byte,
 		return nil, fmt.Errorf("certificate of a workload: expected a lifetime of %s to %s, found %s", MinWorkloadTTL, MaxWorkloadTTL, ttl)
 	}
 	id := WorkloadID(i.trustDomain, r.Namespace, r.ServiceAccount)
-	return i.signLeaf(leafTemplate(id, nil, nil, now, ttl), id, r.PublicKey, now)
+	return i.signLeaf(leafTemplate(id, nil, nil, now, min(ttl, ttlOr(r.Limit, ttl))), id, r.PublicKey, now)
 }
 
 // Lifetimes of a certificate that a kubelet asks for. Each renewal is an object in the API
@@ -62,7 +64,7 @@ func (i *Intermediate) SignPod(r WorkloadRequest, now time.Time) ([][]byte, erro
 		return nil, fmt.Errorf("certificate of a pod: expected a lifetime of %s to %s, found %s", minPodTTL, PodTTL, r.TTL)
 	}
 	id := WorkloadID(i.trustDomain, r.Namespace, r.ServiceAccount)
-	template := leafTemplate(id, nil, nil, now, r.TTL-podBackdate)
+	template := leafTemplate(id, nil, nil, now, max(minPodTTL, min(r.TTL, ttlOr(r.Limit, r.TTL)))-podBackdate)
 	if template.NotBefore = now.Add(-podBackdate); i.Certificate.NotAfter.Sub(template.NotBefore) < minPodTTL {
 		return nil, fmt.Errorf("certificate of a pod: expected a CA with an hour left, found that the one of %s ends at %s", i.Region, stamp(i.Certificate.NotAfter))
 	}

@@ -1,7 +1,10 @@
 // Package brief writes values for people, with no more digits than they read.
 package brief
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // About rounds a duration.
 func About(d time.Duration) time.Duration {
@@ -12,4 +15,21 @@ func About(d time.Duration) time.Duration {
 		return d.Round(100 * time.Millisecond)
 	}
 	return d.Round(time.Millisecond)
+}
+
+// Day is the unit "d" of [Span].
+const Day = 24 * time.Hour
+
+// Span writes a duration in its two largest units, such as 59d23h, 14d or 1m30s.
+func Span(d time.Duration) string {
+	d = max(0, d.Round(time.Second))
+	sizes, units := []time.Duration{Day, time.Hour, time.Minute, time.Second}, "dhms"
+	for i, size := range sizes[:3] {
+		if rest := d % size / sizes[i+1]; d >= size && rest > 0 {
+			return fmt.Sprintf("%d%c%d%c", d/size, units[i], rest, units[i+1])
+		} else if d >= size {
+			return fmt.Sprintf("%d%c", d/size, units[i])
+		}
+	}
+	return d.String()
 }

@@ -1,0 +1,60 @@
+package identity
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// envelope is a list or a lineage on the wire and on disk.
+type envelope struct {
+	Format int    `json:"format"`
+	List   []byte `json:"list"` // the exact bytes that are signed
+	Signer KeyID  `json:"signer"`
+	// Signature is ECDSA over SHA-256 of the domain and List, in ASN.1.
+	Signature []byte `json:"signature"`
+}
+
+func (r *Root) signEnvelope(what, domain string, content any) ([]byte, error) {
+	payload, err := json.Marshal(content)
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", what, err)
+	}
+	sig, err := signDomain(domain, payload, r.key)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	signed, err := json.Marshal(envelope{Format: listFormat, List: payload, Signer: r.KeyID(), Signature: sig})
+	if err == nil && len(signed) > maxList {
+		err = fmt.Errorf("%s of %d bytes: expected at most %d", what, len(signed), maxList)
+	}
+	return signed, err
+}
+
+// openEnvelope does not check the signature: the key for that is in the content.
+func openEnvelope(what string, signed []byte) (e envelope, err error) {
+	if len(signed) > maxList {
+		return e, fmt.Errorf("%s of %d bytes: expected at most %d", what, len(signed), maxList)
+	}
+	if err := strictJSON(signed, &e); err != nil {
+		return e, fmt.Errorf("%s: %w", what, err)
+	}
+	if e.Format != listFormat {
+		return e, fmt.Errorf("%s of format %d: this build understands %d; upgrade it", what, e.Format, listFormat)
+	}
+	return e, nil
+}
+
+func strictJSON(b []byte, v any) error {
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	if err := d.Decode(v); err != nil {
+		return fmt.Errorf("decode: %w", err)
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("decode: bytes after the end")
+	}
+	return nil
+}

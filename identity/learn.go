@@ -1,0 +1,108 @@
+package identity
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Learn takes a signed list and a signed lineage; either may be empty. With the lineage it follows
+// a change of the root, however many it has missed. The error is that of the list, if any.
+func (v *Verifier) Learn(list, lineage []byte) (changed bool, err error) {
+	// The list comes first, because the lineage may retire the root that signed it.
+	if len(list) > 0 {
+		changed, err = v.Update(list)
+	}
+	followed, lineageErr := v.updateLineage(lineage)
+	if followed && errors.Is(err, ErrUntrustedList) {
+		changed, err = v.Update(list)
+	}
+	if followed {
+		v.notify()
+	}
+	return changed || followed, cmp.Or(err, lineageErr)
+}
+
+func (v *Verifier) updateLineage(signed []byte) (bool, error) {
+	if len(signed) == 0 || bytes.Equal(signed, v.SignedLineage()) {
+		return false, nil
+	}
+	l, err := openLineage(signed)
+	if err != nil {
+		return false, err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	// Two regions that take over at once sign the same version. All must choose the same one.
+	if cmp.Or(cmp.Compare(l.Version, v.lineage.Version), bytes.Compare(l.signed, v.lineage.signed)) <= 0 {
+		return false, nil
+	}
+	if !v.maySign(l.signer, l.Successions) {
+		return false, fmt.Errorf("lineage: expected the signature of a known root or a successor, found that of %s", l.signer)
+	}
+	v.lineage = l
+	return true, nil
+}
+
+// maySign reports whether the word of a root counts. The caller holds the lock.
+func (v *Verifier) maySign(root KeyID, successions []Succession) bool {
+	return follow(append(KeyIDs(v.roots), v.lineage.signer), successions, v.lineage.Retired)[root]
+}
+
+// Lineage returns the lineage in force, to read only; Version is 0 if there is none.
+func (v *Verifier) Lineage() Lineage {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.lineage.Lineage
+}
+
+// SignedLineage returns the lineage in force as it was received, or nil.
+func (v *Verifier) SignedLineage() []byte {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.lineage.signed
+}
+
+// Signer is the root that signed the list in force; zero if there is no list.
+func (v *Verifier) Signer() KeyID {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	if v.current == nil {
+		return KeyID{}
+	}
+	return v.current.signer
+}
+
+// Roots returns the certificates of the roots that are trusted now, without the withdrawn ones.
+func (v *Verifier) Roots() []*x509.Certificate {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.soundRoots()
+}
+
+// Bundle returns what programs have to trust that know no trust list: the roots and the bridges.
+func (v *Verifier) Bundle() []*x509.Certificate {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return append(v.soundRoots(), v.lineage.bridges...)
+}
+
+func (v *Verifier) soundRoots() []*x509.Certificate {
+	return slices.DeleteFunc(slices.Clone(v.roots), func(r *x509.Certificate) bool {
+		return slices.Contains(v.lineage.Withdrawn, CertKeyID(r))
+	})
+}
+
+// Prolong uses a later certificate of a listed root, until the next list arrives. After a stop
+// longer than the root lived, its holders need that to speak to each other and agree on a new list.
+func (v *Verifier) Prolong(root *Root) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if i := slices.Index(KeyIDs(v.roots), root.KeyID()); i >= 0 && root.Certificate.NotAfter.After(v.roots[i].NotAfter) {
+		v.roots = slices.Clone(v.roots)
+		v.roots[i] = root.Certificate
+	}
+}

@@ -1,0 +1,122 @@
+package identity
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// MaxSuccessions bounds the successions of a lineage, and each of its lists of keys.
+const MaxSuccessions = 256
+
+// Lineage says how the roots of a trust domain follow each other. The active root signs it. It is
+// not part of the [List], because builds without rotation refuse a list with fields they do not know.
+type Lineage struct {
+	// Version rises with every change.
+	Version uint64 `json:"version"`
+	// Root is the DER of the signer's certificate.
+	Root []byte `json:"root"`
+	// Successions are ordered by age, the oldest first.
+	Successions []Succession `json:"successions,omitempty"`
+	// Retired roots sign no list and no lineage any more.
+	Retired []KeyID `json:"retired,omitempty"`
+	// Withdrawn roots were stolen, or certified a CA that was. They are in no bundle, and a pin
+	// does not lead from them to a successor. The list may still have them, since it also names
+	// the CAs that count.
+	Withdrawn []KeyID `json:"withdrawn,omitempty"`
+	// Bridges are the untouched CAs of a withdrawn root, certified by the active one. In a bundle
+	// they keep the leaves valid that were handed out before.
+	Bridges [][]byte `json:"bridges,omitempty"`
+	// Plan has the phases of all keys. Only replicas read it.
+	Plan json.RawMessage `json:"plan,omitempty"`
+}
+
+// Succession is a root's signed statement that another root may follow it.
+type Succession struct {
+	// From is the SubjectPublicKeyInfo of the root that signed.
+	From      []byte `json:"from"`
+	To        KeyID  `json:"to"`
+	Signature []byte `json:"signature"`
+}
+
+// NameSuccessor lets everybody who knows this root follow to another.
+func (r *Root) NameSuccessor(to KeyID) (Succession, error) {
+	sig, err := signDomain(domainSuccession, to[:], r.key)
+	return Succession{From: r.Certificate.RawSubjectPublicKeyInfo, To: to, Signature: sig}, err
+}
+
+// SignLineage fills in the Root of a lineage and signs it.
+func (r *Root) SignLineage(l Lineage) ([]byte, error) {
+	l.Root = r.Certificate.Raw
+	return r.signEnvelope("lineage", domainLineage, l)
+}
+
+// ReadLineage parses a signed lineage and verifies it against its own root. Whether that root is
+// trusted is for [Verifier.Learn] to say.
+func ReadLineage(signed []byte) (Lineage, error) {
+	l, err := openLineage(signed)
+	return l.Lineage, err
+}
+
+// openedLineage is a lineage whose signature by its own root has been verified.
+type openedLineage struct {
+	Lineage
+	signer  KeyID
+	bridges []*x509.Certificate
+	signed  []byte
+}
+
+func openLineage(signed []byte) (openedLineage, error) {
+	e, err := openEnvelope("lineage", signed)
+	if err != nil {
+		return openedLineage{}, err
+	}
+	l := openedLineage{signer: e.Signer, signed: bytes.Clone(signed)}
+	if err := l.read(e); err != nil {
+		return openedLineage{}, fmt.Errorf("lineage: %w", err)
+	}
+	return l, nil
+}
+
+func (l *openedLineage) read(e envelope) error {
+	if err := json.Unmarshal(e.List, &l.Lineage); err != nil {
+		return err
+	}
+	if n := max(len(l.Successions), len(l.Retired), len(l.Withdrawn)); n > MaxSuccessions {
+		return fmt.Errorf("expected at most %d roots, found %d", MaxSuccessions, n)
+	}
+	root, err := parseRoot(l.Root)
+	if err != nil {
+		return err
+	}
+	if CertKeyID(root) != e.Signer || !verifyDomain(domainLineage, e.List, e.Signature, root.PublicKey) {
+		return errors.New("the signature does not match: it was altered or damaged on the way")
+	}
+	l.bridges, err = ParseCertificates(l.Bridges)
+	return err
+}
+
+// Leads reports whether somebody with these pins can follow the successions to a root.
+func (l Lineage) Leads(pins []KeyID, root KeyID) bool {
+	return follow(pins, l.Successions, l.Withdrawn)[root]
+}
+
+// follow returns the known roots and all that succeed them. The barred ones are left out, and
+// their word does not count.
+func follow(known []KeyID, successions []Succession, barred []KeyID) map[KeyID]bool {
+	reached := map[KeyID]bool{}
+	for _, id := range known {
+		reached[id] = !slices.Contains(barred, id)
+	}
+	for _, s := range successions {
+		if !reached[SPKIKeyID(s.From)] || reached[s.To] || slices.Contains(barred, s.To) {
+			continue
+		}
+		from, err := x509.ParsePKIXPublicKey(s.From)
+		reached[s.To] = err == nil && verifyDomain(domainSuccession, s.To[:], s.Signature, from)
+	}
+	return reached
+}

@@ -1,0 +1,136 @@
+package identity
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/tls"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// successors returns so many roots that follow one, and what each has signed of the next.
+func successors(t *testing.T, first *Root, n int) (roots []*Root, chain []Succession) {
+	for roots = []*Root{first}; len(chain) < n; {
+		next := must(NewRoot(td, start))(t)
+		chain, roots = append(chain, must(roots[len(chain)].NameSuccessor(next.KeyID()))(t)), append(roots, next)
+	}
+	return roots, chain
+}
+
+func TestAnOldPinLeadsToTheNewestRoot(t *testing.T) {
+	roots, chain := successors(t, newWorld(t, start).root, 3)
+	forged := slices.Clone(chain[:1])
+	forged[0].To = roots[3].KeyID()
+	for name, c := range map[string]struct {
+		Lineage
+		leads bool
+	}{
+		"by each root's word":       {Lineage{Successions: chain}, true},
+		"not across a gap":          {Lineage{Successions: []Succession{chain[0], chain[2]}}, false},
+		"not by a forged word":      {Lineage{Successions: forged}, false},
+		"not through a tainted one": {Lineage{Successions: chain, Withdrawn: []KeyID{roots[1].KeyID()}}, false},
+	} {
+		if c.Leads([]KeyID{roots[0].KeyID()}, roots[3].KeyID()) != c.leads || c.Leads([]KeyID{roots[3].KeyID()}, roots[0].KeyID()) {
+			t.Errorf("expected it to lead %s, and never back", name)
+		}
+	}
+	if bytes.Equal(roots[0].Certificate.RawSubject, roots[1].Certificate.RawSubject) {
+		t.Error("two roots share a subject")
+	}
+}
+
+func TestAVerifierFollowsTheRootsItMissed(t *testing.T) {
+	w := newWorld(t, start)
+	roots, chain := successors(t, w.root, 3)
+	w.list.Sequence, w.list.Roots = 9, [][]byte{roots[2].Certificate.Raw, roots[3].Certificate.Raw}
+	list := must(roots[3].SignList(w.list))(t)
+	_, err := w.trust.Learn(list, must(roots[3].SignLineage(Lineage{Version: 1}))(t))
+	wantIs(t, err, ErrUntrustedList)
+	must(w.trust.Learn(list, must(roots[3].SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{roots[2].KeyID()}}))(t)))(t)
+
+	file := filepath.Join(t.TempDir(), "list")
+	check(t, w.trust.SaveList(file))
+	w.list.Sequence++
+	_, err = must(LoadVerifier(td, file))(t).Update(must(roots[2].SignList(w.list))(t))
+	wantIs(t, err, ErrUntrustedList) // it is listed, and retired
+}
+
+func TestLeavesStayValidUnderARecertifiedCA(t *testing.T) {
+	w := newWorld(t, start)
+	leaf, next := w.replica(w.west, "a", time.Hour).Chain()[0], must(NewRootFor(td, time.Hour, start))(t)
+	ca := must(next.Recertify(w.west.Certificate, 2*time.Hour, start))(t)
+	must(Pins{TrustDomain: td, Roots: []KeyID{next.KeyID()}}.VerifyChain([][]byte{leaf, ca.Raw, must(next.Prolong(RootTTL, start))(t).Certificate.Raw}))(t)
+	if ca.NotAfter.After(next.Certificate.NotAfter) || !bytes.Equal(ca.SubjectKeyId, w.west.Certificate.SubjectKeyId) {
+		t.Error("the CA outlives its root, or has another key identifier")
+	}
+}
+
+type watchedConn struct{ closed bool }
+
+func (c *watchedConn) Close() error { c.closed = true; return nil }
+
+func peerOf(t *testing.T, s *Source) tls.ConnectionState {
+	return tls.ConnectionState{PeerCertificates: must(ParseCertificates(s.Chain()))(t)}
+}
+
+func TestAConnectionOutlivesItsCAUntilARevocation(t *testing.T) {
+	w := newWorld(t, start)
+	guard, conn := NewGuard(w.trust), &watchedConn{}
+	defer guard.Close()
+	guard.Track(conn, peerOf(t, w.replica(w.west, "a", time.Hour)))
+	w.revise(func(l *List) { l.Intermediates[0] = listed(w.intermediate(w.root, "us-west", 1)) })
+	for _, region := range []string{"asia-east", "us-west"} {
+		w.revise(func(l *List) { l.Revoked = append(l.Revoked, Revocation{KeyID: KeyID{1}, Region: region}) })
+		if conn.closed != (region == "us-west") {
+			t.Errorf("after a revocation in %s: closed is %v", region, conn.closed)
+		}
+	}
+}
+
+func TestAHandshakeNamesTheMeasuredSkew(t *testing.T) {
+	w := newWorld(t, start)
+	behind := TLS{Verifier: w.trust, Now: func() time.Time { return start.Add(-time.Hour) }, Skew: func(id ID) (time.Duration, bool) { return time.Hour, id.Name == "a" }}
+	if err := behind.verify(peerOf(t, w.replica(w.west, "a", time.Hour)), AllowReplica(td)); !strings.Contains(fmt.Sprint(err), "measured, its clock is 1h0m0s ahead") {
+		t.Errorf("found %v", err)
+	}
+}
+
+func TestAKeyIsReplacedWhereverItsOwnerCrashes(t *testing.T) {
+	w, dir := newWorld(t, start), t.TempDir()
+	s := must(OpenSource(dir))(t)
+	w.certify(s, w.west, "a", time.Hour, start)
+	next := must(s.NextKey())(t)
+	has := func(when string, key crypto.Signer) {
+		if s := must(OpenSource(dir))(t); checkPair(s.Leaf(), key) != nil || checkPair(s.Leaf(), s.Signer()) != nil {
+			t.Errorf("%s it has another key", when)
+		}
+	}
+	has("before the certificate", s.Signer())
+	chain := must(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: next.Public()}, start))(t)
+	check(t, WriteFile(filepath.Join(dir, svidFile), PEM(chain...), 0o600))
+	has("after the certificate", next)
+	has("at the start after that", next)
+	_, err := os.Stat(filepath.Join(dir, nextKeyFile))
+	wantIs(t, err, fs.ErrNotExist)
+}
+
+func FuzzLineage(f *testing.F) {
+	root, err := NewRoot(td, start)
+	if err != nil {
+		f.Fatal(err)
+	}
+	succession, _ := root.NameSuccessor(KeyID{1})
+	signed, _ := root.SignLineage(Lineage{Version: 1, Successions: []Succession{succession}, Bridges: [][]byte{root.Certificate.Raw}})
+	f.Add(signed)
+	f.Fuzz(func(t *testing.T, signed []byte) {
+		if changed, _ := NewVerifier(td).Learn(nil, signed); changed {
+			t.Error("a verifier that knows no root has taken a lineage")
+		}
+	})
+}
