@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/federator/federator/federation/internal/authority"
 	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/enroll"
@@ -70,10 +71,11 @@ func (f *federationServer) NextEpoch(ctx context.Context, req *pb.NextEpochReque
 	return wired(f.r.authority.NextEpoch(ctx, id, req))
 }
 
-// ofOwnRegion admits callers that act for their own region only.
+// ofOwnRegion admits callers that act for their own region only, and siblings, which pass such
+// a call on to their leader.
 func (f *federationServer) ofOwnRegion(ctx context.Context, region string) (identity.ID, error) {
 	id, err := f.caller(ctx)
-	if err == nil && id.Region != region {
+	if passedOn := id.Region == f.r.card.Replica.Region && consensus.Forwarded(ctx); err == nil && id.Region != region && !passedOn {
 		err = status.Errorf(codes.PermissionDenied, "replica %s of region %s cannot act for region %s", id.Name, id.Region, region)
 	}
 	return id, err
@@ -107,7 +109,7 @@ func (f *federationServer) GetKeyring(ctx context.Context, req *pb.GetKeyringReq
 	if err != nil {
 		return nil, err
 	}
-	return f.r.rotation.SealFor(req)
+	return f.r.rotator.SealFor(req)
 }
 
 // GetDirectory tells the caller about every replica and region known here.
@@ -115,7 +117,7 @@ func (f *federationServer) GetDirectory(ctx context.Context, req *pb.GetDirector
 	if _, err := f.caller(ctx); err != nil {
 		return nil, err
 	}
-	out := &pb.GetDirectoryResponse{AuthorityRegion: f.r.card.Authority, TrustList: f.r.certs.AgreedTrust(), Time: timestamppb.Now()}
+	out := &pb.GetDirectoryResponse{AuthorityRegion: f.r.members.Authority(), TrustList: f.r.certs.AgreedTrust(), Time: timestamppb.Now()}
 	for _, replica := range f.r.members.All() {
 		if len(req.GetRegions()) == 0 || slices.Contains(req.GetRegions(), replica.Region) {
 			out.Replicas = append(out.Replicas, enroll.ReplicaToWire(&replica))
@@ -157,6 +159,26 @@ func (f *federationServer) Revoke(ctx context.Context, req *pb.RevokeRequest) (*
 	return wired(f.r.authority.RevokeFor(ctx, id, req))
 }
 
+// Report takes what a region acknowledges of the rotations.
+func (f *federationServer) Report(ctx context.Context, req *pb.ReportRequest) (*pb.ReportResponse, error) {
+	if _, err := f.caller(ctx); err != nil {
+		return nil, err
+	}
+	return wired(f.r.rotator.Reported(ctx, req))
+}
+
+// ForwardCAChange decides what an operator of the caller's region wants of the rotations.
+func (f *federationServer) ForwardCAChange(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ForwardCAChangeResponse, error) {
+	id, err := f.ofOwnRegion(ctx, req.GetRegion())
+	if err != nil {
+		return nil, err
+	}
+	if id.Region != f.r.card.Replica.Region {
+		req.Actor = authority.OnBehalf(id, req.GetActor())
+	}
+	return wired(f.r.rotator.Decide(ctx, req))
+}
+
 // siblingsServer answers the replicas of the own region.
 type siblingsServer struct {
 	pb.UnimplementedSiblingsServer
@@ -194,7 +216,7 @@ func (s *siblingsServer) Prove(ctx context.Context, req *pb.ProveRequest) (*pb.P
 	if _, err := s.member(ctx); err != nil {
 		return nil, err
 	}
-	return s.r.rotation.Prove(req)
+	return s.r.rotator.Prove(req)
 }
 
 // Sign certifies the enrolled key of a replica once more. The sibling that asks may be
@@ -216,6 +238,15 @@ func (s *siblingsServer) Announce(ctx context.Context, req *pb.AnnounceRequest) 
 		answer.Trial = s.r.where.Trials.Hear(id.Name, req.GetPeerAddress(), req.GetGossipAddress(), time.Now())
 	}
 	return answer, nil
+}
+
+// Acknowledge notes how far a sibling is with the rotations.
+func (s *siblingsServer) Acknowledge(ctx context.Context, req *pb.AcknowledgeRequest) (*pb.AcknowledgeResponse, error) {
+	id, err := s.member(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return wired(s.r.rotator.Acknowledged(id.Name, req))
 }
 
 // Samples tells a sibling what this replica answered around a drill.

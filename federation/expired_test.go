@@ -48,8 +48,8 @@ func TestAVoterWhoseCertificateExpiredStartsOnAFullDisk(t *testing.T) {
 // So it is with a clock that is not set yet: lookups need no certificate.
 func TestAReplicaThatCannotRenewItsCertificateStarts(t *testing.T) {
 	p := place(t, "us-west", "a")
-	longAgo := func() time.Time { return time.Now().AddDate(-2, 0, 0) }
-	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example", Now: longAgo}); err != nil {
+	toCome := func() time.Time { return time.Now().AddDate(2, 0, 0) }
+	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example", Now: toCome}); err != nil {
 		t.Fatal(err)
 	}
 	a := start(t, p, "")

@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/federation/internal/authority"
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/internal/keystore"
+	"github.com/federator/federator/federation/internal/rotation"
+	"github.com/federator/federator/federation/internal/rotator"
 	"github.com/federator/federator/federation/internal/whereabouts"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
@@ -53,7 +55,7 @@ type InitResult struct {
 	Replica catalog.Replica
 	// Addresses says where others reach the replica, and why there.
 	Addresses string
-	// RecoveryKey opens the root of the trust domain when its region is lost. It is
+	// RecoveryKey opens the spare root when the authority region is lost. It is
 	// shown once and kept nowhere. Empty if only its recipient was given.
 	RecoveryKey string
 	// RecoveryRecipient is its public half, for federator backup --recipient.
@@ -84,38 +86,52 @@ func Init(o InitOptions) (InitResult, error) {
 	if err != nil {
 		return InitResult{}, err
 	}
-	root, err := identity.NewRoot(o.TrustDomain, now())
-	if err != nil {
-		return InitResult{}, err
-	}
-	ca, err := keystore.FirstIntermediate(root, replica.Region, now())
-	if err != nil {
-		return InitResult{}, err
-	}
-	cert := ca.Certificate
-	list, err := root.SignList(authority.DesiredList(o.TrustDomain, identity.List{Roots: [][]byte{root.Certificate.Raw}},
-		[]*catalog.Region{{Name: replica.Region, Epoch: 1, Intermediate: cert.Raw}}, now()))
-	if err != nil {
-		return InitResult{}, err
-	}
-	secrets, err := keystore.First(root, ca, keys.Seal.Recipient(), recipient)
+	domain, err := newDomain(o.TrustDomain, replica, recipient, now())
 	if err != nil {
 		return InitResult{}, err
 	}
 	f := datadir.Founding{
 		Found: state.Found{TrustDomain: o.TrustDomain, Region: replica.Region, Epoch: 1, Authority: true,
-			Founder: identity.SPKIKeyID(replica.PublicKey).String(), Replica: replica, Intermediate: cert.Raw},
-		Secrets: secrets,
-		Trust:   &state.PutTrust{List: list},
+			Founder: identity.SPKIKeyID(replica.PublicKey).String(), Replica: replica, Intermediate: domain.ca.Certificate.Raw},
+		Secrets: domain.secrets,
+		Trust:   &state.PutTrust{List: domain.list},
 	}
-	if err := keys.Certify(ca, replica, now()); err != nil {
+	if err := keys.Certify(domain.ca, replica, now()); err != nil {
 		return InitResult{}, err
 	}
 	card := datadir.Card{Format: datadir.Format, TrustDomain: o.TrustDomain, Authority: replica.Region, Replica: replica}
-	if err := dir.Settle(card, &f, list, []byte(nil)); err != nil {
+	if err := dir.Settle(card, &f, domain.list, domain.lineage, nil); err != nil {
 		return InitResult{}, err
 	}
-	return InitResult{Replica: replica, Addresses: o.addresses(), RecoveryKey: key, RecoveryRecipient: recipient, RootPin: root.KeyID().String()}, nil
+	return InitResult{Replica: replica, Addresses: o.addresses(), RecoveryKey: key, RecoveryRecipient: recipient, RootPin: identity.CertKeyID(domain.ca.Root).String()}, nil
+}
+
+// domain is what a trust domain begins with.
+type domain struct {
+	ca            *identity.Intermediate
+	secrets       *state.PutSecrets
+	list, lineage []byte
+}
+
+func newDomain(name string, first catalog.Replica, recovery string, now time.Time) (d domain, err error) {
+	lifetimes := rotation.Policy{}.Lifetimes()
+	root, err := identity.NewRootFor(name, lifetimes.Root, now)
+	if err != nil {
+		return d, err
+	}
+	if d.ca, err = keystore.FirstIntermediate(root, first.Region, lifetimes.Intermediate, now); err != nil {
+		return d, err
+	}
+	if d.secrets, err = keystore.First(root, d.ca, first.Recipient, recovery); err != nil {
+		return d, err
+	}
+	plan, more, err := rotator.First(root, d.ca, recovery, now)
+	if err != nil {
+		return d, err
+	}
+	d.secrets.Secrets, d.lineage = append(d.secrets.Secrets, more...), more[0].Blob
+	d.list, err = root.SignList(authority.DesiredList(name, identity.List{}, []*catalog.Region{{Name: first.Region, Intermediate: d.ca.Certificate.Raw}}, plan, now))
+	return d, err
 }
 
 // recovery returns the recipient that was given, or a new key with its own.

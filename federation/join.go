@@ -91,7 +91,7 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 		return JoinResult{}, fmt.Errorf("the admission of %s: %w", admitted.Address, err)
 	}
 	card := datadir.Card{Format: datadir.Format, TrustDomain: admitted.TrustDomain, Authority: admitted.AuthorityRegion, Replica: replica, Seeds: admitted.Directory}
-	if err := dir.Settle(card, f, admitted.TrustList, admitted.SealedKeyring); err != nil {
+	if err := dir.Settle(card, f, admitted.TrustList, admitted.Lineage, admitted.SealedKeyring); err != nil {
 		return JoinResult{}, err
 	}
 	if err := dir.RemoveFoundingKey(); err != nil {

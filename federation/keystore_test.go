@@ -20,10 +20,10 @@ func TestTwoRotationsOfTheGossipKeyDoNotOverwriteEachOther(t *testing.T) {
 	defer cancel()
 	own, generation := west.keystore.KeyringOf()
 	own.Version++
-	if err := west.rotation.PutKeyring(ctx, own, generation); err != nil {
+	if err := west.rotator.PutKeyring(ctx, own, generation); err != nil {
 		t.Fatal(err)
 	}
-	if err := west.rotation.PutKeyring(ctx, own, generation); !errors.Is(err, state.ErrConflict) {
+	if err := west.rotator.PutKeyring(ctx, own, generation); !errors.Is(err, state.ErrConflict) {
 		t.Fatalf("expected a conflict, found %v", err)
 	}
 }
@@ -46,7 +46,7 @@ func TestRegionsThatDoNotAnswerAreAskedForTheirKeyringAtOnce(t *testing.T) {
 		}
 	}
 	began := time.Now()
-	got := west.rotation.Laggards(context.Background(), keystore.Keyring{Version: 2})
+	got := west.rotator.Laggards(context.Background(), keystore.Keyring{Version: 2})
 	if !slices.Equal(got, want) {
 		t.Fatalf("expected %v, found %v", want, got)
 	}

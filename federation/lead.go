@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/objects"
 	"github.com/federator/federator/federation/internal/publisher"
+	"github.com/federator/federator/federation/internal/rotator"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/wait"
 )
@@ -59,13 +60,15 @@ func (r *Replica) runDuties(ctx context.Context, changed <-chan struct{}) {
 	duties.Go(func() { _ = r.region.MaintainVoters(ctx, r.voterHooks()) })
 	duties.Go(func() { r.every(ctx, leaseEvery, "grant leases", r.grantLeases) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "adopt the objects of other regions", shared.Adopt) })
-	duties.Go(func() { r.every(ctx, dutyEvery, "seal the region's secrets", r.rotation.Reseal) })
+	duties.Go(func() { r.every(ctx, dutyEvery, "seal the region's secrets", r.rotator.Reseal) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "publish the trust list", r.authority.PublishTrust) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "begin a new epoch", r.authority.RenewEpoch(time.Now())) })
 	duties.Go(func() {
 		r.every(ctx, objects.DistancesEvery, "publish how far the other regions are", shared.PublishDistances())
 	})
-	duties.Go(func() { r.every(ctx, keyringEvery, "keep the gossip keys", r.rotation.KeepKeyring) })
+	duties.Go(func() { r.every(ctx, keyringEvery, "keep the gossip keys", r.rotator.KeepKeyring) })
+	duties.Go(func() { r.every(ctx, rotator.Tick, "rotate the certificate authorities", r.rotator.Lead()) })
+	duties.Go(func() { r.every(ctx, askTrustEvery, "find the authority region", r.rotator.FindAuthority) })
 	duties.Go(func() { r.drills.Lead(ctx) })
 	duties.Go(func() { r.every(ctx, drillrun.ScheduleEvery, "begin scheduled drills", r.drills.KeepSchedules) })
 	duties.Go(func() { r.every(ctx, drillrun.ScheduleEvery, "collect the samples of drills", r.drills.CollectSamples) })
@@ -110,7 +113,7 @@ func (r *Replica) voterHooks() state.VoterHooks {
 	return state.VoterHooks{
 		Alive:        func(c catalog.Replica) bool { return r.gossip.Alive(c.Name) },
 		Applied:      r.region.AppliedBy,
-		Prove:        r.rotation.ProveUnsealed,
+		Prove:        r.rotator.ProveUnsealed,
 		CleanUpAfter: time.Duration(r.cfg.Raft.DeadServerAfter),
 	}
 }

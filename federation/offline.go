@@ -95,8 +95,9 @@ type backupHeader struct {
 	// Keys hold the region's certificate authorities and gossip keys, sealed to the
 	// recipients that the operator named; empty if none were.
 	Keys []byte `json:"keys,omitempty"`
-	// TrustList and Seeds are what a replica needs to find the others.
+	// TrustList, Lineage and Seeds are what a replica needs to find the others.
 	TrustList []byte            `json:"trustList"`
+	Lineage   []byte            `json:"lineage,omitempty"`
 	Seeds     []catalog.Replica `json:"seeds,omitempty"`
 }
 
@@ -110,8 +111,8 @@ const (
 // open.
 func (r *Replica) backupHead(recipients []string) ([]byte, error) {
 	head := backupHeader{
-		Format: backupFormat, TrustDomain: r.card.TrustDomain, Authority: r.card.Authority,
-		Region: r.card.Replica.Region, TrustList: r.certs.AgreedTrust(), Seeds: r.members.All(),
+		Format: backupFormat, TrustDomain: r.card.TrustDomain, Authority: r.members.Authority(),
+		Region: r.card.Replica.Region, TrustList: r.certs.AgreedTrust(), Lineage: r.verifier.SignedLineage(), Seeds: r.members.All(),
 	}
 	if len(recipients) > 0 {
 		keys, err := r.keystore.Export()
@@ -175,6 +176,9 @@ func restoreHere(dir datadir.Dir, replica catalog.Replica, head backupHeader, ar
 		return err
 	}
 	defer lock.Close()
+	if err := dir.FollowKey(&replica); err != nil {
+		return err
+	}
 	return dir.Restoring(func() error { return restoreState(dir, replica, head, archive) })
 }
 
@@ -274,7 +278,8 @@ func (o *RestoreOptions) restoreAnew(head backupHeader, archive io.Reader) (cata
 	if err != nil {
 		return catalog.Replica{}, err
 	}
-	if err := own.Certify(ca, replica, o.Now()); err != nil {
+	// A CA that has ended gives a certificate that has too. The authority region renews both.
+	if err := own.Certify(ca, replica, slices.MinFunc([]time.Time{o.Now(), ca.Certificate.NotAfter}, time.Time.Compare)); err != nil {
 		return catalog.Replica{}, err
 	}
 	secrets, err := keys.Secrets(ca, replica.Recipient)
@@ -286,6 +291,6 @@ func (o *RestoreOptions) restoreAnew(head backupHeader, archive io.Reader) (cata
 		if err := restoreState(dir, replica, head, archive); err != nil {
 			return err
 		}
-		return dir.Settle(card, &datadir.Founding{Restored: true, Secrets: secrets}, head.TrustList, nil)
+		return dir.Settle(card, &datadir.Founding{Restored: true, Secrets: secrets}, head.TrustList, head.Lineage, nil)
 	})
 }

@@ -89,6 +89,7 @@ func (r *Replica) openGossip(ctx context.Context) error {
 		_ = conn.Close()
 	}
 	r.where.Gossip = r.gossip
+	r.clocks.Store(r.gossip)
 	return err
 }
 
@@ -175,7 +176,7 @@ func (r *Replica) openXDS() error {
 }
 
 func (r *Replica) openServers() (err error) {
-	access := &rpc.Access{TrustDomain: r.card.TrustDomain, Region: r.card.Replica.Region, Role: r.role, Log: r.log}
+	access := &rpc.Access{TrustDomain: r.card.TrustDomain, Region: r.card.Replica.Region, Role: r.role, Refused: r.refusals.Note, Log: r.log}
 	if r.servers, err = rpc.NewServers(access, r.metrics); err != nil {
 		return err
 	}
@@ -198,7 +199,9 @@ func (r *Replica) openServers() (err error) {
 	pb.RegisterSiblingsServer(r.servers.Main, &siblingsServer{r: r})
 	pb.RegisterFederationServer(r.servers.Main, &federationServer{r: r})
 	pb.RegisterOperatorServer(r.servers.Main, r.operatorServer())
-	pb.RegisterEnrollmentServer(r.servers.Enroll, enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join")))
+	strangers := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
+	strangers.Reports = r.rotator.Reported
+	pb.RegisterEnrollmentServer(r.servers.Enroll, strangers)
 	return nil
 }
 
@@ -209,7 +212,9 @@ func (r *Replica) openAdmission() error {
 	if r.kube == nil {
 		return nil
 	}
-	return errors.Join(r.admission.Attest(r.kube.API.Core, r.metrics), r.kube.OpenSigner(r.admission, r.verifier))
+	err := errors.Join(r.admission.Attest(r.kube.API.Core, r.metrics), r.kube.OpenSigner(r.admission, r.verifier, r.refusals.Note))
+	r.rotator.Delivered = r.kube.Signer.Delivered
+	return err
 }
 
 func callerOf(ctx context.Context) (replication.Caller, error) {

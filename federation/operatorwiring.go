@@ -17,14 +17,14 @@ func (r *Replica) operatorServer() pb.OperatorServer {
 		Self: r.card.Replica, TrustDomain: r.card.TrustDomain, Authority: r.card.Authority,
 		Zone: r.cfg.Zone, DNS: len(r.cfg.Listen.DNS) > 0 || r.card.Replica.DNSAddress != "", Started: r.started,
 
-		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier, XDS: r.xds,
+		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier, XDS: r.xds, Rotations: r.rotator,
 
 		Links: r.importer.Status, ReachSince: r.observer.Since, WaitingFor: r.ready.WaitingFor,
 		CacheError: r.cache.Err, Unreached: r.unreached,
-		Renewal: r.certs.Renewer.State, Chain: r.keys.Source.Chain, Signer: r.keystore.Signer, LockedOut: r.keystore.Locked,
+		Renewal: r.certs.Renewer.State, Chain: r.keys.Source.Chain, Signer: r.certs.Signer, LockedOut: r.keystore.Locked,
 		Attesting: r.admission.Attesting(),
 
-		BackupHead: r.backupHead, RemoveRegion: r.authority.Remove, Revoke: r.authority.Revoke, Keyring: r.rotation.KeyringStatus, RotateKeyring: r.rotation.RotateKeyring,
+		BackupHead: r.backupHead, RemoveRegion: r.authority.Remove, Revoke: r.authority.Revoke, Keyring: r.rotator.KeyringStatus, RotateKeyring: r.rotator.RotateKeyring,
 		MarkLeft: r.markLeft, Left: r.left,
 		Log: r.log,
 	}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -30,7 +31,7 @@ import (
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
 	"github.com/federator/federator/federation/internal/readiness"
-	"github.com/federator/federator/federation/internal/rotation"
+	"github.com/federator/federator/federation/internal/rotator"
 	"github.com/federator/federator/federation/internal/whereabouts"
 	"github.com/federator/federator/federation/internal/xdsport"
 	"github.com/federator/federator/federation/operator"
@@ -61,7 +62,8 @@ type Replica struct {
 	verifier  *identity.Verifier
 	keystore  *keystore.Store
 	certs     *certificates.Certificates
-	rotation  *rotation.Rotation
+	rotator   *rotator.Rotator
+	refusals  *admission.Refusals
 	authority *authority.Authority
 	admission *admission.Admission
 
@@ -79,6 +81,7 @@ type Replica struct {
 	region    *consensus.Region
 	importer  *replication.Importer
 	gossip    *gossip.Gossip
+	clocks    atomic.Pointer[gossip.Gossip] // the same, for handshakes: Raft dials before it is open
 	observer  *reachability.Observer
 	publisher *publisher.Publisher
 	services  *file.Source         // nil without one
@@ -177,7 +180,7 @@ func (r *Replica) openDirectory() (err error) {
 	if err := r.dir.Restored(); err != nil {
 		return err
 	}
-	if err := r.takeDiskID(); err != nil {
+	if err := errors.Join(r.dir.FollowKey(&r.card.Replica), r.takeDiskID()); err != nil {
 		return err
 	}
 	if err := r.moveTo(r.cfg.Advertise); fileaccess.NoRoom(err) {
@@ -200,7 +203,7 @@ func (r *Replica) openDirectory() (err error) {
 	}
 	r.catalog = catalog.New(r.card.Replica.Region, r.card.Authority)
 	r.members = &membership.Members{
-		Self: r.card.Replica, TrustDomain: r.card.TrustDomain, Authority: r.card.Authority, Seeds: r.card.Seeds,
+		Self: r.card.Replica, TrustDomain: r.card.TrustDomain, Seeds: r.card.Seeds,
 		Nearby: r.cfg.Advertise.Siblings, Catalog: r.catalog,
 	}
 	r.founding, err = r.dir.Founding()
@@ -232,9 +235,9 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	if err != nil {
 		return err
 	}
-	r.keystore = keystore.New(r.keys.Seal, r.dir.SealedCA(), ring)
-	if err := r.keystore.OpenFile(); err != nil {
-		r.log.Warn("the region's certificate authority on disk cannot be unsealed", "error", err)
+	r.keystore = keystore.New(r.keys.Seal, r.dir.SealedFiles(), ring)
+	if err := r.keystore.OpenFiles(); err != nil {
+		r.log.Warn("a certificate authority on disk cannot be unsealed", "error", err)
 	}
 	r.guard = identity.NewGuard(r.verifier)
 	r.gate = &port.Gate{}
@@ -247,12 +250,15 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 		Founded: r.founded, Log: r.log, LeafLifetime: time.Duration(r.cfg.LeafLifetime), WorkloadLifetime: time.Duration(r.cfg.Kubernetes.SVIDLifetime),
 		SharedName: r.xdsName(),
 	}
-	r.rotation = &rotation.Rotation{Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Seal: r.keys.Seal, Dir: r.dir, Founded: r.founded, Log: r.log}
 	r.authority = &authority.Authority{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs, Answers: r.answers, Log: r.log,
 	}
+	r.rotator = &rotator.Rotator{
+		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Certs: r.certs, Authority: r.authority, Seal: r.keys.Seal, Founded: r.founded, Log: r.log,
+	}
+	r.refusals = admission.NewRefusals(r.region)
 	r.certs.Open(r.metrics)
-	return nil
+	return r.metrics.Register(r.rotator.Metrics())
 }
 
 // checkBelongings refuses a data directory that was put together from several: its

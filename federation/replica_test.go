@@ -357,7 +357,7 @@ func TestTheGossipKeyIsRotatedEverywhere(t *testing.T) {
 	old := west.keystore.Ring.List()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if err := west.rotation.RotateKeyring(ctx, nil); err != nil {
+	if err := west.rotator.RotateKeyring(ctx, nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, a := range []*agent{west, eu} {

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/internal/rotator"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
@@ -23,8 +24,13 @@ import (
 func (r *Replica) run(ctx context.Context) error {
 	r.log.Info("replica starts", "cluster", r.card.Replica.Cluster, "peer", r.port.Addr(), "build", r.card.Replica.Build)
 	g, ctx := errgroup.WithContext(ctx)
+	follow := r.rotator.Follow() // before the record of this replica is brought up to date
+	g.Go(func() error {
+		r.every(ctx, rotator.Tick, "follow the rotations", follow)
+		return nil
+	})
 	for _, loop := range []func(context.Context) error{
-		r.port.Run, r.serve, r.followState, r.certs.FollowTrust, r.followRemoval, r.drills.Follow, r.rotation.FollowSecrets, r.found,
+		r.port.Run, r.serve, r.followState, r.certs.FollowTrust, r.followRemoval, r.drills.Follow, r.rotator.FollowSecrets, r.refusals.Run, r.found,
 		r.cache.Run, r.importer.Run, r.gossiping, r.observer.Run, r.publisher.Run, r.runKubernetes, r.certs.Renewer.Run, r.certs.ApplyLeafLifetime,
 		r.lead, r.announce, r.where.TryAddresses, r.where.FollowAddress, r.where.Rebind, r.tick, r.region.KeepRecord, r.comeBack, r.certs.Recertify, r.answer, r.leave, r.takeReloads, r.tellProcess,
 	} {

@@ -12,7 +12,15 @@ import (
 )
 
 func (r *Replica) tls() identity.TLS {
-	return identity.TLS{Source: r.keys.Source, Verifier: r.verifier, Now: time.Now}
+	return identity.TLS{Source: r.keys.Source, Verifier: r.verifier, Now: time.Now, Skew: r.skewOf}
+}
+
+// skewOf is how far the clock of another replica is ahead, by echoes, which need no certificate.
+func (r *Replica) skewOf(id identity.ID) (skew time.Duration, measured bool) {
+	if g := r.clocks.Load(); g != nil {
+		skew, measured = g.Skew()[id.Region+"/"+id.Name]
+	}
+	return skew, measured
 }
 
 // protocols says who may speak what on the port.
@@ -47,13 +55,16 @@ const (
 	askTrustAfter = 5 * time.Second
 )
 
-// followRemoval finds out that the own region was removed. Nobody trusts its
-// certificates then, so no stream can say so: the signed trust list does, which
+// followRemoval finds out that the own region was removed, or that rotations went on without
+// this replica. Nobody trusts its certificates then, so no stream can say so: the signed trust list does, which
 // anyone may ask for. A removed region forgets the others and serves its own
 // clients only, until it joins anew.
 func (r *Replica) followRemoval(ctx context.Context) error {
 	removed := false
 	for wait.For(ctx, askTrustEvery) {
+		if _, led := r.region.Leader(); !led {
+			r.certs.AskTrust(ctx, r.card.Replica.Region)
+		}
 		for _, link := range r.importer.Status() {
 			if !link.Synced && time.Since(link.LastEvent) > askTrustAfter && !r.certs.IsRevoked() {
 				r.certs.AskTrust(ctx, link.Region)

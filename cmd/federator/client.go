@@ -86,7 +86,7 @@ func (r *reach) connect(ctx context.Context) (conn, error) {
 	case r.identity == "":
 		return nil, usageError{errors.New("--address needs --identity DIR with an operator's certificate; make one with \"federator operator create\"")}
 	}
-	credentials, err := operatorCredentials(r.identity)
+	credentials, err := operatorCredentials(ctx, r.identity, r.address)
 	if err != nil {
 		return nil, err
 	}

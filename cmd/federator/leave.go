@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/peering/pb"
@@ -24,6 +26,16 @@ func (a *app) leaveCmd() *cobra.Command {
 			}, err
 		})
 	cmd.Flags().BoolVar(&request.Force, "force", false, "leave though the region then has no quorum or no replica left")
-	cmd.Flags().BoolVar(&request.Compromised, "compromised", false, "its key may be known to others: revoke it and re-seal what it could read")
+	cmd.Flags().BoolVar(&request.Compromised, "compromised", false, "its key may be known to others: revoke it, and replace every key that it could open")
+	var agreed bool
+	cmd.Flags().BoolVar(&agreed, "yes", false, "with --compromised: do not ask; only a terminal is asked")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if in, ok := a.in.(*os.File); !request.GetCompromised() || !ok || !term.IsTerminal(int(in.Fd())) {
+			return nil
+		}
+		a.progress("Its key is revoked, and the gossip key is replaced. If it ever voted, the CA of its region is tainted:\n" +
+			"the root is replaced, open tokens are revoked, and the region's workloads need new certificates.")
+		return a.agree(agreed, "Go on?")
+	}
 	return cmd
 }

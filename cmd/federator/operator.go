@@ -66,7 +66,7 @@ func enrolOperator(ctx context.Context, agent pb.OperatorClient, name, role stri
 	if err != nil {
 		return nil, err
 	}
-	r, err := agent.CreateOperator(ctx, &pb.CreateOperatorRequest{Name: name, Role: role, Csr: csr, Ttl: durationpb.New(ttl)})
+	r, err := agent.CreateOperator(ctx, &pb.CreateOperatorRequest{Name: name, Role: role, Csr: csr, Ttl: durationpb.New(ttl), Follows: true})
 	if err != nil {
 		return nil, err
 	}

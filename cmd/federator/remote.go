@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -12,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 )
@@ -51,7 +54,7 @@ func withRoot(chain, roots [][]byte) ([][]byte, error) {
 }
 
 // operatorCredentials are those of the operator whose directory it is.
-func operatorCredentials(dir string) (credentials.TransportCredentials, error) {
+func operatorCredentials(ctx context.Context, dir, address string) (credentials.TransportCredentials, error) {
 	if _, err := os.Stat(filepath.Join(dir, trustListFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s holds no operator's certificate; make one with \"federator operator create\"", dir)
 	}
@@ -71,5 +74,29 @@ func operatorCredentials(dir string) (credentials.TransportCredentials, error) {
 		return nil, err
 	}
 	config := identity.TLS{Source: source, Verifier: verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(id.TrustDomain))
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		err := verify(cs)
+		if err != nil && followRotations(ctx, verifier, address, cs) {
+			_ = verifier.SaveList(filepath.Join(dir, trustListFile)) // a directory that is read-only asks each time
+			return verify(cs)
+		}
+		return err
+	}
 	return credentials.NewTLS(config), nil
+}
+
+// followRotations asks an agent whose CA is not known for a newer trust list, and reports whether
+// there was one that a known root, or a successor of it, has signed.
+func followRotations(ctx context.Context, verifier *identity.Verifier, address string, cs tls.ConnectionState) bool {
+	if len(cs.PeerCertificates) < 2 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), atOneReplica)
+	defer cancel()
+	// Where one of these fails nothing is learned, and the error of the handshake stands.
+	region, _, _ := identity.RegionOf(cs.PeerCertificates[1])
+	list, lineage, _ := (&enroll.Joiner{Now: time.Now}).Trust(ctx, address, verifier.TrustDomain(), region)
+	changed, _ := verifier.Learn(list, lineage)
+	return changed
 }

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -76,6 +79,8 @@ counts. The region gets a new epoch from the authority region at its next start.
 // maxKeyFile bounds a key file, in bytes.
 const maxKeyFile = 4 << 10
 
+// readKey returns the key in a file, without the comments of age-keygen. A key is ASCII, so a byte
+// order mark and the zero bytes of UTF-16 can simply be left out.
 func readKey(path string) (string, error) {
 	if path == "" {
 		return "", nil
@@ -86,7 +91,9 @@ func readKey(path string) (string, error) {
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxKeyFile))
-	return string(b), err
+	text := string(slices.DeleteFunc(b, func(c byte) bool { return c == 0 || c > unicode.MaxASCII }))
+	lines := strings.FieldsFunc(text, func(c rune) bool { return c == '\n' || c == '\r' })
+	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "#") }), "\n"), err
 }
 
 func (a *app) printCarriesOn(replica catalog.Replica, dataDir string) error {

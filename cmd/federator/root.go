@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,6 +65,8 @@ could be reached.`,
 		},
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			endOnHangup(cmd)
+			// A core file would hold the keys. Lowering a limit cannot fail.
+			_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{})
 			known := []string{"text", "json"}
 			if own := cmd.Annotations[formats]; own != "" {
 				known = strings.Fields(own)
@@ -94,7 +97,7 @@ could be reached.`,
 	}
 	add("make", a.makeCommands()...)
 	add("look", a.statusCmd(), a.checkCmd(), a.membersCmd(), a.servicesCmd(), a.endpointsCmd(), a.resolveCmd(), a.xdsCmd(), a.auditCmd(), a.versionCmd())
-	add("change", a.exportCmd(), a.meshCmd(), a.dnsCmd(), a.policyCmd(), a.mtlsCmd(), a.exportRuleCmd(), a.drillCmd(), a.evacuateCmd(), a.tokenCmd(), a.operatorCmd(), a.regionCmd(), a.keyringCmd(), a.leaveCmd(), a.backupCmd())
+	add("change", a.exportCmd(), a.meshCmd(), a.dnsCmd(), a.policyCmd(), a.mtlsCmd(), a.exportRuleCmd(), a.drillCmd(), a.evacuateCmd(), a.tokenCmd(), a.operatorCmd(), a.regionCmd(), a.caCmd(), a.keyringCmd(), a.leaveCmd(), a.backupCmd())
 	root.AddCommand(a.devEndpointsCmd(), a.dialStdioCmd())
 	suggestFor(root)
 	root.InitDefaultHelpCmd()

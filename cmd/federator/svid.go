@@ -150,9 +150,9 @@ func (a *app) printFetched(id identity.ID, dir string, got svid.Fetched) error {
 // fetcher asks the replicas of the pod's cluster.
 type fetcher struct {
 	podTrust
-	// pins are also of the roots that a pinned one has vouched for since.
-	pins    []identity.KeyID
-	timeout time.Duration
+	// pins are those that the pod was given, learned those of the last answer.
+	pins, learned []identity.KeyID
+	timeout       time.Duration
 }
 
 // atOneReplica bounds the attempt at one address, so that one that is silent leaves
@@ -172,16 +172,12 @@ func (f *fetcher) fetch(ctx context.Context, key crypto.Signer) (svid.Fetched, e
 	}
 	joiner := &enroll.Joiner{Now: time.Now, Timeout: atOneReplica}
 	got, err := joiner.FetchSVID(ctx, enroll.SVIDRequest{
-		ID: id, Region: f.region, Cluster: f.cluster, Pins: f.pins, Addresses: addresses, Token: token, Key: key,
+		ID: id, Region: f.region, Cluster: f.cluster, Pins: f.pins, Learned: f.learned, Addresses: addresses, Token: token, Key: key,
 	})
 	if err != nil {
 		return svid.Fetched{}, err
 	}
-	for _, root := range got.Roots {
-		if pin := identity.CertKeyID(root); !slices.Contains(f.pins, pin) {
-			f.pins = append(f.pins, pin)
-		}
-	}
+	f.learned = got.Pins
 	return svid.Fetched{Chain: got.Chain, Leaf: got.Leaf, Roots: got.Roots, From: got.Address}, nil
 }
 

@@ -16,10 +16,12 @@ var ErrGap = errors.New("delta does not follow the known state of its region")
 // Catalog is the merged view of one replica. All methods are safe for
 // concurrent use; times are the caller's clock.
 type Catalog struct {
-	region    string
-	authority string
+	region string
 
-	mu       sync.RWMutex
+	mu sync.RWMutex
+	// authority is the region whose registry counts, and named the one whose is to.
+	authority, named string
+
 	regions  map[string]*regionState
 	overlays map[string]*overlay // by cluster
 	probed   map[SetKey]map[string]Health
@@ -69,6 +71,7 @@ func New(region, authority string) *Catalog {
 	c := &Catalog{
 		region:    region,
 		authority: authority,
+		named:     authority,
 		regions:   map[string]*regionState{},
 		overlays:  map[string]*overlay{},
 		probed:    map[SetKey]map[string]Health{},

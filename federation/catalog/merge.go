@@ -133,6 +133,7 @@ func (c *Catalog) replaceCluster(region string, old, next *Record, d *dirty) {
 
 // settle rebuilds what is dirty and tells the watchers.
 func (c *Catalog) settle(d *dirty) {
+	c.moveAuthority(d)
 	c.mergeObjects(d)
 	if d.ownership {
 		c.reindex(d)

@@ -5,14 +5,43 @@ import (
 	"slices"
 )
 
+// Authority returns the region whose registry counts.
+func (c *Catalog) Authority() string {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.authority
+}
+
+// SetAuthority names the region that has taken over. The old registry counts until the new one
+// has arrived, so that no cluster is without an owner meanwhile.
+func (c *Catalog) SetAuthority(region string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.named != region {
+		c.named = region
+		c.settle(newDirty())
+	}
+}
+
+func (c *Catalog) moveAuthority(d *dirty) {
+	if c.named != c.authority && (c.hasRegistry(c.named) || !c.hasRegistry(c.authority)) {
+		c.authority = c.named
+		d.conditions, d.ownership, d.everyObject = true, true, true
+	}
+}
+
+func (c *Catalog) hasRegistry(region string) bool {
+	st := c.regions[region]
+	return st != nil && len(st.facts[RecordRegion]) > 0
+}
+
 // mayWrite reports whether the registry lets the region write the cluster's
 // sets. Before the registry is known every region may.
 func (c *Catalog) mayWrite(region, cluster string) bool {
-	auth := c.regions[c.authority]
-	if auth == nil {
+	if !c.hasRegistry(c.authority) {
 		return true
 	}
-	rec := auth.records[key(RecordRegion, region)]
+	rec := c.regions[c.authority].records[key(RecordRegion, region)]
 	if rec == nil {
 		return region == c.region || region == c.authority
 	}

@@ -54,6 +54,7 @@ func examinations() []examination {
 		{"builds and protocols", (*view).checkBuilds},
 		{"certificates", (*view).checkCertificates},
 		{"certificates of pods", (*view).checkPods},
+		{"rotation of keys", (*view).checkRotations},
 		{"the trust list", (*view).checkTrust},
 		{"sealed secrets", (*view).checkSecrets},
 		{"sources of services", (*view).checkSources},

@@ -1,17 +1,18 @@
 package operator
 
 import (
-	"github.com/federator/federator/internal/brief"
-
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/brief"
 )
 
-// caNotice is how long before the end of a CA certificate it is named.
+// caNotice is how long before the end of a CA certificate it is named, unless it lives so
+// briefly that this is usual.
 const caNotice = 30 * 24 * time.Hour
 
 // checkCertificates reports certificates that end, and renewals that fail.
@@ -38,8 +39,8 @@ func (v *view) checkCertificates() []problem {
 		out = append(out, p)
 	}
 	if len(v.chain) == 3 { // leaf, intermediate, root
-		out = append(out, v.checkCA("intermediate", v.chain[1].NotAfter)...)
-		out = append(out, v.checkCA("root", v.chain[2].NotAfter)...)
+		out = append(out, v.checkCA("intermediate", v.chain[1].NotAfter, v.ca.GetSettings().GetIntermediate().AsDuration()*2/5)...)
+		out = append(out, v.checkCA("root", v.chain[2].NotAfter, v.ca.GetSettings().GetRoot().AsDuration()/5)...)
 	}
 	return out
 }
@@ -59,13 +60,14 @@ func (v *view) checkPods() (out []problem) {
 		action: "see to the API server, or to what the service account of federator may do; pods try again by themselves, and have what is left of their certificates' life"})
 }
 
-func (v *view) checkCA(name string, until time.Time) []problem {
-	left := until.Sub(v.now)
-	if left > caNotice {
+func (v *view) checkCA(name string, until time.Time, unusual time.Duration) []problem {
+	left, notice := until.Sub(v.now), min(caNotice, cmp.Or(unusual, caNotice))
+	if left > notice {
 		return nil
 	}
 	p := problem{severity: warning, code: name + "-expiring", subject: "the " + name + " certificate of " + v.us(),
-		expected: "more than 30 days left", found: brief.About(left).String() + " left", action: "nothing that it signed outlives it, and this release cannot renew it: upgrade to one that can; if there is none, docs/operations.md says how to found the region anew before it ends"}
+		expected: "more than " + brief.Span(notice) + " left", found: brief.About(left).String() + " left",
+		action: "see federator ca status, and whether the authority region runs, on this release: it renews the certificate. Only if that region is lost for good: federator ca takeover"}
 	if left <= 0 {
 		p.severity, p.found, p.since = severe, "expired "+brief.About(-left).String()+" ago", until
 	}

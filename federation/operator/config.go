@@ -56,7 +56,7 @@ type Trust interface {
 // goroutine and must answer at once, unless they take a context.
 type Config struct {
 	// Self is this replica as its data directory describes it; Authority names the
-	// authority region, Zone the DNS zone.
+	// authority region when it joined (Catalog has that of today), Zone the DNS zone.
 	Self        catalog.Replica
 	TrustDomain string
 	Authority   string
@@ -70,13 +70,14 @@ type Config struct {
 	Pods Pods
 
 	// Known are the regions and replicas that this one knows; nil: by the catalog alone.
-	Known    *membership.Members
-	Catalog  *catalog.Catalog
-	Raft     Raft
-	Proposer Proposer
-	Gossip   Gossip
-	Trust    Trust
-	XDS      XDS // may be nil
+	Known     *membership.Members
+	Catalog   *catalog.Catalog
+	Raft      Raft
+	Proposer  Proposer
+	Gossip    Gossip
+	Trust     Trust
+	XDS       XDS       // may be nil
+	Rotations Rotations // may be nil
 
 	// Links are the streams from the other regions.
 	Links func() []replication.LinkStatus
@@ -165,8 +166,11 @@ func New(c Config) *Server {
 		c.Random = rand.Reader
 	}
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	if c.Rotations == nil {
+		c.Rotations = fixedKeys{c.Trust}
+	}
 	if c.Known == nil {
-		c.Known = &membership.Members{Self: c.Self, TrustDomain: c.TrustDomain, Authority: c.Authority, Catalog: c.Catalog}
+		c.Known = &membership.Members{Self: c.Self, TrustDomain: c.TrustDomain, Catalog: c.Catalog}
 	}
 	return &Server{Config: c}
 }

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/status"
+
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/pb"
 )
@@ -20,7 +23,7 @@ const (
 
 // Leave takes a replica of this region out for good: its record goes, the leader
 // takes it out of Raft, and the region's secrets are sealed anew without it. Of one
-// that is compromised the key is revoked first, and the gossip key rotated.
+// that is compromised the key is revoked first, and all that it could open is replaced.
 func (s *Server) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveResponse, error) {
 	siblings := s.siblings()
 	leaver, removed, err := s.leaver(cmp.Or(r.GetName(), s.Self.Name), siblings)
@@ -28,7 +31,7 @@ func (s *Server) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespon
 		return nil, err
 	}
 	self, votes := leaver.Name == s.Self.Name, roleOf(s.Raft.Stats(), leaver.RaftID()) != "standby"
-	out := &pb.LeaveResponse{}
+	heldCA, out := votes || s.Rotations.CouldOpen(leaver), &pb.LeaveResponse{}
 	if !removed {
 		if out.Warnings, err = s.remove(ctx, r, leaver, siblings); err != nil {
 			return nil, err
@@ -44,7 +47,7 @@ func (s *Server) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespon
 		out.Warnings = append(out.Warnings, fmt.Sprintf("%s still votes: the leader takes it out as soon as another can take its place", leaver.Name))
 	}
 	if r.GetCompromised() {
-		out.Warnings = append(out.Warnings, s.rekey(ctx, leaver, votes)...)
+		out.Warnings = append(out.Warnings, s.rekey(ctx, leaver, heldCA)...)
 	}
 	if self {
 		s.Left()
@@ -114,20 +117,27 @@ func (s *Server) spared(leaver catalog.Replica) bool {
 }
 
 // rekey begins to replace what a compromised replica knew, now that it is no
-// longer among those that secrets are sealed to, and says what that leaves: nothing
-// takes back a key of a certificate authority but founding the region anew.
-func (s *Server) rekey(ctx context.Context, leaver catalog.Replica, voted bool) []string {
-	var out []string
-	if voted {
-		out = append(out, fmt.Sprintf("%s voted, so it held the key of the certificate authority of region %s: whoever has it can make certificates of the region. To end that, remove the region in another one and let its replicas join anew", leaver.Name, s.Self.Region))
+// longer among those that secrets are sealed to, and says what that leaves to do.
+func (s *Server) rekey(ctx context.Context, leaver catalog.Replica, heldCA bool) (out []string) {
+	change := &pb.ChangeCARequest{Action: "rotate", Level: string(rotation.Gossip)}
+	if heldCA {
+		change = &pb.ChangeCARequest{Action: "taint", Level: string(rotation.Intermediate), Region: s.Self.Region}
 	}
-	if voted && s.Self.Region == s.Authority {
-		out = append(out, "it also held the root key of the trust domain, which can vouch for anybody: found the federation anew")
+	answer, err := s.ChangeCA(ctx, change)
+	out = answer.GetPlan()
+	if heldCA && err != nil {
+		out = append(out, fmt.Sprintf("%s held the key of the certificate authority of region %s, which could not be tainted (%s): run federator ca taint intermediate --region %[2]s on another replica", leaver.Name, s.Self.Region, status.Convert(err).Message()))
+	}
+	if heldCA && s.Self.Region == s.Known.Authority() {
+		out = append(out, "it also held the root key, which counts until it is replaced: end that at once with federator ca taint root --key-file RECOVERY-KEY")
+	}
+	if err == nil {
+		return out
 	}
 	_, keys, _ := s.Keyring(ctx)
 	switch {
-	case s.Self.Region != s.Authority:
-		return append(out, fmt.Sprintf("it held the gossip key: run federator keyring rotate on a replica of region %s", s.Authority))
+	case s.Self.Region != s.Known.Authority():
+		return append(out, fmt.Sprintf("it held the gossip key: run federator keyring rotate on a replica of region %s", s.Known.Authority()))
 	case len(keys) > 1:
 		return append(out, "it held the gossip key, and the next one, because a rotation is under way: run federator keyring rotate again once federator keyring status shows one key")
 	}

@@ -46,6 +46,7 @@ func (s *Server) CreateOperator(ctx context.Context, r *pb.CreateOperatorRequest
 	if err != nil {
 		return nil, refused(err)
 	}
+	s.Rotations.HandOutOperator(r.GetName(), chain, r.GetFollows())
 	// Nothing of the certificate leaves before the role is granted.
 	key := catalog.ObjectKey{Kind: catalog.KindOperator, Name: r.GetName()}
 	if _, err := s.write(ctx, key, catalog.Operator{Role: catalog.Role(r.GetRole())}); err != nil {

@@ -23,10 +23,10 @@ func (s *Server) RemoveRegion(ctx context.Context, r *pb.RemoveRegionRequest) (*
 	switch known := s.Known.Regions(); {
 	case record == nil && !slices.Contains(known, name):
 		return nil, missing("region", name, known)
-	case name == s.Authority:
+	case name == s.Known.Authority():
 		return nil, unmet("AUTHORITY", "region %s is the authority region, without which no region can join or be removed", name)
 	case name == s.Self.Region:
-		return nil, unmet("OWN_REGION", "region %s is this replica's own: run this in another region, for example on a replica of %s", name, s.Authority)
+		return nil, unmet("OWN_REGION", "region %s is this replica's own: run this in another region, for example on a replica of %s", name, s.Known.Authority())
 	case r.GetEpoch() != 0 && record != nil && record.Epoch != r.GetEpoch():
 		return nil, unmet("OTHER_EPOCH", "region %s is in epoch %d now, not %d: it was founded or recovered anew since", name, record.Epoch, r.GetEpoch())
 	}

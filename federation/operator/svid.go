@@ -28,7 +28,7 @@ func (s *Server) SignSVID(ctx context.Context, r *pb.SignSVIDRequest) (*pb.SignS
 	if !ok {
 		return nil, s.notVoter()
 	}
-	chain, err := ca.SignWorkload(identity.WorkloadRequest{Namespace: request.ID.Namespace, ServiceAccount: request.ID.Name, PublicKey: request.PublicKey, TTL: ttl}, s.Now())
+	chain, err := ca.SignWorkload(identity.WorkloadRequest{Namespace: request.ID.Namespace, ServiceAccount: request.ID.Name, PublicKey: request.PublicKey, TTL: ttl, Limit: s.Rotations.WorkloadLimit()}, s.Now())
 	if err != nil {
 		return nil, refused(err)
 	}
@@ -36,13 +36,10 @@ func (s *Server) SignSVID(ctx context.Context, r *pb.SignSVIDRequest) (*pb.SignS
 	if err != nil {
 		return nil, refused(err)
 	}
+	bundle := s.Rotations.HandOutSVID(request.ID.Namespace+"/"+request.ID.Name, chain)
 	// The certificate leaves only when it is on record.
 	if _, err := s.note(ctx, "sign-svid", request.ID.String(), fmt.Sprintf("serial %s, until %s", identity.Serial(leaf), leaf.NotAfter.Format(time.RFC3339))); err != nil {
 		return nil, err
 	}
-	out := &pb.SignSVIDResponse{Chain: chain}
-	for _, root := range s.Trust.Roots() {
-		out.Roots = append(out.Roots, root.Raw)
-	}
-	return out, nil
+	return &pb.SignSVIDResponse{Chain: chain, Roots: bundle}, nil
 }

@@ -53,6 +53,8 @@ type view struct {
 	unreached []Unreached
 	xds       *pb.XDSServer // with its clients
 
+	ca      *pb.CAStatusResponse
+	caFault error
 	renewal identity.RenewerState
 	// These say why pods get no certificates for their tokens, or from their kubelets.
 	unattested, unsigned           error
@@ -114,7 +116,7 @@ func (s *Server) look() *view {
 		stats: s.Raft.Stats(), health: s.Raft.Health(), cacheErr: s.CacheError(),
 		cond: s.Catalog.Conditions(), services: s.Catalog.Services(), refusals: s.Catalog.Refusals(), objects: s.objects(), policies: s.Catalog.ClusterPolicies(),
 		drills: s.Catalog.Drills(), gates: s.Catalog.Gates(), known: s.Known.Regions(),
-		renewal: s.Renewal(), trust: s.Trust.List(),
+		renewal: s.Renewal(), trust: s.Trust.List(), ca: s.Rotations.Status(), caFault: s.Rotations.Fault(),
 	}
 	if s.Imports != nil {
 		v.imports = new(s.Imports())
@@ -149,7 +151,7 @@ func (s *Server) look() *view {
 			v.chain = append(v.chain, c)
 		}
 	}
-	s.Catalog.Records(s.Authority, catalog.RecordTrust, func(rec *catalog.Record) bool {
+	s.Catalog.Records(s.Known.Authority(), catalog.RecordTrust, func(rec *catalog.Record) bool {
 		if list, err := identity.ReadList(rec.Trust.List); err == nil {
 			v.trusted = list.Sequence
 		}
@@ -178,7 +180,7 @@ func (s *Server) lookAtRegions(v *view) {
 	for _, l := range s.Links() {
 		links[l.Region] = &l
 	}
-	names := map[string]bool{s.Self.Region: true, s.Authority: true}
+	names := map[string]bool{s.Self.Region: true, s.Known.Authority(): true}
 	for _, name := range s.Catalog.Known() {
 		names[name] = true
 	}
@@ -190,7 +192,7 @@ func (s *Server) lookAtRegions(v *view) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		r := &regionView{
-			name: name, own: name == s.Self.Region, authority: name == s.Authority,
+			name: name, own: name == s.Self.Region, authority: name == s.Known.Authority(),
 			record: registry[name], version: s.Catalog.Version(name), reach: v.cond.Reach[name],
 			since: s.ReachSince(name), link: links[name], rtt: v.cond.RTT[name],
 		}

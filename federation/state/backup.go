@@ -10,8 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/federation/catalog"
 )
 
 // Manifest says what a backup is of.
@@ -144,6 +145,7 @@ func (s *State) startOver(opts OfflineOptions) error {
 	for _, r := range s.Replicas() {
 		if r.RaftID() != opts.RaftID {
 			delete(s.facts[catalog.RecordReplica], replicaKey(r.Name))
+			delete(s.formerKeys, r.Name)
 		}
 	}
 	for _, cluster := range s.Clusters() {

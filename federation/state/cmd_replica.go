@@ -68,7 +68,7 @@ func (c *change) admit(r catalog.Replica) catalog.Replica {
 
 // UpdateReplica changes what a replica says of itself: addresses, zone, protocol
 // range, build, and its recipient where it is set. Name, region, cluster, disk and
-// key stay: a key is what the replica was admitted with.
+// key stay; only [ReplaceKey] changes the key.
 type UpdateReplica struct {
 	Replica catalog.Replica `json:"replica"`
 }
@@ -115,6 +115,7 @@ func (r *RemoveReplica) apply(c *change) (any, error) {
 		return nil, nil
 	}
 	c.drop(replicaKey(r.Name))
+	c.then(func() { delete(c.formerKeys, r.Name) })
 	for _, cluster := range c.Clusters() {
 		if cluster.HealthOwner == r.Name {
 			next := *cluster

@@ -35,6 +35,10 @@ const (
 	TypeCastBallot   Type = "cast-ballot"
 	TypeMarkBallot   Type = "mark-ballot"
 	TypePutSamples   Type = "put-samples"
+
+	// Since protocol 7.
+	TypeReplaceKey    Type = "replace-key"
+	TypeMoveAuthority Type = "move-authority"
 )
 
 // newCommand returns an empty command of the type, or nil if it is unknown.
@@ -58,6 +62,7 @@ func allCommands() []Command {
 		&PutSecrets{}, &PutTrust{},
 		&RegisterRegion{}, &ClaimCluster{}, &SetIntermediate{}, &RemoveRegion{}, &NextEpoch{},
 		&StartDrill{}, &AdvanceDrill{}, &CastBallot{}, &MarkBallot{}, &PutSamples{},
+		&ReplaceKey{}, &MoveAuthority{},
 	}
 }
 
@@ -77,6 +82,9 @@ const ChecksProtocol = 5
 // IdentitiesProtocol is the protocol that came with the identities of endpoint sets.
 const IdentitiesProtocol = 6
 
+// RotationProtocol is the protocol that came with the rotation of keys.
+const RotationProtocol = 7
+
 // versionOf returns the protocol that a command needs. Most came with the first;
 // a new command raises it, and so does a new field of an old one where it is set.
 func versionOf(cmd Command) int {
@@ -86,6 +94,8 @@ func versionOf(cmd Command) int {
 	switch cmd.kind() {
 	case TypeStartDrill, TypeAdvanceDrill, TypeCastBallot, TypeMarkBallot, TypePutSamples:
 		return DrillProtocol
+	case TypeReplaceKey, TypeMoveAuthority:
+		return RotationProtocol
 	}
 	return MinProtocol
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/identity"
 )
 
 // head is the first frame of a state: what is there once.
@@ -38,6 +39,10 @@ type (
 	registryFrame struct {
 		Region string       `json:"region"`
 		Note   registryNote `json:"note"`
+	}
+	formerKeysFrame struct {
+		Replica string           `json:"replica"`
+		Keys    []identity.KeyID `json:"keys"`
 	}
 	seenFrame struct {
 		ID     string `json:"id"`
@@ -77,6 +82,9 @@ func (s *State) write(f *frameWriter) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.registry)) {
 		f.put("registry", registryFrame{name, s.registry[name]})
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.formerKeys)) {
+		f.put("former-keys", formerKeysFrame{name, s.formerKeys[name]})
 	}
 	for _, entry := range s.audit {
 		f.put("audit", entry)
@@ -160,6 +168,8 @@ func (s *State) read(fr frame) error {
 		return into(fr.Value, func(t Token) error { s.tokens[t.ID] = t; return nil })
 	case "registry":
 		return into(fr.Value, func(n registryFrame) error { s.registry[n.Region] = n.Note; return nil })
+	case "former-keys":
+		return into(fr.Value, func(k formerKeysFrame) error { s.formerKeys[k.Replica] = k.Keys; return nil })
 	case "audit":
 		return into(fr.Value, func(e AuditEntry) error { s.audit = append(s.audit, e); return nil })
 	case "seen":

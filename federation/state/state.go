@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/identity"
 )
 
 // The bounds of what a region remembers.
@@ -66,6 +67,8 @@ type State struct {
 	registry map[string]registryNote
 	trustGen uint64
 
+	formerKeys map[string][]identity.KeyID // by replica
+
 	audit    []AuditEntry
 	auditSeq uint64
 	seen     fifo[string, Result]
@@ -95,6 +98,8 @@ func NewState() *State {
 		tokens:   map[string]Token{},
 		registry: map[string]registryNote{},
 		seen:     newFIFO[string, Result](dedupeLimit),
+
+		formerKeys: map[string][]identity.KeyID{},
 	}
 }
 
@@ -113,7 +118,7 @@ func (s *State) clone() *State {
 	c.graves, c.seen = s.graves.clone(), s.seen.clone()
 	c.acked, c.secrets = maps.Clone(s.acked), maps.Clone(s.secrets)
 	c.tokens, c.registry = maps.Clone(s.tokens), maps.Clone(s.registry)
-	c.audit = slices.Clone(s.audit)
+	c.audit, c.formerKeys = slices.Clone(s.audit), maps.Clone(s.formerKeys)
 	c.ring, c.ringLen = nil, 0
 	return &c
 }

@@ -2,19 +2,20 @@ package podsigner
 
 import (
 	"context"
-	"encoding/pem"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/wait"
 )
 
 const writing = "write the ClusterTrustBundle " + BundleName
 
-// keepBundle writes the roots of the trust list, and again whenever the list changes or somebody
-// else changes the bundle.
+// keepBundle writes the bundle of the trust domain, and again whenever that changes or somebody
+// else changes the object.
 func (s *Signer) keepBundle(ctx context.Context, api API) error {
 	due := make(chan struct{}, 1)
 	again := func() {
@@ -56,20 +57,38 @@ func (s *Signer) keepBundle(ctx context.Context, api API) error {
 func (s *Signer) writeBundle(ctx context.Context, api API) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	roots := s.roots()
 	_, err := s.objects.Resource(api.Bundles).Apply(ctx, BundleName, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": api.Bundles.GroupVersion().String(), "kind": "ClusterTrustBundle",
 		"metadata": map[string]any{"name": BundleName},
-		"spec":     map[string]any{"signerName": Name, "trustBundle": s.roots()},
+		"spec":     map[string]any{"signerName": Name, "trustBundle": roots},
 	}}, metav1.ApplyOptions{FieldManager: fieldManager, Force: true})
+	if w := s.written.Load(); err == nil && (w == nil || w.roots != roots) {
+		s.written.Store(&written{roots, time.Now()})
+	}
 	return err
 }
 
-func (s *Signer) roots() string { return inPEM(s.Trust.List().Roots) }
+func (s *Signer) roots() string { return string(identity.PEM(identity.DER(s.Trust.Bundle())...)) }
 
-func inPEM(certificates [][]byte) string {
-	var text []byte
-	for _, der := range certificates {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+// bundleDelay is how long pods take to use a bundle that was written. A kubelet looks at a volume
+// every 60 to 90 s, and gRPC at its files every 30 s.
+const bundleDelay = 3 * time.Minute
+
+// written is the bundle in the cluster, and since when this replica knows that it is there.
+type written struct {
+	roots string
+	at    time.Time
+}
+
+// Delivered is when every pod of the cluster has today's bundle. While that is not written yet, it
+// moves on with the clock.
+func (s *Signer) Delivered() time.Time {
+	switch w := s.written.Load(); {
+	case s.unsupported.Load():
+		return time.Time{}
+	case w != nil && w.roots == s.roots():
+		return w.at.Add(bundleDelay)
 	}
-	return string(text)
+	return time.Now().Truncate(bundleDelay / 6).Add(bundleDelay)
 }

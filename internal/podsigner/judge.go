@@ -81,7 +81,7 @@ func issued(leaf *x509.Certificate, ca []byte, now time.Time, jitter float64) *c
 	message := fmt.Sprintf("%s, serial %s, until %s", leaf.URIs[0], identity.Serial(leaf), leaf.NotAfter.Format(time.RFC3339))
 	return &certificatesv1.PodCertificateRequestStatus{
 		Conditions:       condition(certificatesv1.PodCertificateRequestConditionTypeIssued, "Signed", message, now),
-		CertificateChain: inPEM([][]byte{leaf.Raw, ca}),
+		CertificateChain: string(identity.PEM(leaf.Raw, ca)),
 		NotBefore:        &metav1.Time{Time: leaf.NotBefore},
 		BeginRefreshAt:   &metav1.Time{Time: identity.RenewAt(leaf, jitter)},
 		NotAfter:         &metav1.Time{Time: leaf.NotAfter},

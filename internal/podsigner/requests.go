@@ -116,6 +116,9 @@ func (s *Signer) answer(ctx context.Context, api API, o *unstructured.Unstructur
 	if status.CertificateChain == "" {
 		result = "denied"
 	}
+	if result == "denied" && s.Denied != nil {
+		s.Denied("pod "+r.Namespace+"/"+r.Spec.PodName, "node "+string(r.Spec.NodeName), "PodCertificateRequest", status.Conditions[0].Message)
+	}
 	s.results.WithLabelValues(result).Inc()
 	s.Log.Info("a pod certificate was "+result, "namespace", r.Namespace, "serviceAccount", r.Spec.ServiceAccountName,
 		"pod", r.Spec.PodName, "uid", r.Spec.PodUID, "node", r.Spec.NodeName, "detail", status.Conditions[0].Message)

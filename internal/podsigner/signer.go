@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -53,7 +54,9 @@ type Config struct {
 	CA      CA
 	Trust   *identity.Verifier
 	// First is true of at most one replica of the cluster. The others give it a head start.
-	First   func() bool
+	First func() bool
+	// Denied is told of each denial, for the audit trail; it may be nil.
+	Denied  func(actor, origin, call, reason string)
 	Log     *slog.Logger
 	Metrics prometheus.Registerer
 }
@@ -64,6 +67,9 @@ type Signer struct {
 	core    kubernetes.Interface
 	objects dynamic.Interface
 	results *prometheus.CounterVec
+
+	written     atomic.Pointer[written]
+	unsupported atomic.Bool
 
 	mu     sync.Mutex
 	faults map[string]fault // by what failed
@@ -104,7 +110,7 @@ func (s *Signer) repeat(ctx context.Context, job func(context.Context, API) erro
 	for pause := time.Duration(0); wait.For(ctx, pause); {
 		round, cancel := context.WithTimeout(ctx, watchFor)
 		api, err := Discover(round, s.core)
-		if err == nil {
+		if s.unsupported.Store(errors.Is(err, ErrUnsupported)); err == nil {
 			err = job(round, api)
 		}
 		cancel()

@@ -69,7 +69,12 @@ func (j *Joiner) connect(ctx context.Context, address string, proof *prover) (pb
 		_ = conn.Close()
 		return nil, nil, err
 	}
-	return pb.NewEnrollmentClient(cc), func() { _ = cc.Close(); _ = conn.Close() }, nil
+	client, done := pb.NewEnrollmentClient(cc), func() { _ = cc.Close(); _ = conn.Close() }
+	if err := proof.follow(ctx, client); err != nil {
+		done()
+		return nil, nil, err
+	}
+	return client, done, nil
 }
 
 // once hands out the one connection that is proven, and never another.
@@ -115,7 +120,7 @@ func (j *Joiner) greet(ctx context.Context, client pb.EnrollmentClient, proof *p
 		return 0, nil, fmt.Errorf("make a nonce: %w", err)
 	}
 	before := j.Now()
-	resp, err := client.Hello(ctx, &pb.HelloRequest{Nonce: nonce})
+	resp, err := client.Hello(ctx, &pb.HelloRequest{Nonce: nonce, Follows: true})
 	if err != nil {
 		return 0, nil, FromStatus(err)
 	}
@@ -126,6 +131,7 @@ func (j *Joiner) greet(ctx context.Context, client pb.EnrollmentClient, proof *p
 	if resp.GetRegion() != proof.region || resp.GetTrustDomain() != proof.pins.TrustDomain {
 		return 0, nil, fmt.Errorf("%w: expected region %s of %s, found %.64q of %.64q", ErrAnswer, proof.region, proof.pins.TrustDomain, resp.GetRegion(), resp.GetTrustDomain())
 	}
+	proof.lineage = resp.GetLineage()
 	skew := resp.GetTime().AsTime().Sub(before.Add(after.Sub(before) / 2))
 	return skew, resp, proof.checkClock(after, skew)
 }

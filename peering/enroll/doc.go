@@ -5,7 +5,8 @@
 //
 //  1. The joiner connects to an address of its token. TLS proves that the server
 //     holds a certificate under a root that the token pins, and that it is a
-//     replica of the region that issued the token. Nothing has been sent yet.
+//     replica of the region that issued the token. If the root has changed since, the server
+//     has to show the successions from a pinned one. Nothing secret has been sent yet.
 //  2. Hello tells the server's clock. If the two differ by more than five minutes
 //     the join ends here, with the measured skew, before certificates with the
 //     wrong times are made.

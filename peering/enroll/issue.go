@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
+	"github.com/federator/federator/peering/token"
 )
 
 // MaxPodToken bounds the token of a pod, in bytes.
@@ -22,6 +23,8 @@ type SVIDAttempt struct {
 	// Request is CSR, parsed. Its identity is the zero value or a workload's.
 	Request *identity.Request
 	Origin  string
+	// Pins are those that the pod was given; none if it cannot follow a change of the root.
+	Pins []identity.KeyID
 }
 
 // IssueSVID implements the service.
@@ -48,5 +51,12 @@ func (s *Server) issueSVID(ctx context.Context, req *pb.IssueSVIDRequest) (*pb.I
 	if csr.ID != (identity.ID{}) && csr.ID.Kind != identity.Workload {
 		return nil, fmt.Errorf("%w: certificate request: expected no identity or a workload's, found %s", ErrInvalid, csr.ID)
 	}
-	return s.backend.IssueSVID(ctx, SVIDAttempt{Token: req.GetToken(), CSR: req.GetCsr(), Request: csr, Origin: rpc.Origin(ctx)})
+	attempt := SVIDAttempt{Token: req.GetToken(), CSR: req.GetCsr(), Request: csr, Origin: rpc.Origin(ctx)}
+	for i, pin := range req.GetPins() {
+		if i == token.MaxPins || len(pin) != len(identity.KeyID{}) {
+			return nil, fmt.Errorf("%w: expected at most %d pins, each a SHA-256", ErrInvalid, token.MaxPins)
+		}
+		attempt.Pins = append(attempt.Pins, identity.KeyID(pin))
+	}
+	return s.backend.IssueSVID(ctx, attempt)
 }

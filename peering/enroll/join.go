@@ -55,6 +55,8 @@ type Result struct {
 	// Roots are the roots that the trust list names, TrustList the list itself.
 	Roots     [][]byte
 	TrustList []byte
+	// Lineage is empty from a server that has none.
+	Lineage []byte
 	// Directory has every replica that the issuer knows.
 	Directory []catalog.Replica
 	// SealedKeyring is the gossip keyring, sealed to the replica's recipient.

@@ -2,13 +2,16 @@ package enroll
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 )
 
@@ -21,6 +24,12 @@ type prover struct {
 	wrong error
 	// server is set once the server is proven.
 	server *identity.Presented
+	// unpinned says why the pins alone do not prove the server, whose root is then only its own word.
+	unpinned error
+	// public: nothing secret is sent and the answer is signed, so that any root will do.
+	public bool
+	// lineage is what the server said in its hello.
+	lineage []byte
 }
 
 // config makes a TLS configuration that proves the server by the pins. It does
@@ -39,14 +48,43 @@ func (p *prover) config() *tls.Config {
 
 func (p *prover) prove(s tls.ConnectionState) error {
 	server, err := p.pins.VerifyPeer(s)
+	if err != nil && len(s.PeerCertificates) == 3 {
+		p.unpinned = err
+		server, err = identity.Pins{TrustDomain: p.pins.TrustDomain, Roots: identity.KeyIDs(s.PeerCertificates[2:])}.VerifyPeer(s)
+	}
 	if err == nil {
 		err = identity.AllowRegion(p.pins.TrustDomain, p.region)(server.ID)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", cmp.Or(p.wrong, ErrWrongPin), err)
+		return fmt.Errorf("%w: %w", cmp.Or(p.wrong, ErrWrongPin), cmp.Or(p.unpinned, err))
 	}
 	p.server = server
 	return nil
+}
+
+// followWithin bounds what a server that is not proven yet may take to answer.
+const followWithin = 5 * time.Second
+
+// follow proves a server whose root is not pinned by the successions that lead there from a pin.
+func (p *prover) follow(ctx context.Context, client pb.EnrollmentClient) error {
+	if p.unpinned == nil || p.public {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, followWithin)
+	defer cancel()
+	hello, err := client.Hello(ctx, &pb.HelloRequest{Follows: true})
+	if errors.Is(FromStatus(err), ErrTooMany) {
+		return ErrTooMany
+	}
+	lineage, _ := identity.ReadLineage(hello.GetLineage()) // an empty one leads nowhere
+	if lineage.Leads(p.pins.Roots, identity.CertKeyID(p.server.Root)) {
+		return nil
+	}
+	err = fmt.Errorf("%w: %w", cmp.Or(p.wrong, ErrWrongPin), p.unpinned)
+	if slices.ContainsFunc(p.pins.Roots, func(pin identity.KeyID) bool { return slices.Contains(lineage.Withdrawn, pin) }) {
+		return fmt.Errorf("%w; the server says that the pinned root was tainted", err)
+	}
+	return err
 }
 
 // checkClock refuses a skew that certificates cannot bear, and a server whose
@@ -73,8 +111,11 @@ func apart(skew time.Duration) string {
 // has proven, or one that such a root vouched for, must have signed.
 func (p *prover) verifier(list []byte) (*identity.Verifier, error) {
 	v := identity.NewVerifier(p.pins.TrustDomain, p.server.Root)
-	_, err := v.Update(list)
-	return v, err
+	_, err := v.Learn(list, p.lineage)
+	if v.Signed() != nil { // a lineage that is behind the list does no harm
+		return v, nil
+	}
+	return nil, cmp.Or(err, identity.ErrNoList)
 }
 
 // checkCA checks the certificate of the region's CA that a founder is given.

@@ -31,8 +31,8 @@ type Description struct {
 	Epoch                    uint64
 	MinProtocol, MaxProtocol int
 	Build                    string
-	// TrustList is the signed list in force, which is public.
-	TrustList []byte
+	// TrustList is the signed list in force, and Lineage the lineage; both are public.
+	TrustList, Lineage []byte
 }
 
 // TokenRecord is what a region keeps of a token that it issued.
@@ -95,6 +95,9 @@ type Backend interface {
 // Server answers those who have no certificate.
 type Server struct {
 	pb.UnimplementedEnrollmentServer
+	// Reports answers the call Report; it may be nil.
+	Reports func(context.Context, *pb.ReportRequest) (*pb.ReportResponse, error)
+
 	backend Backend
 	log     *slog.Logger
 	now     func() time.Time
@@ -124,11 +127,14 @@ func (s *Server) Hello(ctx context.Context, req *pb.HelloRequest) (*pb.HelloResp
 		return nil, s.fail(ctx, "hello", fmt.Errorf("%w: a nonce of %d bytes, expected at most %d", ErrInvalid, len(req.GetNonce()), maxHelloNonce))
 	}
 	d := s.backend.Describe()
+	if !req.GetFollows() {
+		d.Lineage = nil
+	}
 	return &pb.HelloResponse{
 		Nonce: req.GetNonce(), Time: timestamppb.New(s.now()),
 		TrustDomain: d.TrustDomain, Region: d.Region, Cluster: d.Cluster, Epoch: d.Epoch,
 		MinProtocol: uint32(d.MinProtocol), MaxProtocol: uint32(d.MaxProtocol), Build: d.Build,
-		TrustList: d.TrustList,
+		TrustList: d.TrustList, Lineage: d.Lineage,
 	}, nil
 }
 
@@ -248,6 +254,21 @@ func (s *Server) renew(ctx context.Context, req *pb.RenewRequest) (*pb.RenewResp
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	return s.backend.Renew(ctx, Renewal{Region: req.GetRegion(), Name: req.GetName(), CSR: req.GetCsr(), Request: csr, Origin: rpc.Origin(ctx)})
+}
+
+// Report implements the service.
+func (s *Server) Report(ctx context.Context, req *pb.ReportRequest) (*pb.ReportResponse, error) {
+	if s.Reports == nil {
+		return s.UnimplementedEnrollmentServer.Report(ctx, req)
+	}
+	if err := s.admitCall(ctx); err != nil {
+		return nil, s.fail(ctx, "report", err)
+	}
+	resp, err := s.Reports(ctx, req)
+	if err != nil {
+		return nil, s.fail(ctx, "report", err)
+	}
+	return &pb.ReportResponse{Trust: resp.GetTrust()}, nil
 }
 
 // admitCall slows down an address that asks too often.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/token"
 )
 
 // SVIDRequest is a pod that asks for the certificate of its service account.
@@ -18,6 +19,8 @@ type SVIDRequest struct {
 	Region, Cluster string
 	// Pins are of the roots that prove the replicas.
 	Pins []identity.KeyID
+	// Learned are the Pins of the last answer, if there was one. They prove the replicas instead.
+	Learned []identity.KeyID
 	// Addresses of replicas of the pod's cluster, host:port.
 	Addresses []string
 	Token     string
@@ -30,8 +33,9 @@ type SVID struct {
 	// Chain is leaf, intermediate, root in DER.
 	Chain [][]byte
 	Leaf  *x509.Certificate
-	// Roots are all that the trust list names, the bundle of the trust domain.
+	// Roots are the bundle of the trust domain, and Pins the keys of its roots.
 	Roots []*x509.Certificate
+	Pins  []identity.KeyID
 	// Address is where it was given.
 	Address string
 }
@@ -44,9 +48,16 @@ func (j *Joiner) FetchSVID(ctx context.Context, r SVIDRequest) (*SVID, error) {
 	if err != nil {
 		return nil, err
 	}
+	req := &pb.IssueSVIDRequest{Token: r.Token, Csr: csr}
+	for _, pin := range r.Pins[:min(len(r.Pins), token.MaxPins)] {
+		req.Pins = append(req.Pins, pin[:])
+	}
+	if len(r.Learned) > 0 {
+		r.Pins = r.Learned
+	}
 	var result *SVID
 	err = j.each(ctx, r.Addresses, func(ctx context.Context, address string) (err error) {
-		result, err = j.fetchAt(ctx, address, r, &pb.IssueSVIDRequest{Token: r.Token, Csr: csr})
+		result, err = j.fetchAt(ctx, address, r, req)
 		return err
 	})
 	return result, err
@@ -88,5 +99,5 @@ func (p *prover) svid(resp *pb.IssueSVIDResponse, r SVIDRequest, address string)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
-	return &SVID{Chain: resp.GetSvidChain(), Leaf: leaf, Roots: v.Roots(), Address: address}, nil
+	return &SVID{Chain: resp.GetSvidChain(), Leaf: leaf, Roots: v.Bundle(), Pins: identity.KeyIDs(v.Roots()), Address: address}, nil
 }

@@ -23,3 +23,31 @@ func (j *Joiner) TrustList(ctx context.Context, address, region string, pins ide
 	}
 	return resp.GetTrustList(), nil
 }
+
+// Trust asks a replica of any root for the signed trust list and lineage: the caller may have
+// missed so many changes that it knows none of today's roots. It has to verify both.
+func (j *Joiner) Trust(ctx context.Context, address, trustDomain, region string) (list, lineage []byte, err error) {
+	client, done, err := j.connect(ctx, address, j.anyRoot(trustDomain, region))
+	if err != nil {
+		return nil, nil, err
+	}
+	defer done()
+	resp, err := client.Hello(ctx, &pb.HelloRequest{Follows: true})
+	return resp.GetTrustList(), resp.GetLineage(), FromStatus(err)
+}
+
+// Report sends a replica of any root what proves itself by its signatures, and returns that
+// replica's trust.
+func (j *Joiner) Report(ctx context.Context, address, trustDomain, region string, req *pb.ReportRequest) (*pb.SignedTrust, error) {
+	client, done, err := j.connect(ctx, address, j.anyRoot(trustDomain, region))
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	resp, err := client.Report(ctx, req)
+	return resp.GetTrust(), FromStatus(err)
+}
+
+func (j *Joiner) anyRoot(trustDomain, region string) *prover {
+	return &prover{pins: identity.Pins{TrustDomain: trustDomain}, region: region, now: j.Now, public: true}
+}

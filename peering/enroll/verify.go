@@ -35,7 +35,7 @@ func (p *prover) verify(resp *pb.EnrollResponse, r Request) (*Result, error) {
 	return &Result{
 		TrustDomain: td, Region: resp.GetRegion(), AuthorityRegion: resp.GetAuthorityRegion(),
 		Epoch: resp.GetEpoch(), Founding: resp.GetFounding(), Intermediate: resp.GetIntermediate(),
-		Chain: resp.GetSvidChain(), Roots: raw(v.Roots()), TrustList: resp.GetTrustList(),
+		Chain: resp.GetSvidChain(), Roots: identity.DER(v.Roots()), TrustList: resp.GetTrustList(), Lineage: v.SignedLineage(),
 		Directory: directory(resp.GetDirectory()), SealedKeyring: resp.GetSealedKeyring(),
 		Protocol: int(min(resp.GetProtocol(), maxProtocol)), Warnings: warnings(resp.GetWarnings()),
 	}, nil
@@ -71,14 +71,6 @@ func (p *prover) leaf(v *identity.Verifier, chain [][]byte, id identity.ID, key 
 		return err
 	}
 	return sameKey(leaf, key)
-}
-
-func raw(certs []*x509.Certificate) [][]byte {
-	var out [][]byte
-	for _, c := range certs {
-		out = append(out, c.Raw)
-	}
-	return out
 }
 
 func sameKey(c *x509.Certificate, key crypto.PublicKey) error {

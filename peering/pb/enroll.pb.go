@@ -26,7 +26,9 @@ const (
 type HelloRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 64 bytes, returned as they are.
-	Nonce         []byte `protobuf:"bytes,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Nonce []byte `protobuf:"bytes,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// The client can follow a change of the root, and wants the lineage for it.
+	Follows       bool `protobuf:"varint,2,opt,name=follows,proto3" json:"follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -68,6 +70,13 @@ func (x *HelloRequest) GetNonce() []byte {
 	return nil
 }
 
+func (x *HelloRequest) GetFollows() bool {
+	if x != nil {
+		return x.Follows
+	}
+	return false
+}
+
 // HelloResponse is what anyone may know of a replica.
 type HelloResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -85,7 +94,9 @@ type HelloResponse struct {
 	// learn why.
 	TrustList []byte `protobuf:"bytes,9,opt,name=trust_list,json=trustList,proto3" json:"trust_list,omitempty"`
 	// The cluster that the server belongs to.
-	Cluster       string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The signed lineage of package identity, for a client that follows.
+	Lineage       []byte `protobuf:"bytes,11,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -188,6 +199,13 @@ func (x *HelloResponse) GetCluster() string {
 		return x.Cluster
 	}
 	return ""
+}
+
+func (x *HelloResponse) GetLineage() []byte {
+	if x != nil {
+		return x.Lineage
+	}
+	return nil
 }
 
 // EnrollRequest asks for admission.
@@ -566,7 +584,10 @@ type IssueSVIDRequest struct {
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// DER of a request for a P-256 key. It names nothing, or the identity that the
 	// token stands for.
-	Csr           []byte `protobuf:"bytes,2,opt,name=csr,proto3" json:"csr,omitempty"`
+	Csr []byte `protobuf:"bytes,2,opt,name=csr,proto3" json:"csr,omitempty"`
+	// The pins that the pod was given, at most 8. A client that sends none cannot follow a change
+	// of the root.
+	Pins          [][]byte `protobuf:"bytes,3,rep,name=pins,proto3" json:"pins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -611,6 +632,13 @@ func (x *IssueSVIDRequest) GetToken() string {
 func (x *IssueSVIDRequest) GetCsr() []byte {
 	if x != nil {
 		return x.Csr
+	}
+	return nil
+}
+
+func (x *IssueSVIDRequest) GetPins() [][]byte {
+	if x != nil {
+		return x.Pins
 	}
 	return nil
 }
@@ -682,9 +710,10 @@ var File_federator_v1_enroll_proto protoreflect.FileDescriptor
 
 const file_federator_v1_enroll_proto_rawDesc = "" +
 	"\n" +
-	"\x19federator/v1/enroll.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"$\n" +
+	"\x19federator/v1/enroll.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x1fgoogle/protobuf/timestamp.proto\">\n" +
 	"\fHelloRequest\x12\x14\n" +
-	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\xbb\x02\n" +
+	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x18\n" +
+	"\afollows\x18\x02 \x01(\bR\afollows\"\xd5\x02\n" +
 	"\rHelloResponse\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12!\n" +
@@ -697,7 +726,8 @@ const file_federator_v1_enroll_proto_rawDesc = "" +
 	"\n" +
 	"trust_list\x18\t \x01(\fR\ttrustList\x12\x18\n" +
 	"\acluster\x18\n" +
-	" \x01(\tR\acluster\"\xc6\x01\n" +
+	" \x01(\tR\acluster\x12\x18\n" +
+	"\alineage\x18\v \x01(\fR\alineage\"\xc6\x01\n" +
 	"\rEnrollRequest\x12\x19\n" +
 	"\btoken_id\x18\x01 \x01(\tR\atokenId\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x10\n" +
@@ -731,22 +761,24 @@ const file_federator_v1_enroll_proto_rawDesc = "" +
 	"svid_chain\x18\x01 \x03(\fR\tsvidChain\x12\x1d\n" +
 	"\n" +
 	"trust_list\x18\x02 \x01(\fR\ttrustList\x12.\n" +
-	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"?\n" +
+	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"S\n" +
 	"\x10IssueSVIDRequest\x12\x19\n" +
 	"\x05token\x18\x01 \x01(\tB\x03\x80\x01\x01R\x05token\x12\x10\n" +
-	"\x03csr\x18\x02 \x01(\fR\x03csr\"\x81\x01\n" +
+	"\x03csr\x18\x02 \x01(\fR\x03csr\x12\x12\n" +
+	"\x04pins\x18\x03 \x03(\fR\x04pins\"\x81\x01\n" +
 	"\x11IssueSVIDResponse\x12\x1d\n" +
 	"\n" +
 	"svid_chain\x18\x01 \x03(\fR\tsvidChain\x12\x1d\n" +
 	"\n" +
 	"trust_list\x18\x02 \x01(\fR\ttrustList\x12.\n" +
-	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\xa3\x02\n" +
+	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\xe8\x02\n" +
 	"\n" +
 	"Enrollment\x12@\n" +
 	"\x05Hello\x12\x1a.federator.v1.HelloRequest\x1a\x1b.federator.v1.HelloResponse\x12C\n" +
 	"\x06Enroll\x12\x1b.federator.v1.EnrollRequest\x1a\x1c.federator.v1.EnrollResponse\x12@\n" +
 	"\x05Renew\x12\x1a.federator.v1.RenewRequest\x1a\x1b.federator.v1.RenewResponse\x12L\n" +
-	"\tIssueSVID\x12\x1e.federator.v1.IssueSVIDRequest\x1a\x1f.federator.v1.IssueSVIDResponseB.Z,github.com/federator/federator/peering/pb;pbb\x06proto3"
+	"\tIssueSVID\x12\x1e.federator.v1.IssueSVIDRequest\x1a\x1f.federator.v1.IssueSVIDResponse\x12C\n" +
+	"\x06Report\x12\x1b.federator.v1.ReportRequest\x1a\x1c.federator.v1.ReportResponseB.Z,github.com/federator/federator/peering/pb;pbb\x06proto3"
 
 var (
 	file_federator_v1_enroll_proto_rawDescOnce sync.Once
@@ -772,6 +804,8 @@ var file_federator_v1_enroll_proto_goTypes = []any{
 	(*IssueSVIDResponse)(nil),     // 7: federator.v1.IssueSVIDResponse
 	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
 	(*Replica)(nil),               // 9: federator.v1.Replica
+	(*ReportRequest)(nil),         // 10: federator.v1.ReportRequest
+	(*ReportResponse)(nil),        // 11: federator.v1.ReportResponse
 }
 var file_federator_v1_enroll_proto_depIdxs = []int32{
 	8,  // 0: federator.v1.HelloResponse.time:type_name -> google.protobuf.Timestamp
@@ -784,12 +818,14 @@ var file_federator_v1_enroll_proto_depIdxs = []int32{
 	2,  // 7: federator.v1.Enrollment.Enroll:input_type -> federator.v1.EnrollRequest
 	4,  // 8: federator.v1.Enrollment.Renew:input_type -> federator.v1.RenewRequest
 	6,  // 9: federator.v1.Enrollment.IssueSVID:input_type -> federator.v1.IssueSVIDRequest
-	1,  // 10: federator.v1.Enrollment.Hello:output_type -> federator.v1.HelloResponse
-	3,  // 11: federator.v1.Enrollment.Enroll:output_type -> federator.v1.EnrollResponse
-	5,  // 12: federator.v1.Enrollment.Renew:output_type -> federator.v1.RenewResponse
-	7,  // 13: federator.v1.Enrollment.IssueSVID:output_type -> federator.v1.IssueSVIDResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
+	10, // 10: federator.v1.Enrollment.Report:input_type -> federator.v1.ReportRequest
+	1,  // 11: federator.v1.Enrollment.Hello:output_type -> federator.v1.HelloResponse
+	3,  // 12: federator.v1.Enrollment.Enroll:output_type -> federator.v1.EnrollResponse
+	5,  // 13: federator.v1.Enrollment.Renew:output_type -> federator.v1.RenewResponse
+	7,  // 14: federator.v1.Enrollment.IssueSVID:output_type -> federator.v1.IssueSVIDResponse
+	11, // 15: federator.v1.Enrollment.Report:output_type -> federator.v1.ReportResponse
+	11, // [11:16] is the sub-list for method output_type
+	6,  // [6:11] is the sub-list for method input_type
 	6,  // [6:6] is the sub-list for extension type_name
 	6,  // [6:6] is the sub-list for extension extendee
 	0,  // [0:6] is the sub-list for field type_name
@@ -801,6 +837,7 @@ func file_federator_v1_enroll_proto_init() {
 		return
 	}
 	file_federator_v1_catalog_proto_init()
+	file_federator_v1_rotation_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

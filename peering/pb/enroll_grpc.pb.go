@@ -23,6 +23,7 @@ const (
 	Enrollment_Enroll_FullMethodName    = "/federator.v1.Enrollment/Enroll"
 	Enrollment_Renew_FullMethodName     = "/federator.v1.Enrollment/Renew"
 	Enrollment_IssueSVID_FullMethodName = "/federator.v1.Enrollment/IssueSVID"
+	Enrollment_Report_FullMethodName    = "/federator.v1.Enrollment/Report"
 )
 
 // EnrollmentClient is the client API for Enrollment service.
@@ -47,6 +48,9 @@ type EnrollmentClient interface {
 	// by a pin that it belongs to the trust domain and region, and has said in Hello
 	// that it is of the pod's cluster.
 	IssueSVID(ctx context.Context, in *IssueSVIDRequest, opts ...grpc.CallOption) (*IssueSVIDResponse, error)
+	// Report is that of service Federation, for replicas that no longer accept each other's
+	// certificates.
+	Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*ReportResponse, error)
 }
 
 type enrollmentClient struct {
@@ -97,6 +101,16 @@ func (c *enrollmentClient) IssueSVID(ctx context.Context, in *IssueSVIDRequest, 
 	return out, nil
 }
 
+func (c *enrollmentClient) Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*ReportResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportResponse)
+	err := c.cc.Invoke(ctx, Enrollment_Report_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // EnrollmentServer is the server API for Enrollment service.
 // All implementations must embed UnimplementedEnrollmentServer
 // for forward compatibility.
@@ -119,6 +133,9 @@ type EnrollmentServer interface {
 	// by a pin that it belongs to the trust domain and region, and has said in Hello
 	// that it is of the pod's cluster.
 	IssueSVID(context.Context, *IssueSVIDRequest) (*IssueSVIDResponse, error)
+	// Report is that of service Federation, for replicas that no longer accept each other's
+	// certificates.
+	Report(context.Context, *ReportRequest) (*ReportResponse, error)
 	mustEmbedUnimplementedEnrollmentServer()
 }
 
@@ -140,6 +157,9 @@ func (UnimplementedEnrollmentServer) Renew(context.Context, *RenewRequest) (*Ren
 }
 func (UnimplementedEnrollmentServer) IssueSVID(context.Context, *IssueSVIDRequest) (*IssueSVIDResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method IssueSVID not implemented")
+}
+func (UnimplementedEnrollmentServer) Report(context.Context, *ReportRequest) (*ReportResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Report not implemented")
 }
 func (UnimplementedEnrollmentServer) mustEmbedUnimplementedEnrollmentServer() {}
 func (UnimplementedEnrollmentServer) testEmbeddedByValue()                    {}
@@ -234,6 +254,24 @@ func _Enrollment_IssueSVID_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Enrollment_Report_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EnrollmentServer).Report(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Enrollment_Report_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EnrollmentServer).Report(ctx, req.(*ReportRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Enrollment_ServiceDesc is the grpc.ServiceDesc for Enrollment service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -256,6 +294,10 @@ var Enrollment_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "IssueSVID",
 			Handler:    _Enrollment_IssueSVID_Handler,
+		},
+		{
+			MethodName: "Report",
+			Handler:    _Enrollment_Report_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -548,9 +548,11 @@ type RevokeRequest struct {
 	Region string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Hex SHA-256 of the SPKI, or empty for every key of the name.
-	Key           string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	Actor         string `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
+	Key    string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor  string `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Keys that the replica had before, whose certificates may still be valid; at most 8.
+	FormerKeys    []string `protobuf:"bytes,6,rep,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -618,6 +620,13 @@ func (x *RevokeRequest) GetActor() string {
 		return x.Actor
 	}
 	return ""
+}
+
+func (x *RevokeRequest) GetFormerKeys() []string {
+	if x != nil {
+		return x.FormerKeys
+	}
+	return nil
 }
 
 // RevokeResponse carries the list with the revocation in it.
@@ -1144,7 +1153,7 @@ var File_federator_v1_federation_proto protoreflect.FileDescriptor
 
 const file_federator_v1_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1dfederator/v1/federation.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x19federator/v1/enroll.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe7\x01\n" +
+	"\x1dfederator/v1/federation.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x19federator/v1/enroll.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe7\x01\n" +
 	"\x15RegisterRegionRequest\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12/\n" +
@@ -1181,13 +1190,15 @@ const file_federator_v1_federation_proto_rawDesc = "" +
 	"\x06origin\x18\x04 \x01(\tR\x06origin\x12\x14\n" +
 	"\x05force\x18\x05 \x01(\bR\x05force\"D\n" +
 	"\x14RemoveRegionResponse\x12,\n" +
-	"\x06region\x18\x01 \x01(\v2\x14.federator.v1.RegionR\x06region\"{\n" +
+	"\x06region\x18\x01 \x01(\v2\x14.federator.v1.RegionR\x06region\"\x9c\x01\n" +
 	"\rRevokeRequest\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05actor\x18\x05 \x01(\tR\x05actor\"/\n" +
+	"\x05actor\x18\x05 \x01(\tR\x05actor\x12\x1f\n" +
+	"\vformer_keys\x18\x06 \x03(\tR\n" +
+	"formerKeys\"/\n" +
 	"\x0eRevokeResponse\x12\x1d\n" +
 	"\n" +
 	"trust_list\x18\x01 \x01(\fR\ttrustList\"\x9a\x01\n" +
@@ -1224,14 +1235,16 @@ const file_federator_v1_federation_proto_rawDesc = "" +
 	"\x10authority_region\x18\x03 \x01(\tR\x0fauthorityRegion\x12\x1d\n" +
 	"\n" +
 	"trust_list\x18\x04 \x01(\fR\ttrustList\x12.\n" +
-	"\x04time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\x86\x06\n" +
+	"\x04time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\xab\a\n" +
 	"\n" +
 	"Federation\x12[\n" +
 	"\x0eRegisterRegion\x12#.federator.v1.RegisterRegionRequest\x1a$.federator.v1.RegisterRegionResponse\x12L\n" +
 	"\tNextEpoch\x12\x1e.federator.v1.NextEpochRequest\x1a\x1f.federator.v1.NextEpochResponse\x12U\n" +
 	"\fClaimCluster\x12!.federator.v1.ClaimClusterRequest\x1a\".federator.v1.ClaimClusterResponse\x12U\n" +
 	"\fRemoveRegion\x12!.federator.v1.RemoveRegionRequest\x1a\".federator.v1.RemoveRegionResponse\x12C\n" +
-	"\x06Revoke\x12\x1b.federator.v1.RevokeRequest\x1a\x1c.federator.v1.RevokeResponse\x12U\n" +
+	"\x06Revoke\x12\x1b.federator.v1.RevokeRequest\x1a\x1c.federator.v1.RevokeResponse\x12C\n" +
+	"\x06Report\x12\x1b.federator.v1.ReportRequest\x1a\x1c.federator.v1.ReportResponse\x12^\n" +
+	"\x0fForwardCAChange\x12$.federator.v1.ForwardCAChangeRequest\x1a%.federator.v1.ForwardCAChangeResponse\x12U\n" +
 	"\fAdmitReplica\x12!.federator.v1.AdmitReplicaRequest\x1a\".federator.v1.AdmitReplicaResponse\x12[\n" +
 	"\x0eCheckAdmission\x12#.federator.v1.CheckAdmissionRequest\x1a$.federator.v1.CheckAdmissionResponse\x12O\n" +
 	"\n" +
@@ -1252,28 +1265,32 @@ func file_federator_v1_federation_proto_rawDescGZIP() []byte {
 
 var file_federator_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_federator_v1_federation_proto_goTypes = []any{
-	(*RegisterRegionRequest)(nil),  // 0: federator.v1.RegisterRegionRequest
-	(*RegisterRegionResponse)(nil), // 1: federator.v1.RegisterRegionResponse
-	(*NextEpochRequest)(nil),       // 2: federator.v1.NextEpochRequest
-	(*NextEpochResponse)(nil),      // 3: federator.v1.NextEpochResponse
-	(*ClaimClusterRequest)(nil),    // 4: federator.v1.ClaimClusterRequest
-	(*ClaimClusterResponse)(nil),   // 5: federator.v1.ClaimClusterResponse
-	(*RemoveRegionRequest)(nil),    // 6: federator.v1.RemoveRegionRequest
-	(*RemoveRegionResponse)(nil),   // 7: federator.v1.RemoveRegionResponse
-	(*RevokeRequest)(nil),          // 8: federator.v1.RevokeRequest
-	(*RevokeResponse)(nil),         // 9: federator.v1.RevokeResponse
-	(*AdmitReplicaRequest)(nil),    // 10: federator.v1.AdmitReplicaRequest
-	(*AdmitReplicaResponse)(nil),   // 11: federator.v1.AdmitReplicaResponse
-	(*CheckAdmissionRequest)(nil),  // 12: federator.v1.CheckAdmissionRequest
-	(*CheckAdmissionResponse)(nil), // 13: federator.v1.CheckAdmissionResponse
-	(*GetKeyringRequest)(nil),      // 14: federator.v1.GetKeyringRequest
-	(*GetKeyringResponse)(nil),     // 15: federator.v1.GetKeyringResponse
-	(*GetDirectoryRequest)(nil),    // 16: federator.v1.GetDirectoryRequest
-	(*GetDirectoryResponse)(nil),   // 17: federator.v1.GetDirectoryResponse
-	(*Replica)(nil),                // 18: federator.v1.Replica
-	(*Region)(nil),                 // 19: federator.v1.Region
-	(*EnrollResponse)(nil),         // 20: federator.v1.EnrollResponse
-	(*timestamppb.Timestamp)(nil),  // 21: google.protobuf.Timestamp
+	(*RegisterRegionRequest)(nil),   // 0: federator.v1.RegisterRegionRequest
+	(*RegisterRegionResponse)(nil),  // 1: federator.v1.RegisterRegionResponse
+	(*NextEpochRequest)(nil),        // 2: federator.v1.NextEpochRequest
+	(*NextEpochResponse)(nil),       // 3: federator.v1.NextEpochResponse
+	(*ClaimClusterRequest)(nil),     // 4: federator.v1.ClaimClusterRequest
+	(*ClaimClusterResponse)(nil),    // 5: federator.v1.ClaimClusterResponse
+	(*RemoveRegionRequest)(nil),     // 6: federator.v1.RemoveRegionRequest
+	(*RemoveRegionResponse)(nil),    // 7: federator.v1.RemoveRegionResponse
+	(*RevokeRequest)(nil),           // 8: federator.v1.RevokeRequest
+	(*RevokeResponse)(nil),          // 9: federator.v1.RevokeResponse
+	(*AdmitReplicaRequest)(nil),     // 10: federator.v1.AdmitReplicaRequest
+	(*AdmitReplicaResponse)(nil),    // 11: federator.v1.AdmitReplicaResponse
+	(*CheckAdmissionRequest)(nil),   // 12: federator.v1.CheckAdmissionRequest
+	(*CheckAdmissionResponse)(nil),  // 13: federator.v1.CheckAdmissionResponse
+	(*GetKeyringRequest)(nil),       // 14: federator.v1.GetKeyringRequest
+	(*GetKeyringResponse)(nil),      // 15: federator.v1.GetKeyringResponse
+	(*GetDirectoryRequest)(nil),     // 16: federator.v1.GetDirectoryRequest
+	(*GetDirectoryResponse)(nil),    // 17: federator.v1.GetDirectoryResponse
+	(*Replica)(nil),                 // 18: federator.v1.Replica
+	(*Region)(nil),                  // 19: federator.v1.Region
+	(*EnrollResponse)(nil),          // 20: federator.v1.EnrollResponse
+	(*timestamppb.Timestamp)(nil),   // 21: google.protobuf.Timestamp
+	(*ReportRequest)(nil),           // 22: federator.v1.ReportRequest
+	(*ForwardCAChangeRequest)(nil),  // 23: federator.v1.ForwardCAChangeRequest
+	(*ReportResponse)(nil),          // 24: federator.v1.ReportResponse
+	(*ForwardCAChangeResponse)(nil), // 25: federator.v1.ForwardCAChangeResponse
 }
 var file_federator_v1_federation_proto_depIdxs = []int32{
 	18, // 0: federator.v1.RegisterRegionRequest.founder:type_name -> federator.v1.Replica
@@ -1292,21 +1309,25 @@ var file_federator_v1_federation_proto_depIdxs = []int32{
 	4,  // 13: federator.v1.Federation.ClaimCluster:input_type -> federator.v1.ClaimClusterRequest
 	6,  // 14: federator.v1.Federation.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
 	8,  // 15: federator.v1.Federation.Revoke:input_type -> federator.v1.RevokeRequest
-	10, // 16: federator.v1.Federation.AdmitReplica:input_type -> federator.v1.AdmitReplicaRequest
-	12, // 17: federator.v1.Federation.CheckAdmission:input_type -> federator.v1.CheckAdmissionRequest
-	14, // 18: federator.v1.Federation.GetKeyring:input_type -> federator.v1.GetKeyringRequest
-	16, // 19: federator.v1.Federation.GetDirectory:input_type -> federator.v1.GetDirectoryRequest
-	1,  // 20: federator.v1.Federation.RegisterRegion:output_type -> federator.v1.RegisterRegionResponse
-	3,  // 21: federator.v1.Federation.NextEpoch:output_type -> federator.v1.NextEpochResponse
-	5,  // 22: federator.v1.Federation.ClaimCluster:output_type -> federator.v1.ClaimClusterResponse
-	7,  // 23: federator.v1.Federation.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	9,  // 24: federator.v1.Federation.Revoke:output_type -> federator.v1.RevokeResponse
-	11, // 25: federator.v1.Federation.AdmitReplica:output_type -> federator.v1.AdmitReplicaResponse
-	13, // 26: federator.v1.Federation.CheckAdmission:output_type -> federator.v1.CheckAdmissionResponse
-	15, // 27: federator.v1.Federation.GetKeyring:output_type -> federator.v1.GetKeyringResponse
-	17, // 28: federator.v1.Federation.GetDirectory:output_type -> federator.v1.GetDirectoryResponse
-	20, // [20:29] is the sub-list for method output_type
-	11, // [11:20] is the sub-list for method input_type
+	22, // 16: federator.v1.Federation.Report:input_type -> federator.v1.ReportRequest
+	23, // 17: federator.v1.Federation.ForwardCAChange:input_type -> federator.v1.ForwardCAChangeRequest
+	10, // 18: federator.v1.Federation.AdmitReplica:input_type -> federator.v1.AdmitReplicaRequest
+	12, // 19: federator.v1.Federation.CheckAdmission:input_type -> federator.v1.CheckAdmissionRequest
+	14, // 20: federator.v1.Federation.GetKeyring:input_type -> federator.v1.GetKeyringRequest
+	16, // 21: federator.v1.Federation.GetDirectory:input_type -> federator.v1.GetDirectoryRequest
+	1,  // 22: federator.v1.Federation.RegisterRegion:output_type -> federator.v1.RegisterRegionResponse
+	3,  // 23: federator.v1.Federation.NextEpoch:output_type -> federator.v1.NextEpochResponse
+	5,  // 24: federator.v1.Federation.ClaimCluster:output_type -> federator.v1.ClaimClusterResponse
+	7,  // 25: federator.v1.Federation.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	9,  // 26: federator.v1.Federation.Revoke:output_type -> federator.v1.RevokeResponse
+	24, // 27: federator.v1.Federation.Report:output_type -> federator.v1.ReportResponse
+	25, // 28: federator.v1.Federation.ForwardCAChange:output_type -> federator.v1.ForwardCAChangeResponse
+	11, // 29: federator.v1.Federation.AdmitReplica:output_type -> federator.v1.AdmitReplicaResponse
+	13, // 30: federator.v1.Federation.CheckAdmission:output_type -> federator.v1.CheckAdmissionResponse
+	15, // 31: federator.v1.Federation.GetKeyring:output_type -> federator.v1.GetKeyringResponse
+	17, // 32: federator.v1.Federation.GetDirectory:output_type -> federator.v1.GetDirectoryResponse
+	22, // [22:33] is the sub-list for method output_type
+	11, // [11:22] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
 	11, // [11:11] is the sub-list for extension extendee
 	0,  // [0:11] is the sub-list for field type_name
@@ -1319,6 +1340,7 @@ func file_federator_v1_federation_proto_init() {
 	}
 	file_federator_v1_catalog_proto_init()
 	file_federator_v1_enroll_proto_init()
+	file_federator_v1_rotation_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -19,15 +19,17 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Federation_RegisterRegion_FullMethodName = "/federator.v1.Federation/RegisterRegion"
-	Federation_NextEpoch_FullMethodName      = "/federator.v1.Federation/NextEpoch"
-	Federation_ClaimCluster_FullMethodName   = "/federator.v1.Federation/ClaimCluster"
-	Federation_RemoveRegion_FullMethodName   = "/federator.v1.Federation/RemoveRegion"
-	Federation_Revoke_FullMethodName         = "/federator.v1.Federation/Revoke"
-	Federation_AdmitReplica_FullMethodName   = "/federator.v1.Federation/AdmitReplica"
-	Federation_CheckAdmission_FullMethodName = "/federator.v1.Federation/CheckAdmission"
-	Federation_GetKeyring_FullMethodName     = "/federator.v1.Federation/GetKeyring"
-	Federation_GetDirectory_FullMethodName   = "/federator.v1.Federation/GetDirectory"
+	Federation_RegisterRegion_FullMethodName  = "/federator.v1.Federation/RegisterRegion"
+	Federation_NextEpoch_FullMethodName       = "/federator.v1.Federation/NextEpoch"
+	Federation_ClaimCluster_FullMethodName    = "/federator.v1.Federation/ClaimCluster"
+	Federation_RemoveRegion_FullMethodName    = "/federator.v1.Federation/RemoveRegion"
+	Federation_Revoke_FullMethodName          = "/federator.v1.Federation/Revoke"
+	Federation_Report_FullMethodName          = "/federator.v1.Federation/Report"
+	Federation_ForwardCAChange_FullMethodName = "/federator.v1.Federation/ForwardCAChange"
+	Federation_AdmitReplica_FullMethodName    = "/federator.v1.Federation/AdmitReplica"
+	Federation_CheckAdmission_FullMethodName  = "/federator.v1.Federation/CheckAdmission"
+	Federation_GetKeyring_FullMethodName      = "/federator.v1.Federation/GetKeyring"
+	Federation_GetDirectory_FullMethodName    = "/federator.v1.Federation/GetDirectory"
 )
 
 // FederationClient is the client API for Federation service.
@@ -49,6 +51,10 @@ type FederationClient interface {
 	RemoveRegion(ctx context.Context, in *RemoveRegionRequest, opts ...grpc.CallOption) (*RemoveRegionResponse, error)
 	// Revoke ends a replica's or a region's identity.
 	Revoke(ctx context.Context, in *RevokeRequest, opts ...grpc.CallOption) (*RevokeResponse, error)
+	// Report tells the authority region how far the caller's region is with the rotations.
+	Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*ReportResponse, error)
+	// ForwardCAChange has a leader decide what an operator wants of the rotations.
+	ForwardCAChange(ctx context.Context, in *ForwardCAChangeRequest, opts ...grpc.CallOption) (*ForwardCAChangeResponse, error)
 	// AdmitReplica admits a replica to the called region on the word of the
 	// region that redeemed its token.
 	AdmitReplica(ctx context.Context, in *AdmitReplicaRequest, opts ...grpc.CallOption) (*AdmitReplicaResponse, error)
@@ -119,6 +125,26 @@ func (c *federationClient) Revoke(ctx context.Context, in *RevokeRequest, opts .
 	return out, nil
 }
 
+func (c *federationClient) Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*ReportResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportResponse)
+	err := c.cc.Invoke(ctx, Federation_Report_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *federationClient) ForwardCAChange(ctx context.Context, in *ForwardCAChangeRequest, opts ...grpc.CallOption) (*ForwardCAChangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ForwardCAChangeResponse)
+	err := c.cc.Invoke(ctx, Federation_ForwardCAChange_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *federationClient) AdmitReplica(ctx context.Context, in *AdmitReplicaRequest, opts ...grpc.CallOption) (*AdmitReplicaResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AdmitReplicaResponse)
@@ -178,6 +204,10 @@ type FederationServer interface {
 	RemoveRegion(context.Context, *RemoveRegionRequest) (*RemoveRegionResponse, error)
 	// Revoke ends a replica's or a region's identity.
 	Revoke(context.Context, *RevokeRequest) (*RevokeResponse, error)
+	// Report tells the authority region how far the caller's region is with the rotations.
+	Report(context.Context, *ReportRequest) (*ReportResponse, error)
+	// ForwardCAChange has a leader decide what an operator wants of the rotations.
+	ForwardCAChange(context.Context, *ForwardCAChangeRequest) (*ForwardCAChangeResponse, error)
 	// AdmitReplica admits a replica to the called region on the word of the
 	// region that redeemed its token.
 	AdmitReplica(context.Context, *AdmitReplicaRequest) (*AdmitReplicaResponse, error)
@@ -212,6 +242,12 @@ func (UnimplementedFederationServer) RemoveRegion(context.Context, *RemoveRegion
 }
 func (UnimplementedFederationServer) Revoke(context.Context, *RevokeRequest) (*RevokeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Revoke not implemented")
+}
+func (UnimplementedFederationServer) Report(context.Context, *ReportRequest) (*ReportResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Report not implemented")
+}
+func (UnimplementedFederationServer) ForwardCAChange(context.Context, *ForwardCAChangeRequest) (*ForwardCAChangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ForwardCAChange not implemented")
 }
 func (UnimplementedFederationServer) AdmitReplica(context.Context, *AdmitReplicaRequest) (*AdmitReplicaResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AdmitReplica not implemented")
@@ -336,6 +372,42 @@ func _Federation_Revoke_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Federation_Report_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FederationServer).Report(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Federation_Report_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FederationServer).Report(ctx, req.(*ReportRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Federation_ForwardCAChange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ForwardCAChangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FederationServer).ForwardCAChange(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Federation_ForwardCAChange_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FederationServer).ForwardCAChange(ctx, req.(*ForwardCAChangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Federation_AdmitReplica_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AdmitReplicaRequest)
 	if err := dec(in); err != nil {
@@ -434,6 +506,14 @@ var Federation_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Revoke",
 			Handler:    _Federation_Revoke_Handler,
+		},
+		{
+			MethodName: "Report",
+			Handler:    _Federation_Report_Handler,
+		},
+		{
+			MethodName: "ForwardCAChange",
+			Handler:    _Federation_ForwardCAChange_Handler,
 		},
 		{
 			MethodName: "AdmitReplica",

@@ -7254,7 +7254,9 @@ type CreateOperatorRequest struct {
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	Csr  []byte `protobuf:"bytes,3,opt,name=csr,proto3" json:"csr,omitempty"`
 	// 0 means 24 h; 1 min to 30 days.
-	Ttl           *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Ttl *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// The client fetches newer trust lists by itself. Rotations wait for one that does not.
+	Follows       bool `protobuf:"varint,5,opt,name=follows,proto3" json:"follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7315,6 +7317,13 @@ func (x *CreateOperatorRequest) GetTtl() *durationpb.Duration {
 		return x.Ttl
 	}
 	return nil
+}
+
+func (x *CreateOperatorRequest) GetFollows() bool {
+	if x != nil {
+		return x.Follows
+	}
+	return false
 }
 
 // CreateOperatorResponse holds what an operator needs to connect.
@@ -7652,7 +7661,7 @@ type LeaveRequest struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Leave though the region then has no quorum or no replica left.
 	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
-	// Its key may be known to others: revoke it and re-seal.
+	// Its key may be known to others: revoke it, and replace every key that it could open.
 	Compromised   bool `protobuf:"varint,3,opt,name=compromised,proto3" json:"compromised,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8875,7 +8884,7 @@ var File_federator_v1_operator_proto protoreflect.FileDescriptor
 
 const file_federator_v1_operator_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfederator/v1/operator.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1dfederator/v1/federation.proto\x1a\x16federator/v1/xds.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x10\n" +
+	"\x1bfederator/v1/operator.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1dfederator/v1/federation.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x16federator/v1/xds.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x10\n" +
 	"\x0eVersionRequest\"\xe0\x01\n" +
 	"\x0fVersionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
@@ -9443,12 +9452,13 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"$\n" +
 	"\x12RevokeTokenRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x15\n" +
-	"\x13RevokeTokenResponse\"~\n" +
+	"\x13RevokeTokenResponse\"\x98\x01\n" +
 	"\x15CreateOperatorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x10\n" +
 	"\x03csr\x18\x03 \x01(\fR\x03csr\x12+\n" +
-	"\x03ttl\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xca\x01\n" +
+	"\x03ttl\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x18\n" +
+	"\afollows\x18\x05 \x01(\bR\afollows\"\xca\x01\n" +
 	"\x16CreateOperatorResponse\x12\x14\n" +
 	"\x05chain\x18\x01 \x03(\fR\x05chain\x12\x14\n" +
 	"\x05roots\x18\x02 \x03(\fR\x05roots\x12\x1d\n" +
@@ -9547,7 +9557,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x16ListXDSClientsResponse\x121\n" +
 	"\aclients\x18\x01 \x03(\v2\x17.federator.v1.XDSClientR\aclients\x12\x1b\n" +
 	"\tnext_page\x18\x02 \x01(\tR\bnextPage\x12\x12\n" +
-	"\x04gaps\x18\x03 \x03(\tR\x04gaps2\x9f$\n" +
+	"\x04gaps\x18\x03 \x03(\tR\x04gaps2\xb5%\n" +
 	"\bOperator\x12F\n" +
 	"\aVersion\x12\x1c.federator.v1.VersionRequest\x1a\x1d.federator.v1.VersionResponse\x12C\n" +
 	"\x06Status\x12\x1b.federator.v1.StatusRequest\x1a\x1c.federator.v1.StatusResponse\x12@\n" +
@@ -9611,7 +9621,9 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\fRemoveRegion\x12!.federator.v1.RemoveRegionRequest\x1a\".federator.v1.RemoveRegionResponse\x12E\n" +
 	"\x06Backup\x12\x1b.federator.v1.BackupRequest\x1a\x1c.federator.v1.BackupResponse0\x01\x12X\n" +
 	"\rKeyringStatus\x12\".federator.v1.KeyringStatusRequest\x1a#.federator.v1.KeyringStatusResponse\x12X\n" +
-	"\rRotateKeyring\x12\".federator.v1.RotateKeyringRequest\x1a#.federator.v1.KeyringStatusResponseB.Z,github.com/federator/federator/peering/pb;pbb\x06proto3"
+	"\rRotateKeyring\x12\".federator.v1.RotateKeyringRequest\x1a#.federator.v1.KeyringStatusResponse\x12I\n" +
+	"\bCAStatus\x12\x1d.federator.v1.CAStatusRequest\x1a\x1e.federator.v1.CAStatusResponse\x12I\n" +
+	"\bChangeCA\x12\x1d.federator.v1.ChangeCARequest\x1a\x1e.federator.v1.ChangeCAResponseB.Z,github.com/federator/federator/peering/pb;pbb\x06proto3"
 
 var (
 	file_federator_v1_operator_proto_rawDescOnce sync.Once
@@ -9771,8 +9783,12 @@ var file_federator_v1_operator_proto_goTypes = []any{
 	(*XDSClient)(nil),                // 141: federator.v1.XDSClient
 	(*XDSConfigRequest)(nil),         // 142: federator.v1.XDSConfigRequest
 	(*RemoveRegionRequest)(nil),      // 143: federator.v1.RemoveRegionRequest
-	(*XDSConfigResponse)(nil),        // 144: federator.v1.XDSConfigResponse
-	(*RemoveRegionResponse)(nil),     // 145: federator.v1.RemoveRegionResponse
+	(*CAStatusRequest)(nil),          // 144: federator.v1.CAStatusRequest
+	(*ChangeCARequest)(nil),          // 145: federator.v1.ChangeCARequest
+	(*XDSConfigResponse)(nil),        // 146: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),     // 147: federator.v1.RemoveRegionResponse
+	(*CAStatusResponse)(nil),         // 148: federator.v1.CAStatusResponse
+	(*ChangeCAResponse)(nil),         // 149: federator.v1.ChangeCAResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
 	135, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
@@ -9960,65 +9976,69 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	111, // 182: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
 	113, // 183: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
 	116, // 184: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	1,   // 185: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 186: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 187: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 188: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 189: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 190: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 191: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	31,  // 192: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	118, // 193: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	36,  // 194: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	34,  // 195: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	40,  // 196: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	42,  // 197: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	45,  // 198: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	43,  // 199: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	48,  // 200: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	52,  // 201: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	54,  // 202: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	57,  // 203: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	55,  // 204: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	60,  // 205: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	62,  // 206: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	69,  // 207: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	69,  // 208: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	69,  // 209: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	67,  // 210: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	69,  // 211: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	73,  // 212: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	79,  // 213: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	79,  // 214: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	79,  // 215: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	78,  // 216: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	81,  // 217: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	83,  // 218: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	85,  // 219: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	88,  // 220: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	69,  // 221: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	91,  // 222: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	94,  // 223: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	96,  // 224: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	99,  // 225: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	101, // 226: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	103, // 227: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	106, // 228: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	108, // 229: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	120, // 230: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	122, // 231: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	124, // 232: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	126, // 233: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	128, // 234: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	130, // 235: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	144, // 236: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	110, // 237: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	145, // 238: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	112, // 239: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	114, // 240: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	114, // 241: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	185, // [185:242] is the sub-list for method output_type
-	128, // [128:185] is the sub-list for method input_type
+	144, // 185: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	145, // 186: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 187: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 188: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 189: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 190: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 191: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 192: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 193: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	31,  // 194: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	118, // 195: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	36,  // 196: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
+	34,  // 197: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
+	40,  // 198: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
+	42,  // 199: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
+	45,  // 200: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
+	43,  // 201: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
+	48,  // 202: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
+	52,  // 203: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
+	54,  // 204: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	57,  // 205: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
+	55,  // 206: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
+	60,  // 207: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
+	62,  // 208: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	69,  // 209: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	69,  // 210: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	69,  // 211: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	67,  // 212: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	69,  // 213: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	73,  // 214: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	79,  // 215: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
+	79,  // 216: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	79,  // 217: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	78,  // 218: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	81,  // 219: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
+	83,  // 220: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
+	85,  // 221: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	88,  // 222: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
+	69,  // 223: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	91,  // 224: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
+	94,  // 225: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
+	96,  // 226: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	99,  // 227: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	101, // 228: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	103, // 229: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	106, // 230: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	108, // 231: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	120, // 232: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	122, // 233: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	124, // 234: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	126, // 235: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	128, // 236: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	130, // 237: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	146, // 238: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	110, // 239: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	147, // 240: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	112, // 241: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	114, // 242: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	114, // 243: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	148, // 244: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	149, // 245: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	187, // [187:246] is the sub-list for method output_type
+	128, // [128:187] is the sub-list for method input_type
 	128, // [128:128] is the sub-list for extension type_name
 	128, // [128:128] is the sub-list for extension extendee
 	0,   // [0:128] is the sub-list for field type_name
@@ -10031,6 +10051,7 @@ func file_federator_v1_operator_proto_init() {
 	}
 	file_federator_v1_catalog_proto_init()
 	file_federator_v1_federation_proto_init()
+	file_federator_v1_rotation_proto_init()
 	file_federator_v1_xds_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

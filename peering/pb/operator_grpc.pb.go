@@ -76,6 +76,8 @@ const (
 	Operator_Backup_FullMethodName           = "/federator.v1.Operator/Backup"
 	Operator_KeyringStatus_FullMethodName    = "/federator.v1.Operator/KeyringStatus"
 	Operator_RotateKeyring_FullMethodName    = "/federator.v1.Operator/RotateKeyring"
+	Operator_CAStatus_FullMethodName         = "/federator.v1.Operator/CAStatus"
+	Operator_ChangeCA_FullMethodName         = "/federator.v1.Operator/ChangeCA"
 )
 
 // OperatorClient is the client API for Operator service.
@@ -164,6 +166,10 @@ type OperatorClient interface {
 	// RotateKeyring makes a new gossip key, and retires the old one when every
 	// replica has the new one.
 	RotateKeyring(ctx context.Context, in *RotateKeyringRequest, opts ...grpc.CallOption) (*KeyringStatusResponse, error)
+	// CAStatus tells the keys of all certificate authorities, and whom their rotations wait for.
+	CAStatus(ctx context.Context, in *CAStatusRequest, opts ...grpc.CallOption) (*CAStatusResponse, error)
+	// ChangeCA rotates or taints a key, moves the authority, or changes the lifetimes.
+	ChangeCA(ctx context.Context, in *ChangeCARequest, opts ...grpc.CallOption) (*ChangeCAResponse, error)
 }
 
 type operatorClient struct {
@@ -753,6 +759,26 @@ func (c *operatorClient) RotateKeyring(ctx context.Context, in *RotateKeyringReq
 	return out, nil
 }
 
+func (c *operatorClient) CAStatus(ctx context.Context, in *CAStatusRequest, opts ...grpc.CallOption) (*CAStatusResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CAStatusResponse)
+	err := c.cc.Invoke(ctx, Operator_CAStatus_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) ChangeCA(ctx context.Context, in *ChangeCARequest, opts ...grpc.CallOption) (*ChangeCAResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeCAResponse)
+	err := c.cc.Invoke(ctx, Operator_ChangeCA_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OperatorServer is the server API for Operator service.
 // All implementations must embed UnimplementedOperatorServer
 // for forward compatibility.
@@ -839,6 +865,10 @@ type OperatorServer interface {
 	// RotateKeyring makes a new gossip key, and retires the old one when every
 	// replica has the new one.
 	RotateKeyring(context.Context, *RotateKeyringRequest) (*KeyringStatusResponse, error)
+	// CAStatus tells the keys of all certificate authorities, and whom their rotations wait for.
+	CAStatus(context.Context, *CAStatusRequest) (*CAStatusResponse, error)
+	// ChangeCA rotates or taints a key, moves the authority, or changes the lifetimes.
+	ChangeCA(context.Context, *ChangeCARequest) (*ChangeCAResponse, error)
 	mustEmbedUnimplementedOperatorServer()
 }
 
@@ -1019,6 +1049,12 @@ func (UnimplementedOperatorServer) KeyringStatus(context.Context, *KeyringStatus
 }
 func (UnimplementedOperatorServer) RotateKeyring(context.Context, *RotateKeyringRequest) (*KeyringStatusResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RotateKeyring not implemented")
+}
+func (UnimplementedOperatorServer) CAStatus(context.Context, *CAStatusRequest) (*CAStatusResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CAStatus not implemented")
+}
+func (UnimplementedOperatorServer) ChangeCA(context.Context, *ChangeCARequest) (*ChangeCAResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ChangeCA not implemented")
 }
 func (UnimplementedOperatorServer) mustEmbedUnimplementedOperatorServer() {}
 func (UnimplementedOperatorServer) testEmbeddedByValue()                  {}
@@ -2060,6 +2096,42 @@ func _Operator_RotateKeyring_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_CAStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CAStatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).CAStatus(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_CAStatus_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).CAStatus(ctx, req.(*CAStatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_ChangeCA_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeCARequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ChangeCA(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ChangeCA_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ChangeCA(ctx, req.(*ChangeCARequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Operator_ServiceDesc is the grpc.ServiceDesc for Operator service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -2290,6 +2362,14 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RotateKeyring",
 			Handler:    _Operator_RotateKeyring_Handler,
+		},
+		{
+			MethodName: "CAStatus",
+			Handler:    _Operator_CAStatus_Handler,
+		},
+		{
+			MethodName: "ChangeCA",
+			Handler:    _Operator_ChangeCA_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

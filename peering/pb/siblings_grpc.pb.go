@@ -25,6 +25,7 @@ const (
 	Siblings_Sign_FullMethodName         = "/federator.v1.Siblings/Sign"
 	Siblings_SignWorkload_FullMethodName = "/federator.v1.Siblings/SignWorkload"
 	Siblings_Announce_FullMethodName     = "/federator.v1.Siblings/Announce"
+	Siblings_Acknowledge_FullMethodName  = "/federator.v1.Siblings/Acknowledge"
 	Siblings_Samples_FullMethodName      = "/federator.v1.Siblings/Samples"
 	Siblings_XDSStatus_FullMethodName    = "/federator.v1.Siblings/XDSStatus"
 	Siblings_XDSConfig_FullMethodName    = "/federator.v1.Siblings/XDSConfig"
@@ -58,6 +59,8 @@ type SiblingsClient interface {
 	// Announce tells the leader how far the caller is, and the caller whether it is
 	// still a member.
 	Announce(ctx context.Context, in *AnnounceRequest, opts ...grpc.CallOption) (*AnnounceResponse, error)
+	// Acknowledge tells the leader how far the caller is with the rotations.
+	Acknowledge(ctx context.Context, in *AcknowledgeRequest, opts ...grpc.CallOption) (*AcknowledgeResponse, error)
 	// Samples asks a replica what it answered around a drill that is over.
 	Samples(ctx context.Context, in *SamplesRequest, opts ...grpc.CallOption) (*SamplesResponse, error)
 	// XDSStatus and XDSConfig ask a replica about its own xDS clients.
@@ -133,6 +136,16 @@ func (c *siblingsClient) Announce(ctx context.Context, in *AnnounceRequest, opts
 	return out, nil
 }
 
+func (c *siblingsClient) Acknowledge(ctx context.Context, in *AcknowledgeRequest, opts ...grpc.CallOption) (*AcknowledgeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AcknowledgeResponse)
+	err := c.cc.Invoke(ctx, Siblings_Acknowledge_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *siblingsClient) Samples(ctx context.Context, in *SamplesRequest, opts ...grpc.CallOption) (*SamplesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SamplesResponse)
@@ -191,6 +204,8 @@ type SiblingsServer interface {
 	// Announce tells the leader how far the caller is, and the caller whether it is
 	// still a member.
 	Announce(context.Context, *AnnounceRequest) (*AnnounceResponse, error)
+	// Acknowledge tells the leader how far the caller is with the rotations.
+	Acknowledge(context.Context, *AcknowledgeRequest) (*AcknowledgeResponse, error)
 	// Samples asks a replica what it answered around a drill that is over.
 	Samples(context.Context, *SamplesRequest) (*SamplesResponse, error)
 	// XDSStatus and XDSConfig ask a replica about its own xDS clients.
@@ -223,6 +238,9 @@ func (UnimplementedSiblingsServer) SignWorkload(context.Context, *SignWorkloadRe
 }
 func (UnimplementedSiblingsServer) Announce(context.Context, *AnnounceRequest) (*AnnounceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Announce not implemented")
+}
+func (UnimplementedSiblingsServer) Acknowledge(context.Context, *AcknowledgeRequest) (*AcknowledgeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Acknowledge not implemented")
 }
 func (UnimplementedSiblingsServer) Samples(context.Context, *SamplesRequest) (*SamplesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Samples not implemented")
@@ -362,6 +380,24 @@ func _Siblings_Announce_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Siblings_Acknowledge_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcknowledgeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SiblingsServer).Acknowledge(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Siblings_Acknowledge_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SiblingsServer).Acknowledge(ctx, req.(*AcknowledgeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Siblings_Samples_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SamplesRequest)
 	if err := dec(in); err != nil {
@@ -446,6 +482,10 @@ var Siblings_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Announce",
 			Handler:    _Siblings_Announce_Handler,
+		},
+		{
+			MethodName: "Acknowledge",
+			Handler:    _Siblings_Acknowledge_Handler,
 		},
 		{
 			MethodName: "Samples",

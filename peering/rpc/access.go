@@ -25,7 +25,10 @@ type Access struct {
 	Region string
 	// Role looks up what an operator of the name may do, now; false if nothing.
 	Role func(name string) (catalog.Role, bool)
-	Log  *slog.Logger
+	// Refused is told of each request for a certificate that is refused. It must not block, and
+	// may be nil.
+	Refused func(actor, origin, call, reason string)
+	Log     *slog.Logger
 }
 
 // roles in rising order: each includes the ones before it.

@@ -58,6 +58,7 @@ func newServer(around *surround, l limits) *grpc.Server {
 		grpc.Creds(transport{}),
 		grpc.UnaryInterceptor(around.unary),
 		grpc.StreamInterceptor(around.stream),
+		grpc.StatsHandler(refusals{around.access}),
 		grpc.MaxRecvMsgSize(l.message),
 		grpc.MaxSendMsgSize(MaxMessage),
 		grpc.MaxConcurrentStreams(l.streams),

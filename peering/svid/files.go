@@ -80,32 +80,20 @@ func writeVersion(dir string, b Bundle) (_ string, err error) {
 	if err := os.Chmod(version, 0o755); err != nil {
 		return version, err
 	}
-	var roots [][]byte
-	for _, root := range b.Roots {
-		roots = append(roots, root.Raw)
-	}
 	for _, f := range []struct {
 		name string
 		text []byte
 		mode fs.FileMode
 	}{
-		{CertificateFile, encode("CERTIFICATE", b.Chain[:min(2, len(b.Chain))]...), 0o644},
-		{KeyFile, encode("PRIVATE KEY", key), 0o600},
-		{BundleFile, encode("CERTIFICATE", roots...), 0o644},
+		{CertificateFile, identity.PEM(b.Chain[:min(2, len(b.Chain))]...), 0o644},
+		{KeyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600},
+		{BundleFile, identity.PEM(identity.DER(b.Roots)...), 0o644},
 	} {
 		if err := identity.WriteFile(filepath.Join(version, f.name), f.text, f.mode); err != nil {
 			return version, err
 		}
 	}
 	return version, nil
-}
-
-func encode(kind string, ders ...[]byte) []byte {
-	var out []byte
-	for _, der := range ders {
-		out = append(out, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})...)
-	}
-	return out
 }
 
 // link makes a version the current one, in one step.

@@ -17,7 +17,7 @@ const (
 	// ones.
 	firstPause = time.Second
 	maxPause   = time.Minute
-	// atLeast is between two renewals, whatever the clocks say.
+	// atLeast is between two renewals, whatever the clocks say; less for very short lives.
 	atLeast = time.Minute
 	// look is how often the clock is read while nothing is due: it may jump, as when a
 	// machine sleeps.
@@ -89,8 +89,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 		leaf = got.Leaf
 		k.told(got)
 		// If the clocks are apart, a new certificate may look old.
-		if due = identity.RenewAt(leaf, k.Jitter()); due.Before(k.Now().Add(atLeast)) {
-			due = k.Now().Add(atLeast)
+		earliest := k.Now().Add(min(atLeast, max(firstPause, identity.Life(leaf)/4)))
+		if due = identity.RenewAt(leaf, k.Jitter()); due.Before(earliest) {
+			due = earliest
 		}
 	}
 	return nil
@@ -115,7 +116,7 @@ func (k *Keeper) renew(ctx context.Context, old *x509.Certificate) (Fetched, boo
 		if !wait.For(ctx, pause+time.Duration(k.Jitter()*float64(pause))) {
 			return Fetched{}, false
 		}
-		pause = min(2*pause, maxPause)
+		pause = min(2*pause, maxPause, max(firstPause, identity.Life(old)/32))
 	}
 }
 

@@ -53,7 +53,7 @@ func (a *Admission) Describe() enroll.Description {
 	return enroll.Description{
 		TrustDomain: a.Members.TrustDomain, Region: a.Members.Self.Region, Cluster: a.Members.Self.Cluster, Epoch: a.Members.Catalog.Version(a.Members.Self.Region).Epoch,
 		MinProtocol: state.MinProtocol, MaxProtocol: state.Protocol, Build: a.Members.Self.Build,
-		TrustList: a.Verifier.Signed(),
+		TrustList: a.Verifier.Signed(), Lineage: a.Verifier.SignedLineage(),
 	}
 }
 
@@ -211,7 +211,7 @@ func (a *Admission) welcome(replica catalog.Replica) (*pb.EnrollResponse, error)
 	}
 	out := &pb.EnrollResponse{
 		TrustList: a.Certs.AgreedTrust(), TrustDomain: a.Members.TrustDomain, Region: replica.Region,
-		Epoch: a.Members.Catalog.Version(a.Members.Self.Region).Epoch, SealedKeyring: sealed, AuthorityRegion: a.Members.Authority,
+		Epoch: a.Members.Catalog.Version(a.Members.Self.Region).Epoch, SealedKeyring: sealed, AuthorityRegion: a.Members.Authority(),
 		Time: timestamppb.Now(), Protocol: state.Protocol,
 	}
 	for _, known := range a.Members.All() {
@@ -255,7 +255,7 @@ func (a *Admission) register(ctx context.Context, j enroll.Admission) (*pb.Regis
 		return pb.NewFederationClient(c).RegisterRegion(ctx, req)
 	})
 	if err != nil {
-		return nil, decided(err, a.Members.Authority)
+		return nil, decided(err, a.Members.Authority())
 	}
 	return answer, nil
 }

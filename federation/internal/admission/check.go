@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/gossip"
+	"github.com/federator/federator/federation/internal/certificates"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
@@ -20,6 +21,9 @@ import (
 
 // Check reports why Admit would refuse.
 func (a *Admission) Check(ctx context.Context, j enroll.Admission) error {
+	if err := certificates.CheckNames(j.Request); err != nil {
+		return err
+	}
 	if err := a.clusterFree(j.Replica.Region, j.Replica.Cluster); err != nil {
 		return err
 	}
@@ -32,7 +36,7 @@ func (a *Admission) Check(ctx context.Context, j enroll.Admission) error {
 	founding := a.founds(j.Replica)
 	decides := j.Replica.Region
 	if founding {
-		if decides = a.Members.Authority; decides == a.Members.Self.Region {
+		if decides = a.Members.Authority(); decides == a.Members.Self.Region {
 			return a.regionFree(j.Replica.Region, j.Replica.PublicKey)
 		}
 	}

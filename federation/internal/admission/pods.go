@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/kube/attest"
@@ -60,6 +61,7 @@ func (a *Admission) IssueSVID(ctx context.Context, attempt enroll.SVIDAttempt) (
 	case err == nil:
 		a.svids.WithLabelValues(svidIssued).Inc()
 		a.logIssued(pod, chain, attempt.Origin)
+		a.noteFetched(pod.Namespace+"/"+pod.ServiceAccount, chain, attempt.Pins)
 		return &pb.IssueSVIDResponse{SvidChain: chain, TrustList: a.Verifier.Signed()}, nil
 	case errors.Is(err, enroll.ErrNotAttested), errors.Is(err, enroll.ErrInvalid):
 		a.svids.WithLabelValues(svidRefused).Inc()
@@ -69,8 +71,20 @@ func (a *Admission) IssueSVID(ctx context.Context, attempt enroll.SVIDAttempt) (
 	return nil, err
 }
 
+// noteFetched tells the rotations of a certificate, and whether the pod could follow a new root.
+func (a *Admission) noteFetched(name string, chain [][]byte, pins []identity.KeyID) {
+	if len(pins) == 0 {
+		a.Certs.HandOut(rotation.OldWorkloads, name, chain)
+		return
+	}
+	a.Certs.HandOut(rotation.Workloads, name, chain)
+	if a.Certs.Plan().IsOldPin(pins) {
+		a.Certs.HandOut(rotation.OldPins, name, chain)
+	}
+}
+
 func (a *Admission) issue(ctx context.Context, attempt enroll.SVIDAttempt) (attest.Pod, [][]byte, error) {
-	ca, voter := a.Keystore.Signer()
+	ca, voter := a.Certs.Signer()
 	if !voter {
 		// No voter would sign for this replica, so it need not see the token.
 		if voters := a.VotersIn(a.Members.Self.Cluster); len(voters) > 0 {
@@ -111,8 +125,10 @@ func (a *Admission) SignsForPods() bool {
 }
 
 // SignPod has the key signed that a kubelet made for a pod of the own cluster.
-func (a *Admission) SignPod(ctx context.Context, r identity.WorkloadRequest, pod, uid string) ([][]byte, error) {
-	if ca, ok := a.Keystore.Signer(); ok {
+func (a *Admission) SignPod(ctx context.Context, r identity.WorkloadRequest, pod, uid string) (chain [][]byte, err error) {
+	defer func() { a.Certs.HandOut(rotation.Pods, r.Namespace+"/"+r.ServiceAccount, chain) }()
+	if ca, ok := a.Certs.Signer(); ok {
+		r.Limit = a.Certs.Plan().Policy.WorkloadLimit()
 		return ca.SignPod(r, time.Now())
 	}
 	key, err := identity.MarshalPublic(r.PublicKey)
@@ -179,7 +195,7 @@ func (a *Admission) SignFor(caller identity.ID, req *pb.SignWorkloadRequest) (*p
 	if voters := a.VotersIn(record.Cluster); len(voters) > 0 {
 		return nil, fmt.Errorf("%w: the word of replica %s for its pods does not count: in its cluster %s", enroll.ErrNotAttested, caller.Name, holdersInWords(voters))
 	}
-	ca, ok := a.Keystore.Signer()
+	ca, ok := a.Certs.Signer()
 	if !ok {
 		return nil, fmt.Errorf("%w: this replica does not hold the region's certificate authority; ask another", enroll.ErrUnavailable)
 	}
@@ -196,7 +212,10 @@ func (a *Admission) SignFor(caller identity.ID, req *pb.SignWorkloadRequest) (*p
 func (a *Admission) signOnWord(ca *identity.Intermediate, id identity.ID, req *pb.SignWorkloadRequest) ([][]byte, error) {
 	if len(req.GetKubeletKey()) > 0 {
 		key, _ := x509.ParsePKIXPublicKey(req.GetKubeletKey()) // nil on an error, and SignPod refuses that
-		chain, err := ca.SignPod(identity.WorkloadRequest{Namespace: id.Namespace, ServiceAccount: id.Name, PublicKey: key, TTL: time.Duration(req.GetLifetimeSeconds()) * time.Second}, time.Now())
+		chain, err := ca.SignPod(identity.WorkloadRequest{
+			Namespace: id.Namespace, ServiceAccount: id.Name, PublicKey: key,
+			TTL: time.Duration(req.GetLifetimeSeconds()) * time.Second, Limit: a.Certs.Plan().Policy.WorkloadLimit(),
+		}, time.Now())
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", enroll.ErrInvalid, err)
 		}

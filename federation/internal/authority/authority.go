@@ -40,7 +40,7 @@ type Authority struct {
 }
 
 // IsOurs reports whether the own region is the authority region.
-func (a *Authority) IsOurs() bool { return a.Members.Authority == a.Members.Self.Region }
+func (a *Authority) IsOurs() bool { return a.Members.Authority() == a.Members.Self.Region }
 
 // Ask has the authority region decide what this replica cannot: the leader if that
 // is the own region, else any of its replicas.
@@ -48,19 +48,26 @@ func Ask[T any](ctx context.Context, a *Authority, timeout time.Duration, call f
 	if a.IsOurs() {
 		return consensus.OnLeader(ctx, a.Region, call)
 	}
-	return membership.Ask(ctx, a.Peers, a.Members.Of(a.Members.Authority), timeout, call)
+	return membership.Ask(ctx, a.Peers, a.Members.Of(a.Members.Authority()), timeout, call)
 }
 
 // HoldsRoot reports whether this replica can act for the authority region.
 func (a *Authority) HoldsRoot() bool {
-	_, ok := a.Keystore.Root()
+	_, ok := a.Root()
 	return ok
+}
+
+// Root returns the root if this replica holds it, and no other root or region has taken over.
+func (a *Authority) Root() (*identity.Root, bool) {
+	root, ok := a.Keystore.Root()
+	plan := a.Certs.Plan()
+	return root, ok && (plan.Version == 0 || plan.Root.Active().ID == root.KeyID() && plan.Authority == a.Members.Self.Region)
 }
 
 // Register does the work of RegisterRegion on a replica that holds the
 // root. It is idempotent for the same founder and key.
 func (a *Authority) Register(ctx context.Context, meta state.Meta, founder catalog.Replica, csr []byte) (*pb.RegisterRegionResponse, error) {
-	root, ok := a.Keystore.Root()
+	root, ok := a.Root()
 	if !ok {
 		return nil, fmt.Errorf("%w: this replica does not hold the root", enroll.ErrUnavailable)
 	}
@@ -87,7 +94,11 @@ func (a *Authority) Register(ctx context.Context, meta state.Meta, founder catal
 		return nil, err
 	}
 	if record == nil || len(record.Intermediate) == 0 {
-		cert, err := root.SignIntermediate(region, issued.Epoch, request.PublicKey, time.Now())
+		ttl := identity.IntermediateTTL
+		if plan := a.Certs.Plan(); plan.Version > 0 && founder.MaxProtocol >= state.RotationProtocol {
+			ttl = plan.Policy.Lifetimes().Intermediate
+		}
+		cert, err := root.SignIntermediateFor(region, issued.Epoch, request.PublicKey, ttl, time.Now())
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +116,7 @@ func (a *Authority) Register(ctx context.Context, meta state.Meta, founder catal
 	}
 	return &pb.RegisterRegionResponse{
 		Region: replication.RegionToPB(record), Intermediate: record.Intermediate,
-		TrustList: a.Certs.AgreedTrust(), AuthorityRegion: a.Members.Authority,
+		TrustList: a.Certs.AgreedTrust(), AuthorityRegion: a.Members.Authority(),
 	}, nil
 }
 
@@ -139,7 +150,7 @@ func (a *Authority) ClaimCluster(ctx context.Context, cluster string) error {
 		return pb.NewFederationClient(c).ClaimCluster(ctx, &pb.ClaimClusterRequest{Region: a.Members.Self.Region, Cluster: cluster})
 	})
 	if err != nil {
-		return fmt.Errorf("cluster %s is new to the federation, and the authority region %s has to enter it: %w", cluster, a.Members.Authority, enroll.FromStatus(err))
+		return fmt.Errorf("cluster %s is new to the federation, and the authority region %s has to enter it: %w", cluster, a.Members.Authority(), enroll.FromStatus(err))
 	}
 	return nil
 }
@@ -157,7 +168,7 @@ func (a *Authority) Remove(ctx context.Context, region, actor, origin string, fo
 		return pb.NewFederationClient(c).RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: region, Actor: actor, Origin: origin, Force: force})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("the authority region %s has to remove it: %w", a.Members.Authority, err)
+		return nil, fmt.Errorf("the authority region %s has to remove it: %w", a.Members.Authority(), err)
 	}
 	return replication.RegionFromPB(answer.GetRegion())
 }
@@ -215,16 +226,16 @@ func (a *Authority) RemoveFor(ctx context.Context, id identity.ID, req *pb.Remov
 	if !req.GetForce() && !a.awaitSilence(ctx, req.GetRegion()) {
 		return nil, rpc.Error(codes.FailedPrecondition, "STILL_ANSWERS", errAnswers(req.GetRegion()).Error())
 	}
-	record, err := a.removeHere(ctx, req.GetRegion(), state.Meta{Actor: onBehalf(id, req.GetActor()), From: req.GetOrigin()})
+	record, err := a.removeHere(ctx, req.GetRegion(), state.Meta{Actor: OnBehalf(id, req.GetActor()), From: req.GetOrigin()})
 	if err != nil {
 		return nil, err
 	}
 	return &pb.RemoveRegionResponse{Region: replication.RegionToPB(record)}, nil
 }
 
-// onBehalf names the actor in the audit trail when a replica acts for somebody whom only
+// OnBehalf names the actor in the audit trail when a replica acts for somebody whom only
 // it has authenticated.
-func onBehalf(id identity.ID, actor string) string {
+func OnBehalf(id identity.ID, actor string) string {
 	if actor == "" {
 		return id.String()
 	}

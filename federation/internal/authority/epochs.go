@@ -60,7 +60,7 @@ func (a *Authority) requestEpoch(ctx context.Context, about state.About) (uint64
 		return pb.NewFederationClient(c).NextEpoch(ctx, req)
 	})
 	if err != nil {
-		return 0, fmt.Errorf("ask the authority region %s: %w", a.Members.Authority, err)
+		return 0, fmt.Errorf("ask the authority region %s: %w", a.Members.Authority(), err)
 	}
 	a.Certs.LearnTrust(answer.GetTrustList())
 	return answer.GetRegion().GetEpoch(), nil

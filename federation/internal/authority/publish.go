@@ -13,18 +13,30 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// PublishTrust signs a new trust list when the registry calls for one.
+// PublishTrust signs a new trust list when the registry or the plan of rotations calls for one.
 func (a *Authority) PublishTrust(ctx context.Context) error {
-	if !a.IsOurs() || !a.HoldsRoot() || a.Region.About().NeedsEpoch {
+	if !a.HoldsRoot() || !a.MaySign() {
 		return nil // no authority; just promoted or started; restored, and yet to ask the others
 	}
 	return a.publishTrustNow(ctx)
 }
 
+// MaySign is false outside the authority region, and in one that was restored and has yet to ask
+// the others what is in force. If its CA has been replaced since the backup, they accept no question
+// before it has signed again. It then has their trust list already.
+func (a *Authority) MaySign() bool {
+	about := a.Region.About()
+	if !about.NeedsEpoch {
+		return about.Authority
+	}
+	ca, ok := a.Keystore.Signer()
+	return about.Authority && ok && !a.Verifier.List().Lists(ca.KeyID())
+}
+
 // publishTrustNow publishes until the list says what the registry calls for.
 func (a *Authority) publishTrustNow(ctx context.Context) error {
 	return a.changeTrust(ctx, a.Region.Meta(), func(regions []*catalog.Region, previous identity.List) identity.List {
-		return DesiredList(a.Members.TrustDomain, previous, regions, time.Now())
+		return DesiredList(a.Members.TrustDomain, previous, regions, a.Certs.Plan(), time.Now())
 	})
 }
 
@@ -32,10 +44,6 @@ func (a *Authority) publishTrustNow(ctx context.Context) error {
 // list known, unless it says nothing new. Another may publish at the same moment:
 // then it is made anew.
 func (a *Authority) changeTrust(ctx context.Context, meta state.Meta, edit func([]*catalog.Region, identity.List) identity.List) error {
-	root, ok := a.Keystore.Root()
-	if !ok || a.Region.About().NeedsEpoch {
-		return fmt.Errorf("%w: this replica does not hold the root, or has yet to ask the other regions what is in force", enroll.ErrUnavailable)
-	}
 	for {
 		var regions []*catalog.Region
 		var signed []byte
@@ -44,13 +52,18 @@ func (a *Authority) changeTrust(ctx context.Context, meta state.Meta, edit func(
 			regions = s.Regions()
 			signed, generation = s.Trust()
 		})
+		a.Certs.LearnAgreed() // a plan that is at least as new as that list
+		root, ok := a.Root()
+		if !ok || !a.MaySign() {
+			return fmt.Errorf("%w: this replica does not hold the root, or has yet to ask the other regions what is in force", enroll.ErrUnavailable)
+		}
 		published, err := identity.ReadList(signed)
 		if err != nil {
 			return fmt.Errorf("the trust list in force: %w", err)
 		}
 		newest := newestList(published, a.Verifier.List())
 		next := edit(regions, newest)
-		if sameTrust(published, next) && published.Sequence == newest.Sequence {
+		if sameTrust(published, next) && published.Sequence == newest.Sequence && a.Verifier.Signer() == root.KeyID() {
 			return nil
 		}
 		list, err := root.SignList(next)

@@ -16,20 +16,25 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// Revoke has the authority region withdraw trust from the key of one of this
+// Revoke has the authority region withdraw trust from the key, and the former keys, of one of this
 // region's replicas, everywhere and for good.
 func (a *Authority) Revoke(ctx context.Context, replica catalog.Replica, actor, origin string) error {
 	key := identity.SPKIKeyID(replica.PublicKey)
 	reason := fmt.Sprintf("replica %s of %s is compromised", replica.Name, replica.Region)
+	var former []identity.KeyID
+	a.Region.Read(func(s *state.State) { former = s.FormerKeys(replica.Name) })
 	if a.IsOurs() && a.HoldsRoot() {
-		return a.RevokeKey(ctx, replica.Region, key, reason, state.Meta{Actor: actor, From: origin})
+		return a.RevokeKey(ctx, replica.Region, key, reason, state.Meta{Actor: actor, From: origin}, former...)
 	}
 	req := &pb.RevokeRequest{Region: replica.Region, Name: replica.Name, Key: key.String(), Reason: reason, Actor: actor}
+	for _, key := range former {
+		req.FormerKeys = append(req.FormerKeys, key.String())
+	}
 	answer, err := Ask(ctx, a, 5*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.RevokeResponse, error) {
 		return pb.NewFederationClient(c).Revoke(ctx, req)
 	})
 	if err != nil {
-		return fmt.Errorf("the authority region %s has to revoke the key: %w", a.Members.Authority, err)
+		return fmt.Errorf("the authority region %s has to revoke the key: %w", a.Members.Authority(), err)
 	}
 	a.Certs.LearnTrust(answer.GetTrustList())
 	return nil
@@ -48,14 +53,16 @@ const maxReason = 256
 
 // RevokeKey publishes a trust list that revokes the key too, where a certificate
 // authority of the region signed it.
-func (a *Authority) RevokeKey(ctx context.Context, region string, key identity.KeyID, reason string, meta state.Meta) error {
-	gone := identity.Revocation{KeyID: key, Region: region, Reason: reason[:min(len(reason), maxReason)]}
+func (a *Authority) RevokeKey(ctx context.Context, region string, key identity.KeyID, reason string, meta state.Meta, former ...identity.KeyID) error {
+	gone := identity.Revocation{Region: region, Reason: reason[:min(len(reason), maxReason)]}
 	return a.changeTrust(ctx, meta, func(_ []*catalog.Region, previous identity.List) identity.List {
 		next := previous
 		next.Sequence++
 		next.IssuedAt = time.Now().UTC()
 		gone.At = next.IssuedAt
-		next.Revoked = withRevocations(previous.Revoked, gone)
+		for _, gone.KeyID = range append(slices.Clip(former), key) {
+			next.Revoked = withRevocations(next.Revoked, gone)
+		}
 		return next
 	})
 }
@@ -69,8 +76,16 @@ func (a *Authority) RevokeFor(ctx context.Context, id identity.ID, req *pb.Revok
 	if !a.isKeyOf(req.GetRegion(), req.GetName(), key) {
 		return nil, fmt.Errorf("%w: region %s has no replica %s with that key", enroll.ErrUnknownReplica, req.GetRegion(), req.GetName())
 	}
-	meta := state.Meta{Actor: onBehalf(id, req.GetActor()), From: rpc.Origin(ctx)}
-	if err := a.RevokeKey(ctx, req.GetRegion(), key, req.GetReason(), meta); err != nil {
+	var former []identity.KeyID
+	for i, text := range req.GetFormerKeys() {
+		key, err := identity.ParseKeyID(text)
+		if err != nil || i == state.MaxFormerKeys || key.IsZero() || a.Verifier.List().Lists(key) {
+			return nil, fmt.Errorf("%w: expected at most %d former keys of the replica, found %.80q", enroll.ErrInvalid, state.MaxFormerKeys, text)
+		}
+		former = append(former, key)
+	}
+	meta := state.Meta{Actor: OnBehalf(id, req.GetActor()), From: rpc.Origin(ctx)}
+	if err := a.RevokeKey(ctx, req.GetRegion(), key, req.GetReason(), meta, former...); err != nil {
 		return nil, err
 	}
 	return &pb.RevokeResponse{TrustList: a.Certs.AgreedTrust()}, nil

@@ -2,19 +2,23 @@ package authority
 
 import (
 	"bytes"
+	"crypto/x509"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/identity"
 )
 
-// DesiredList is the trust list that the registry calls for: the intermediates
-// of all regions that are members, and the removed regions revoked for good.
+// DesiredList is the trust list that the registry and the plan call for: the roots, the
+// intermediates of all regions that are members, and those that are tainted or of a removed
+// region revoked for good.
 // What else was revoked before stays revoked, and a region that the registry has
 // no entry of stays listed: it came after the backup that the registry is from.
 // The sequence is one above the previous list's.
-func DesiredList(trustDomain string, previous identity.List, regions []*catalog.Region, now time.Time) identity.List {
+func DesiredList(trustDomain string, previous identity.List, regions []*catalog.Region, plan *rotation.Plan, now time.Time) identity.List {
 	next := identity.List{
 		TrustDomain: trustDomain,
 		Sequence:    previous.Sequence + 1,
@@ -22,23 +26,40 @@ func DesiredList(trustDomain string, previous identity.List, regions []*catalog.
 		Revoked:     slices.Clone(previous.Revoked),
 		IssuedAt:    now.UTC(),
 	}
-	for _, old := range previous.Intermediates {
-		if !slices.ContainsFunc(regions, func(r *catalog.Region) bool { return r.Name == old.Region }) {
-			next.Intermediates = append(next.Intermediates, old)
+	if plan.Version > 0 {
+		next.Roots = nil
+		for _, k := range plan.Roots() {
+			next.Roots = append(next.Roots, k.Certificate)
 		}
+		slices.SortFunc(next.Roots, bytes.Compare)
 	}
+	revoke := func(key identity.KeyID, region, why string) {
+		next.Revoked = withRevocations(next.Revoked, identity.Revocation{KeyID: key, Region: region, Reason: fmt.Sprintf(why, region), At: now.UTC()})
+	}
+	const removed = "region %s was removed"
 	for _, r := range regions {
-		cert, err := identity.ParseCertificate(r.Intermediate)
-		if err != nil {
-			continue // not certified yet
+		switch cert, err := identity.ParseCertificate(r.Intermediate); {
+		case err != nil: // not certified yet
+		case r.Removed:
+			revoke(identity.CertKeyID(cert), r.Name, removed)
+		default:
+			next.Intermediates = append(next.Intermediates, listed(r.Name, cert, plan)...)
 		}
-		id := identity.CertKeyID(cert)
-		if !r.Removed {
-			next.Intermediates = append(next.Intermediates, listed(previous, r, id))
-			continue
-		}
-		next.Revoked = withRevocations(next.Revoked, identity.Revocation{KeyID: id, Region: r.Name, Reason: "region " + r.Name + " was removed", At: now.UTC()})
 	}
+	for _, old := range previous.Intermediates {
+		switch i := slices.IndexFunc(regions, func(r *catalog.Region) bool { return r.Name == old.Region }); {
+		case i < 0:
+			next.Intermediates = append(next.Intermediates, old)
+		case regions[i].Removed:
+			revoke(old.KeyID, old.Region, removed)
+		case !next.Lists(old.KeyID) && plan.IsTainted(old.KeyID):
+			revoke(old.KeyID, old.Region, "the CA of %s was tainted")
+		}
+	}
+	// What was revoked stays out, also where a restored registry has not heard of it.
+	next.Intermediates = slices.DeleteFunc(next.Intermediates, func(in identity.ListedIntermediate) bool {
+		return slices.ContainsFunc(next.Revoked, func(r identity.Revocation) bool { return r.KeyID == in.KeyID && r.Region == in.Region })
+	})
 	return next
 }
 
@@ -68,15 +89,18 @@ func newestList(a, b identity.List) identity.List {
 	return a
 }
 
-// listed is a region's entry. An intermediate keeps the epoch it was signed in,
-// which a recovery of its region does not change.
-func listed(previous identity.List, r *catalog.Region, id identity.KeyID) identity.ListedIntermediate {
-	for _, old := range previous.Intermediates {
-		if old.KeyID == id {
-			return old
-		}
+// listed are a region's entries: those of the plan, or the one of the registry until the plan has the
+// region. All keep the epoch of its founding, which a recovery does not change.
+func listed(region string, registered *x509.Certificate, plan *rotation.Plan) (out []identity.ListedIntermediate) {
+	_, epoch, _ := identity.RegionOf(registered) // a root of ours wrote it
+	line := plan.Region(region)
+	if line == nil || line.Epoch < epoch {
+		return []identity.ListedIntermediate{{Region: region, Epoch: epoch, KeyID: identity.CertKeyID(registered)}}
 	}
-	return identity.ListedIntermediate{Region: r.Name, Epoch: r.Epoch, KeyID: id}
+	for _, k := range line.Listed() {
+		out = append(out, identity.ListedIntermediate{Region: region, Epoch: line.Epoch, KeyID: k.ID})
+	}
+	return out
 }
 
 // sameTrust reports whether two lists say the same, whenever they were issued.

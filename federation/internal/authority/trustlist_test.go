@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/identity"
 )
 
@@ -19,14 +20,14 @@ func TestTheNextTrustListIsBasedOnTheNewestWithAllRevocations(t *testing.T) {
 	asia := identity.ListedIntermediate{Region: "asia-east", Epoch: 1, KeyID: identity.KeyID{9}}
 	restored := identity.List{Sequence: 2, Revoked: revoked(1, 2)}
 	inForce := identity.List{Sequence: 5, Revoked: revoked(2, 3), Intermediates: []identity.ListedIntermediate{asia}}
-	next := DesiredList("test.example", newestList(restored, inForce), nil, time.Now())
+	next := DesiredList("test.example", newestList(restored, inForce), nil, &rotation.Plan{}, time.Now())
 	if next.Sequence != 6 || len(next.Revoked) != 3 {
 		t.Errorf("expected sequence 6 and three revocations, found %d and %v", next.Sequence, next.Revoked)
 	}
 	if !slices.Contains(next.Intermediates, asia) {
 		t.Error("a region that came after the backup is no longer trusted")
 	}
-	gone := DesiredList("test.example", inForce, []*catalog.Region{{Name: "asia-east", Removed: true}}, time.Now())
+	gone := DesiredList("test.example", inForce, []*catalog.Region{{Name: "asia-east", Removed: true}}, &rotation.Plan{}, time.Now())
 	if slices.Contains(gone.Intermediates, asia) {
 		t.Error("a removed region is still trusted")
 	}

@@ -4,12 +4,15 @@ package certificates
 
 import (
 	"context"
+	"crypto"
 	"crypto/x509"
 	"log/slog"
 	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,6 +21,7 @@ import (
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/internal/keystore"
 	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/enroll"
@@ -41,11 +45,16 @@ type Certificates struct {
 	// SharedName is the name by which xDS clients dial any replica; "" if it serves none.
 	SharedName string
 	Renewer    *identity.Renewer
+	Ledger     *Ledger
+
+	learning sync.Mutex // keeps the file of the trust list as new as the verifier
+	plan     atomic.Pointer[rotation.Plan]
+	rekeyed  atomic.Uint64 // see [datadir.Rekeyed.Round]
 }
 
 // Open makes the renewer; a voter whose certificate has expired mints its
 // own now, before anything listens. If it cannot, because its clock is not set yet or the
-// region's authority has expired too, it starts all the same: others refuse it until it can,
+// region's CA has expired too, it starts all the same: others refuse it until it can,
 // and lookups need no certificate.
 func (c *Certificates) Open(metrics prometheus.Registerer) {
 	self := c.Members.Self
@@ -56,7 +65,12 @@ func (c *Certificates) Open(metrics prometheus.Registerer) {
 		DNSNames: names, IPs: ips, Renew: c.renew,
 		Now: time.Now, Jitter: rand.Float64, Logger: c.Log, Metrics: identity.NewRenewerMetrics(metrics),
 	}
-	if c.Source.Valid(time.Now()) || !c.Keystore.HoldsCA() {
+	c.Ledger = OpenLedger(c.Dir.HoldersFile(), c.Log)
+	c.readPlan()
+	if err := c.chooseSigner(); err != nil {
+		c.Log.Warn("the region's CA could not be renewed", "error", err)
+	}
+	if _, signs := c.Signer(); c.Source.Valid(time.Now()) || !signs {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -86,19 +100,23 @@ func withSharedName(names []string, wished ...string) []string {
 }
 
 // renew has a request certified: by the region's authority if it is unsealed
-// here, else by a sibling over mTLS, else, when the certificate has expired, by
+// here, else by a sibling over mTLS, else, when the certificate no longer counts, by
 // a sibling that knows the enrolled key.
 func (c *Certificates) renew(ctx context.Context, request []byte) ([][]byte, error) {
-	if ca, ok := c.Keystore.Signer(); ok {
+	if ca, ok := c.Signer(); ok {
 		return c.Sign(ca, c.Members.Self, request)
 	}
-	if !c.Source.Valid(time.Now()) {
-		return c.renewExpired(ctx)
+	return c.renewElsewhere(ctx, c.Source.Signer(), request)
+}
+
+func (c *Certificates) renewElsewhere(ctx context.Context, key crypto.Signer, request []byte) ([][]byte, error) {
+	if _, err := c.Verifier.VerifyChain(c.Source.Chain(), time.Now()); err != nil {
+		return c.renewExpired(ctx, key)
 	}
 	return c.certifyElsewhere(ctx, request)
 }
 
-func (c *Certificates) renewExpired(ctx context.Context) ([][]byte, error) {
+func (c *Certificates) renewExpired(ctx context.Context, key crypto.Signer) ([][]byte, error) {
 	var addresses []string
 	for _, s := range c.Members.Siblings() {
 		if inner := c.Members.InnerAddress(s.Region, s.Name); inner != "" {
@@ -106,15 +124,11 @@ func (c *Certificates) renewExpired(ctx context.Context) ([][]byte, error) {
 		}
 		addresses = append(addresses, s.PeerAddress)
 	}
-	var pins []identity.KeyID
-	for _, root := range c.Verifier.Roots() {
-		pins = append(pins, identity.CertKeyID(root))
-	}
 	names, ips := c.names()
 	joiner := &enroll.Joiner{Now: time.Now}
 	renewed, err := joiner.Renew(ctx, enroll.RenewRequest{
 		ID:  identity.ReplicaID(c.Members.TrustDomain, c.Members.Self.Region, c.Members.Self.Name),
-		Key: c.Source.Signer(), Pins: pins, DNSNames: names, IPs: ips, Addresses: addresses,
+		Key: key, Pins: identity.KeyIDs(c.Verifier.Roots()), DNSNames: names, IPs: ips, Addresses: addresses,
 	})
 	if err != nil {
 		return nil, err
@@ -132,7 +146,7 @@ func (c *Certificates) ApplyLeafLifetime(ctx context.Context) error {
 		return nil
 	case <-c.Founded:
 	}
-	lifetime := c.LeafLifetime
+	lifetime := c.Plan().Policy.Leaf(c.LeafLifetime)
 	last := validFor(c.Source.Leaf())
 	for last > lifetime+identity.Backdate && wait.For(ctx, time.Second) {
 		if err := c.Renewer.RenewNow(ctx); err != nil {

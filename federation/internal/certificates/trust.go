@@ -2,34 +2,89 @@ package certificates
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/keystore"
+	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/enroll"
+	"github.com/federator/federator/peering/pb"
 )
 
 // LearnTrust takes a signed trust list, from wherever it came: the signature
 // counts, not the bearer.
-func (c *Certificates) LearnTrust(list []byte) {
-	if len(list) == 0 || bytes.Equal(list, c.Verifier.Signed()) {
-		return
+func (c *Certificates) LearnTrust(list []byte) { c.Learn(&pb.SignedTrust{List: list}) }
+
+// Learn does so for a list and a lineage.
+func (c *Certificates) Learn(t *pb.SignedTrust) {
+	c.learning.Lock()
+	defer c.learning.Unlock()
+	list := t.GetList()
+	if bytes.Equal(list, c.Verifier.Signed()) {
+		list = nil
 	}
-	changed, err := c.Verifier.Update(list)
+	changed, err := c.Verifier.Learn(list, t.GetLineage())
 	if err != nil {
-		c.Log.Debug("a trust list was not taken", "error", err)
-		return
+		c.Log.Debug("a trust list or lineage was not taken", "error", err)
 	}
 	if !changed {
 		return
 	}
+	c.readPlan()
 	if err := c.Verifier.SaveList(c.Dir.TrustList()); err != nil {
 		c.Log.Error("the trust list could not be saved; it will be fetched again after a restart", "error", err)
 	}
+}
+
+// LearnAgreed takes what the own Raft has, which is nothing outside the authority region.
+func (c *Certificates) LearnAgreed() {
+	var t pb.SignedTrust
+	c.Region.Read(func(s *state.State) {
+		lineage, _ := s.Secret(keystore.SecretLineage)
+		t.List, _ = s.Trust()
+		t.Lineage = lineage.Blob
+	})
+	c.Learn(&t)
+}
+
+func (c *Certificates) readPlan() {
+	lineage := c.Verifier.Lineage()
+	if lineage.Version == 0 {
+		return
+	}
+	plan, err := rotation.Read(lineage)
+	if err != nil {
+		c.Log.Error("the plan of rotations cannot be read; upgrade this replica", "error", err)
+		return
+	}
+	c.plan.Store(plan)
+	c.Members.Catalog.SetAuthority(plan.Authority)
+}
+
+// Plan returns the newest plan of rotations known here, to read only; an empty one before the first.
+func (c *Certificates) Plan() *rotation.Plan {
+	if p := c.plan.Load(); p != nil {
+		return p
+	}
+	return &rotation.Plan{}
+}
+
+// TrustFor says what this replica has, with what is newer than another's. With nil it adds nothing.
+func (c *Certificates) TrustFor(other *pb.SignedTrust) *pb.SignedTrust {
+	t := &pb.SignedTrust{ListSequence: c.Verifier.List().Sequence, LineageVersion: c.Verifier.Lineage().Version}
+	if other != nil && other.GetListSequence() < t.GetListSequence() {
+		t.List = c.Verifier.Signed()
+	}
+	if other != nil && other.GetLineageVersion() < t.GetLineageVersion() {
+		t.Lineage = c.Verifier.SignedLineage()
+	}
+	return t
 }
 
 // FollowTrust takes every trust list that the authority region publishes; the
@@ -43,7 +98,7 @@ func (c *Certificates) FollowTrust(ctx context.Context) error {
 			return nil
 		case <-watch.Changed():
 			watch.Take()
-			c.Members.Catalog.Records(c.Members.Authority, catalog.RecordTrust, func(rec *catalog.Record) bool {
+			c.Members.Catalog.Records(c.Members.Authority(), catalog.RecordTrust, func(rec *catalog.Record) bool {
 				c.LearnTrust(rec.Trust.List)
 				return true
 			})
@@ -51,36 +106,45 @@ func (c *Certificates) FollowTrust(ctx context.Context) error {
 	}
 }
 
-// AskTrust fetches the trust list from one of a region's replicas.
+// AskTrust exchanges the trust list and the lineage with one of a region's replicas. Neither has to
+// accept the other's certificate.
 func (c *Certificates) AskTrust(ctx context.Context, region string) {
-	pins := identity.Pins{TrustDomain: c.Members.TrustDomain}
-	for _, root := range c.Verifier.Roots() {
-		pins.Roots = append(pins.Roots, identity.CertKeyID(root))
-	}
 	replicas := c.Members.Of(region)
-	if len(replicas) == 0 {
-		return
+	if region == c.Members.Self.Region {
+		replicas = c.Members.Siblings()
 	}
-	one, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	joiner := &enroll.Joiner{Now: time.Now}
-	list, err := joiner.TrustList(one, replicas[rand.IntN(len(replicas))].PeerAddress, region, pins)
-	if err != nil {
-		c.Log.Debug("could not ask for the trust list", "peer", region, "error", err)
-		return
+	if len(replicas) > 0 {
+		c.ExchangeTrust(ctx, replicas[rand.IntN(len(replicas))])
 	}
-	c.LearnTrust(list)
 }
 
-// IsRevoked reports whether the trust list revokes the authority that signed this
-// replica's certificate, as it does when the region is removed.
+// ExchangeTrust is [Certificates.AskTrust] of one replica.
+func (c *Certificates) ExchangeTrust(ctx context.Context, with catalog.Replica) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	joiner, address := &enroll.Joiner{Now: time.Now}, cmp.Or(c.Members.InnerAddress(with.Region, with.Name), with.PeerAddress)
+	list, lineage, err := joiner.Trust(ctx, address, c.Members.TrustDomain, with.Region)
+	if err != nil {
+		c.Log.Debug("could not ask for the trust list", "peer", with.Region, "error", err)
+		return
+	}
+	c.Learn(&pb.SignedTrust{List: list, Lineage: lineage})
+	// The other may not know where this one is: after a restore on a new machine, for example.
+	if !bytes.Equal(list, c.Verifier.Signed()) || !bytes.Equal(lineage, c.Verifier.SignedLineage()) {
+		_, _ = joiner.Report(ctx, address, c.Members.TrustDomain, with.Region, &pb.ReportRequest{Trust: c.TrustFor(&pb.SignedTrust{})}) // older builds refuse it
+	}
+}
+
+// IsRevoked reports whether this replica's region was removed: the trust list revokes something of
+// it, and has no CA of it any more.
 func (c *Certificates) IsRevoked() bool {
 	chain, err := identity.ParseCertificates(c.Source.Chain())
 	if err != nil || len(chain) < 2 {
 		return false
 	}
-	id := identity.CertKeyID(chain[1])
-	return slices.ContainsFunc(c.Verifier.List().Revoked, func(v identity.Revocation) bool { return v.KeyID == id })
+	list := c.Verifier.List()
+	region, epoch, _ := identity.RegionOf(chain[1]) // the source has checked it
+	return !list.ListsRegion(region, epoch) && slices.ContainsFunc(list.Revoked, func(v identity.Revocation) bool { return v.Region == region })
 }
 
 // AgreedTrust is the newest trust list that this replica knows.

@@ -19,7 +19,7 @@ const ForwardedKey = "federator-forwarded"
 func OnLeader[T any](ctx context.Context, g *Region, call func(context.Context, *grpc.ClientConn) (T, error)) (T, error) {
 	var zero T
 	leader, _ := g.Leader()
-	if g.IsLeader() || leader == "" || forwarded(ctx) {
+	if g.IsLeader() || leader == "" || Forwarded(ctx) {
 		return zero, WireError(fmt.Errorf("%w: no replica that can decide is reachable in region %s", enroll.ErrUnavailable, g.members.Self.Region))
 	}
 	for _, s := range g.members.Siblings() {
@@ -35,7 +35,7 @@ func OnLeader[T any](ctx context.Context, g *Region, call func(context.Context, 
 	return zero, WireError(fmt.Errorf("%w: the leader %s is not known", enroll.ErrUnavailable, leader))
 }
 
-// forwarded reports whether the call being answered was passed on by a sibling.
-func forwarded(ctx context.Context) bool {
+// Forwarded reports whether the call being answered was passed on by a sibling.
+func Forwarded(ctx context.Context) bool {
 	return len(metadata.ValueFromIncomingContext(ctx, ForwardedKey)) > 0
 }

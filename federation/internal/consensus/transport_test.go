@@ -16,7 +16,7 @@ func TestTheAddressOfAReplicaThatIsGoneIsKnownUntilAnotherTakesItsNameOrAddress(
 	if err := c.Reset(catalog.Snapshot{Region: "us-west", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	g := &Region{members: &membership.Members{Self: own, Authority: "us-west", Catalog: c}, reached: map[string]string{
+	g := &Region{members: &membership.Members{Self: own, Catalog: c}, reached: map[string]string{
 		"b.emptied": "127.0.0.1:9", "gone.disk": b.PeerAddress, "left.disk": "127.0.0.1:3",
 	}}
 	for id, want := range map[string]string{

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/keystore"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/fileaccess"
 )
@@ -52,6 +53,15 @@ func (d Dir) Imports() string      { return d.Path("imports.db") }
 func (d Dir) TrustList() string    { return d.Path("identity", "trust.list") }
 func (d Dir) SealedCA() string     { return d.Path("identity", "intermediate.sealed") }
 func (d Dir) SealedRing() string   { return d.Path("identity", "keyring.sealed") }
+
+// SealedFiles names the copy of each secret that has one.
+func (d Dir) SealedFiles() map[string]string {
+	return map[string]string{keystore.SecretIntermediate: d.SealedCA(), keystore.SecretKeyring: d.SealedRing(), keystore.SecretRoot: d.Path("identity", "root.sealed")}
+}
+
+// HoldersFile has the certificates that the region has handed out. It is missing where they are not
+// known: after an upgrade from a build that did not note them, and after a restore.
+func (d Dir) HoldersFile() string { return d.Path("identity", "holders.json") }
 
 // FoundationFile records which federation the replica belongs to, for a start without a
 // leader.

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"crypto"
 	"encoding/json"
 	"errors"
@@ -43,7 +44,7 @@ type Founding struct {
 
 // Settle writes what a new replica starts from; the card comes last, because its
 // presence says that the rest is complete.
-func (d Dir) Settle(card Card, f *Founding, trustList, sealedRing []byte) error {
+func (d Dir) Settle(card Card, f *Founding, trustList, lineage, sealedRing []byte) error {
 	verifier := identity.NewVerifier(card.TrustDomain)
 	if list, err := identity.ReadList(trustList); err == nil {
 		roots, err := identity.ParseCertificates(list.Roots)
@@ -52,11 +53,19 @@ func (d Dir) Settle(card Card, f *Founding, trustList, sealedRing []byte) error 
 		}
 		verifier = identity.NewVerifier(card.TrustDomain, roots...)
 	}
-	if _, err := verifier.Update(trustList); err != nil {
-		return err
+	if _, err := verifier.Learn(trustList, lineage); verifier.Signed() == nil {
+		return cmp.Or(err, identity.ErrNoList)
 	}
 	if err := verifier.SaveList(d.TrustList()); err != nil {
 		return err
+	}
+	if err := d.foundNothing(); err != nil {
+		return err
+	}
+	if f == nil || !f.Restored {
+		if err := WriteFile(d.HoldersFile(), []byte("[]\n")); err != nil {
+			return err
+		}
 	}
 	if f != nil {
 		b, err := json.MarshalIndent(f, "", "  ")
@@ -68,16 +77,14 @@ func (d Dir) Settle(card Card, f *Founding, trustList, sealedRing []byte) error 
 		}
 		for _, s := range f.Secrets.Secrets {
 			switch s.Name {
-			case keystore.SecretIntermediate:
-				if err := WriteFile(d.SealedCA(), s.Blob); err != nil {
+			case keystore.SecretIntermediate, keystore.SecretRoot:
+				if err := WriteFile(d.SealedFiles()[s.Name], s.Blob); err != nil {
 					return err
 				}
 			case keystore.SecretKeyring:
 				sealedRing = s.Blob
 			}
 		}
-	} else if err := d.foundNothing(); err != nil {
-		return err
 	}
 	if err := WriteFile(d.SealedRing(), sealedRing); err != nil {
 		return err
@@ -150,8 +157,10 @@ func (d Dir) RemoveFounding() error {
 // foundNothing removes what an earlier init or join that was cut short wrote to found a
 // region with.
 func (d Dir) foundNothing() error {
-	if err := os.Remove(d.SealedCA()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	for _, file := range d.SealedFiles() {
+		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	return d.RemoveFounding()
 }

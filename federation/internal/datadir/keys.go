@@ -3,10 +3,12 @@ package datadir
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -44,6 +46,42 @@ func (d Dir) Keys() (Keys, error) {
 		return Keys{}, fmt.Errorf("%s: %w", d.sealKey(), err)
 	}
 	return Keys{source, seal}, nil
+}
+
+// Rekeyed is what a replica notes when it replaces its key. The card may have a former one.
+type Rekeyed struct {
+	// Round is the last order to do so that it has followed.
+	Round uint64 `json:"round"`
+	// Keys are the one before and the one after, and Recipient says whose they are.
+	Keys      []identity.KeyID `json:"keys,omitempty"`
+	Recipient string           `json:"recipient"`
+}
+
+// RekeyedFile holds what [Dir.Rekeyed] returns.
+func (d Dir) RekeyedFile() string { return d.Path("identity", "rekeyed.json") }
+
+// Rekeyed returns false if nothing was noted yet.
+func (d Dir) Rekeyed() (r Rekeyed, ok bool) {
+	b, err := os.ReadFile(d.RekeyedFile())
+	ok = err == nil && json.Unmarshal(b, &r) == nil
+	return r, ok
+}
+
+// FollowKey gives a replica its present key, if it has replaced the one in its card.
+func (d Dir) FollowKey(r *catalog.Replica) error {
+	noted, ok := d.Rekeyed()
+	if !ok || noted.Recipient != r.Recipient || len(noted.Keys) == 0 {
+		return nil
+	}
+	source, err := identity.OpenSource(d.IdentityDir())
+	if err != nil {
+		return err
+	}
+	spki, err := source.SPKI()
+	if slices.Contains(noted.Keys, identity.SPKIKeyID(spki)) {
+		r.PublicKey = spki
+	}
+	return err
 }
 
 // DiskIDFile holds what [Dir.DiskID] returns.

@@ -21,14 +21,11 @@ func (k *Store) Export() (keys Backup, err error) {
 	if k.intermediate == nil {
 		return keys, errors.New("this replica does not hold the region's certificate authority; take the backup on a voter, see federator status")
 	}
-	keys.Keyring = k.keyring
-	keys.Intermediate = CA{Certificate: k.intermediate.Certificate.Raw, Root: k.intermediate.Root.Raw}
-	if keys.Intermediate.Key, err = k.intermediate.MarshalKey(); err != nil || k.root == nil {
-		return keys, err
+	keys.Keyring, keys.Intermediate = k.keyring, k.cas[SecretIntermediate]
+	if root, ok := k.cas[SecretRoot]; ok {
+		keys.Root = &root
 	}
-	keys.Root = &CA{Certificate: k.root.Certificate.Raw, Recovery: k.recovery}
-	keys.Root.Key, err = k.root.MarshalKey()
-	return keys, err
+	return keys, nil
 }
 
 // Seal seals the keys for those who are to open the backup.
@@ -51,7 +48,9 @@ func (k Backup) Secrets(ca *identity.Intermediate, recipient string) (*state.Put
 		return secrets, err
 	}
 	holders := []string{recipient, k.Root.Recovery}
-	blob, err := sealCA(*k.Root, holders)
+	root := *k.Root
+	root.Generation = 0 // it gets a new one
+	blob, err := SealCA(root, holders)
 	if err != nil {
 		return nil, err
 	}

@@ -9,12 +9,12 @@ import (
 )
 
 // FirstIntermediate makes the authority of the first region.
-func FirstIntermediate(root *identity.Root, region string, now time.Time) (*identity.Intermediate, error) {
+func FirstIntermediate(root *identity.Root, region string, ttl time.Duration, now time.Time) (*identity.Intermediate, error) {
 	key, err := identity.NewKey()
 	if err != nil {
 		return nil, err
 	}
-	cert, err := root.SignIntermediate(region, 1, key.Public(), now)
+	cert, err := root.SignIntermediateFor(region, 1, key.Public(), ttl, now)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func First(root *identity.Root, ca *identity.Intermediate, recipient, recovery s
 	if err != nil {
 		return nil, err
 	}
-	sealedRoot, err := sealCA(CA{Certificate: root.Certificate.Raw, Key: rootKey, Recovery: recovery}, []string{recipient, recovery})
+	sealedRoot, err := SealCA(CA{Certificate: root.Certificate.Raw, Key: rootKey, Recovery: recovery}, []string{recipient, recovery})
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func ForRegion(ca *identity.Intermediate, recipient string, sealedRing []byte) (
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := sealCA(CA{Certificate: ca.Certificate.Raw, Root: ca.Root.Raw, Key: key}, []string{recipient})
+	sealed, err := SealCA(CA{Certificate: ca.Certificate.Raw, Root: ca.Root.Raw, Key: key, Holders: []string{recipient}}, []string{recipient})
 	if err != nil {
 		return nil, err
 	}

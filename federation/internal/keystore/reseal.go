@@ -16,8 +16,8 @@ func (k *Store) Recipients(name string, holders, everyone []string) []string {
 	case SecretKeyring:
 		return everyone
 	case SecretRoot:
-		if k.recovery != "" {
-			return append(slices.Clone(holders), k.recovery)
+		if recovery := k.cas[name].Recovery; recovery != "" {
+			return append(slices.Clone(holders), recovery)
 		}
 	}
 	return holders
@@ -34,20 +34,24 @@ func (k *Store) SealFor(s state.Secret, recipients []string) ([]byte, error) {
 		return nil, nil
 	case len(recipients) == 0:
 		return nil, errors.New("nobody is left to seal the region's secrets to")
-	case name == SecretIntermediate && k.intermediate != nil:
-		key, err := k.intermediate.MarshalKey()
-		if err != nil {
-			return nil, err
-		}
-		return sealCA(CA{Certificate: k.intermediate.Certificate.Raw, Root: k.intermediate.Root.Raw, Key: key}, recipients)
-	case name == SecretRoot && k.root != nil:
-		key, err := k.root.MarshalKey()
-		if err != nil {
-			return nil, err
-		}
-		return sealCA(CA{Certificate: k.root.Certificate.Raw, Key: key, Recovery: k.recovery}, recipients)
+	case k.cas[name].Key != nil:
+		write, err := k.cas[name].Write(name, s.Generation, recipients)
+		return write.Blob, err
 	case name == SecretKeyring && len(k.keyring.Keys) > 0:
 		return SealKeyring(k.keyring, recipients)
 	}
 	return nil, nil
+}
+
+// Rewind takes the copy on disk for the generation that the region has, if it is ahead of that, and
+// reports whether it was. That happens when a backup is restored beside the files of a replica.
+// The caller must know that s is the region's newest.
+func (k *Store) Rewind(s state.Secret) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.cas[s.Name].Generation <= s.Generation {
+		return false
+	}
+	k.generations[s.Name] = s.Generation
+	return true
 }

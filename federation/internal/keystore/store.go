@@ -3,6 +3,7 @@
 package keystore
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,6 +26,11 @@ const (
 	SecretRoot = "ca/root"
 	// SecretKeyring holds the gossip keys, sealed to every replica of the region.
 	SecretKeyring = "gossip/keyring"
+	// SecretSpare and a key id name a spare root, sealed to the recovery key alone.
+	SecretSpare = "ca/spare/"
+	// SecretLineage is the authority region's signed lineage. It is public, and among the secrets so
+	// that one command changes it together with the root, and older builds carry it unread.
+	SecretLineage = "ca/lineage"
 )
 
 // CA is the plaintext of a sealed certificate authority.
@@ -35,6 +41,14 @@ type CA struct {
 	Key  []byte `json:"key"`
 	// Recovery is the recipient of the recovery key; in the root's secret only.
 	Recovery string `json:"recovery,omitempty"`
+	// Next is the key that is to follow, and Round the round of the rotation that it was made for.
+	Next  []byte `json:"next,omitempty"`
+	Round uint64 `json:"round,omitempty"`
+	// Holders are the recipients that could ever open a CA of the region; nil if that is not known.
+	Holders []string `json:"holders,omitempty"`
+	// Generation is that of the secret. While Raft replays its log, it keeps former keys from
+	// replacing the copy on disk.
+	Generation uint64 `json:"generation,omitempty"`
 }
 
 // Keyring is the plaintext of the sealed gossip keyring.
@@ -43,49 +57,57 @@ type Keyring struct {
 	Version uint64 `json:"version"`
 	// Keys has the primary first.
 	Keys [][]byte `json:"keys"`
-	// Stage is what a rotation waits for; see KeepKeyring in package rotation.
+	// Stage is what a rotation waits for; see KeepKeyring in package rotator.
 	Stage Stage `json:"stage,omitempty"`
 	// Without names regions that an operator said not to wait for.
 	Without []string `json:"without,omitempty"`
 }
 
-// Store holds what this replica could unseal: in memory, and nowhere else. Only
-// the sealed form of the region's CA is kept beside it on disk, so that a voter
-// whose certificate expired while it slept can mint its own before it listens.
+// Store holds what this replica could unseal: in memory, and nowhere else. The sealed forms are
+// kept on disk, so that a voter whose certificates expired while it slept can mint new ones
+// before it listens.
 type Store struct {
-	key  *identity.SealKey
-	file string // of the sealed intermediate
-	Ring *gossip.Keyring
+	key   *identity.SealKey
+	files map[string]string // by secret
+	Ring  *gossip.Keyring
 
 	mu           sync.Mutex
 	generations  map[string]uint64 // that were opened, or are not for this replica
-	intermediate *identity.Intermediate
-	unsaved      []byte // the sealed intermediate, while the copy on disk is another
-	root         *identity.Root
-	recovery     string // recipient of the root's recovery key
-	keyring      Keyring
-	keyringFrom  uint64 // the generation that the keyring was opened from
+	unsaved      map[string][]byte // sealed, while the copy on disk is another
 	locked       map[string]error
+	cas          map[string]CA // as they are sealed
+	intermediate *identity.Intermediate
+	root         *identity.Root
+	keyring      Keyring
+	keyringFrom  uint64  // the generation that the keyring was opened from
+	savedKeyring Keyring // on disk at the start
 }
 
-// New returns a store that opens secrets with the key, keeps the sealed CA in the file, and
-// gives the gossip keys to the ring.
-func New(key *identity.SealKey, file string, ring *gossip.Keyring) *Store {
-	return &Store{key: key, file: file, Ring: ring, generations: map[string]uint64{}, locked: map[string]error{}}
+// New returns a store that opens secrets with the key, keeps them sealed in the files, and gives
+// the gossip keys to the ring.
+func New(key *identity.SealKey, files map[string]string, ring *gossip.Keyring) *Store {
+	return &Store{key: key, files: files, Ring: ring, generations: map[string]uint64{}, unsaved: map[string][]byte{}, locked: map[string]error{}, cas: map[string]CA{}}
 }
 
-// OpenFile unseals the copy on disk, if there is one.
-func (k *Store) OpenFile() error {
-	blob, err := os.ReadFile(k.file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
+// OpenFiles unseals the copies on disk.
+func (k *Store) OpenFiles() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.openIntermediate(blob)
+	var errs []error
+	for name, file := range k.files {
+		blob, err := os.ReadFile(file)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			continue
+		case err == nil && name == SecretKeyring:
+			k.savedKeyring, err = OpenKeyring(blob, k.key)
+		case err == nil:
+			err = k.openCA(name, blob)
+			k.generations[name] = k.cas[name].Generation
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }
 
 // Refresh unseals what is new among the region's secrets, and tries again what
@@ -96,7 +118,7 @@ func (k *Store) Refresh(secrets []state.Secret) error {
 	defer k.mu.Unlock()
 	var errs []error
 	for _, s := range secrets {
-		if s.Generation <= k.generations[s.Name] {
+		if _, ours := k.files[s.Name]; !ours || s.Generation <= k.generations[s.Name] {
 			continue // or somebody read it before another refresh
 		}
 		err := k.open(s)
@@ -106,50 +128,34 @@ func (k *Store) Refresh(secrets []state.Secret) error {
 			continue
 		}
 		k.generations[s.Name] = s.Generation
+		_ = k.save() // it is open whether the disk has room or not; Save tries again
 	}
 	return errors.Join(errs...)
 }
 
 func (k *Store) open(s state.Secret) error {
-	switch s.Name {
-	case SecretIntermediate:
-		return k.adoptIntermediate(s)
-	case SecretRoot:
-		return k.openRoot(s.Blob)
-	case SecretKeyring:
+	switch {
+	case s.Name == SecretKeyring:
 		return k.openKeyring(s)
+	case !slices.Contains(s.Recipients, k.key.Recipient()):
+		return cmp.Or(k.drop(s.Name), identity.ErrNotRecipient)
 	}
-	return nil
-}
-
-// adoptIntermediate unseals the region's CA, or drops it when this replica is no
-// longer among its holders.
-func (k *Store) adoptIntermediate(s state.Secret) error {
-	if !slices.Contains(s.Recipients, k.key.Recipient()) {
-		k.intermediate, k.unsaved = nil, nil
-		if err := os.Remove(k.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return identity.ErrNotRecipient
-	}
-	if err := k.openIntermediate(s.Blob); err != nil {
-		return err
-	}
-	k.unsaved = s.Blob
-	_ = k.save() // it is open whether the disk has room or not; Save tries again
-	return nil
-}
-
-// save writes the sealed intermediate to disk, if that has another one.
-func (k *Store) save() error {
-	if k.unsaved == nil {
-		return nil
-	}
-	err := identity.WriteFile(k.file, k.unsaved, 0o600)
+	err := k.openCA(s.Name, s.Blob)
 	if err == nil {
-		k.unsaved = nil
+		k.unsaved[s.Name] = s.Blob
 	}
 	return err
+}
+
+// save writes to disk what is another there.
+func (k *Store) save() error {
+	for name, blob := range k.unsaved {
+		if err := identity.WriteFile(k.files[name], blob, 0o600); err != nil {
+			return err
+		}
+		delete(k.unsaved, name)
+	}
+	return nil
 }
 
 // Save tries again to write to disk what found no room there.
@@ -159,53 +165,21 @@ func (k *Store) Save() error {
 	return k.save()
 }
 
-func (k *Store) openIntermediate(blob []byte) error {
-	ca, err := unsealCA(blob, k.key)
-	if err != nil {
-		return err
-	}
-	k.intermediate, err = identity.OpenIntermediate(ca.Certificate, ca.Root, ca.Key)
-	return err
-}
-
-func (k *Store) openRoot(blob []byte) error {
-	ca, err := unsealCA(blob, k.key)
-	if err != nil {
-		k.root = nil
-		return err
-	}
-	k.recovery = ca.Recovery
-	k.root, err = identity.OpenRoot(ca.Certificate, ca.Key)
-	return err
-}
-
 func (k *Store) openKeyring(s state.Secret) error {
 	ring, err := OpenKeyring(s.Blob, k.key)
 	if err != nil {
 		return err
+	}
+	if ring.Version < k.savedKeyring.Version { // the log is being replayed, or is that of a backup
+		ring = k.savedKeyring
+	} else {
+		k.unsaved[s.Name] = s.Blob
 	}
 	if err := k.Ring.Replace(ring.Keys[0], ring.Keys[1:]...); err != nil {
 		return err
 	}
 	k.keyring, k.keyringFrom = ring, s.Generation
 	return nil
-}
-
-// Signer returns the region's CA, if this replica holds it.
-func (k *Store) Signer() (*identity.Intermediate, bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.intermediate, k.intermediate != nil
-}
-
-// HoldsCA reports whether this replica holds the region's CA.
-func (k *Store) HoldsCA() bool { _, ok := k.Signer(); return ok }
-
-// Root returns the trust domain's root, if this replica holds it.
-func (k *Store) Root() (*identity.Root, bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.root, k.root != nil
 }
 
 // Keyring returns the gossip keyring.
@@ -229,7 +203,8 @@ func (k *Store) Locked(name string) error {
 	return k.locked[name]
 }
 
-func sealCA(ca CA, recipients []string) ([]byte, error) { return sealJSON(ca, recipients) }
+// SealCA seals a certificate authority.
+func SealCA(ca CA, recipients []string) ([]byte, error) { return sealJSON(ca, recipients) }
 
 // SealKeyring seals the gossip keys to the recipients, and OpenKeyring opens them.
 func SealKeyring(ring Keyring, recipients []string) ([]byte, error) {

@@ -31,7 +31,7 @@ func newTestStore(t *testing.T, file string) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(key, file, ring)
+	return New(key, map[string]string{SecretIntermediate: file, SecretKeyring: filepath.Join(t.TempDir(), "ring")}, ring)
 }
 
 func TestASecretThatCouldNotBeKeptIsTriedAgain(t *testing.T) {
@@ -41,7 +41,7 @@ func TestASecretThatCouldNotBeKeptIsTriedAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ca, err := FirstIntermediate(root, "us-west", time.Now())
+	ca, err := FirstIntermediate(root, "us-west", time.Hour, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestASecretThatCouldNotBeKeptIsTriedAgain(t *testing.T) {
 	if err := errors.Join(os.Mkdir(dir, 0o700), v.Save()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(v.file); err != nil {
+	if _, err := os.Stat(v.files[SecretIntermediate]); err != nil {
 		t.Fatalf("expected the sealed authority on disk: %v", err)
 	}
 }

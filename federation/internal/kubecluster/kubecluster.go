@@ -128,8 +128,8 @@ func Open(c Config) (*Cluster, error) {
 }
 
 // OpenSigner prepares the signer of the cluster's pod certificates, before [Cluster.Run].
-func (k *Cluster) OpenSigner(ca podsigner.CA, trust *identity.Verifier) (err error) {
-	k.Signer, err = podsigner.New(podsigner.Config{Cluster: k.access, CA: ca, Trust: trust, First: k.Writer.Leading, Log: k.Log, Metrics: k.Metrics})
+func (k *Cluster) OpenSigner(ca podsigner.CA, trust *identity.Verifier, denied func(actor, origin, call, reason string)) (err error) {
+	k.Signer, err = podsigner.New(podsigner.Config{Cluster: k.access, CA: ca, Trust: trust, Denied: denied, First: k.Writer.Leading, Log: k.Log, Metrics: k.Metrics})
 	return err
 }
 

@@ -20,7 +20,6 @@ const SiblingName = "NAME"
 type Members struct {
 	Self        catalog.Replica
 	TrustDomain string
-	Authority   string            // the region that owns the registry
 	Seeds       []catalog.Replica // known when this replica joined
 	Nearby      string            // where siblings of the own cluster are reached besides, with [SiblingName] for theirs
 	Catalog     *catalog.Catalog
@@ -45,6 +44,9 @@ const (
 	maxCallers = 4096
 )
 
+// Authority is the region that owns the registry.
+func (m *Members) Authority() string { return m.Catalog.Authority() }
+
 // Of returns the known replicas of a region, or the seeds of the join
 // while nothing else is known.
 func (m *Members) Of(region string) []catalog.Replica {
@@ -54,7 +56,7 @@ func (m *Members) Of(region string) []catalog.Replica {
 		return true
 	})
 	held := m.Catalog.Version(region).Epoch
-	m.Catalog.Records(m.Authority, catalog.RecordRegion, func(rec *catalog.Record) bool {
+	m.Catalog.Records(m.Authority(), catalog.RecordRegion, func(rec *catalog.Record) bool {
 		if r := rec.Region; r.Name == region && r.Seed != nil && !r.Removed && (len(out) == 0 || r.Epoch > held) {
 			out = append(out, *r.Seed) // founded, or restored elsewhere, since
 		}
@@ -110,7 +112,7 @@ func (m *Members) Siblings() []catalog.Replica {
 // region publishes them.
 func (m *Members) Registry() []*catalog.Region {
 	var out []*catalog.Region
-	m.Catalog.Records(m.Authority, catalog.RecordRegion, func(rec *catalog.Record) bool {
+	m.Catalog.Records(m.Authority(), catalog.RecordRegion, func(rec *catalog.Record) bool {
 		out = append(out, rec.Region)
 		return true
 	})
@@ -119,14 +121,14 @@ func (m *Members) Registry() []*catalog.Region {
 
 // Others returns the names of the other regions that are members.
 func (m *Members) Others() []string {
-	names := map[string]bool{m.Authority: true}
+	names := map[string]bool{m.Authority(): true}
 	for _, seed := range m.Seeds {
 		names[seed.Region] = true
 	}
 	for _, name := range m.Catalog.Known() {
 		names[name] = true
 	}
-	m.Catalog.Records(m.Authority, catalog.RecordRegion, func(rec *catalog.Record) bool {
+	m.Catalog.Records(m.Authority(), catalog.RecordRegion, func(rec *catalog.Record) bool {
 		if rec.Region.Removed {
 			delete(names, rec.Region.Name)
 		} else {

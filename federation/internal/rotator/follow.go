@@ -1,16 +1,13 @@
-package rotation
+package rotator
 
 import (
 	"context"
 	"time"
-
-	"github.com/federator/federator/federation/internal/datadir"
-	"github.com/federator/federator/federation/internal/keystore"
 )
 
-// FollowSecrets unseals what changes among the region's secrets, and keeps the
-// gossip keys at hand for the next start.
-func (r *Rotation) FollowSecrets(ctx context.Context) error {
+// FollowSecrets unseals what changes among the region's secrets, and keeps them
+// at hand for the next start.
+func (r *Rotator) FollowSecrets(ctx context.Context) error {
 	select { // a founder's own secrets are written first
 	case <-ctx.Done():
 		return nil
@@ -18,7 +15,6 @@ func (r *Rotation) FollowSecrets(ctx context.Context) error {
 	}
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
-	saved := uint64(0)
 	warned := map[string]time.Time{}
 	warn := func(message string, err error) { // not five times a second
 		if now := time.Now(); now.Sub(warned[message]) > time.Minute {
@@ -37,15 +33,12 @@ func (r *Rotation) FollowSecrets(ctx context.Context) error {
 			warn("a secret of the region could not be unsealed", err)
 		}
 		if err := r.Keystore.Save(); err != nil {
-			warn("the region's certificate authority is open, and could not be saved for the next start", err)
+			warn("a secret of the region is open, and could not be saved for the next start", err)
 		}
-		for _, s := range secrets {
-			if s.Name == keystore.SecretKeyring && s.Generation != saved && r.Keystore.Locked(s.Name) == nil {
-				if err := datadir.WriteFile(r.Dir.SealedRing(), s.Blob); err != nil {
-					warn("the gossip keys could not be saved", err)
-					continue
-				}
-				saved = s.Generation
+		r.Certs.LearnAgreed()
+		if plan := r.Certs.Plan(); plan.Version > 0 && plan.Authority != r.Members.Self.Region {
+			if err := r.Keystore.DropRoot(); err != nil {
+				warn("the root of a former authority region could not be deleted", err)
 			}
 		}
 	}

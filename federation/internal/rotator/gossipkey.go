@@ -1,4 +1,4 @@
-package rotation
+package rotator
 
 import (
 	"context"
@@ -16,34 +16,74 @@ import (
 
 	"github.com/federator/federator/federation/internal/keystore"
 	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/pb"
 )
 
 // keyringGrace is how long after a region's Raft has a keyring all of its
-// replicas have unsealed it.
+// replicas have unsealed it. It is for builds whose replicas acknowledge nothing.
 const keyringGrace = 5 * time.Second
 
 // KeepKeyring follows the authority region's gossip keys, or, in the authority
 // region, takes a rotation to its next stage when every region has the present one.
-func (r *Rotation) KeepKeyring(ctx context.Context) error {
+func (r *Rotator) KeepKeyring(ctx context.Context) error {
 	own, generation := r.Keystore.KeyringOf()
 	if own.Version == 0 {
 		return nil // not unsealed yet
 	}
-	if r.Members.Authority != r.Members.Self.Region {
-		return r.followKeyring(ctx, own, generation)
+	if r.Members.Authority() != r.Members.Self.Region {
+		return r.followKeyring(ctx, r.Members.Authority(), own, generation)
+	}
+	w := r.world(r.Certs.Plan(), time.Now())
+	for _, m := range w.Members { // this region may be from a backup, or have just taken over
+		if m.Name != r.Members.Self.Region && m.Report != nil && slices.ContainsFunc(m.Report.Acks, func(a rotation.Ack) bool { return a.Keyring > own.Version }) {
+			return r.followKeyring(ctx, m.Name, own, generation)
+		}
 	}
 	if own.Stage == keystore.Settled {
 		return nil
 	}
-	if waiting := r.Laggards(ctx, own); len(waiting) > 0 {
-		return fmt.Errorf("regions %v do not hold version %d of the gossip keys yet; to go on without one: federator keyring rotate --without REGION", waiting, own.Version)
+	line := &rotation.Line{Level: rotation.Gossip, Without: own.Without, Keys: []rotation.Key{{Phase: rotation.Old}, {Phase: rotation.Active}}}
+	if own.Stage == keystore.Installing {
+		line.Keys = []rotation.Key{{Phase: rotation.Active}, {Phase: rotation.Published}}
 	}
-	if !r.spread.since(own.Version, time.Now(), keyringGrace) {
+	step, waits := rotation.Advance(line, r.lacking(ctx, w, line, own))
+	r.mu.Lock()
+	r.gossipWaits = waits
+	r.mu.Unlock()
+	if step == nil {
 		return nil
 	}
 	return r.PutKeyring(ctx, own.Next(), generation)
+}
+
+// lacking is the [rotation.Gate] of the gossip key: both steps wait for those who lack the keyring.
+type lacking []rotation.Wait
+
+func (l lacking) Unaware(*rotation.Line, *rotation.Key) []rotation.Wait { return l }
+func (l lacking) Relying(*rotation.Line, *rotation.Key) []rotation.Wait { return l }
+
+func (r *Rotator) lacking(ctx context.Context, w rotation.World, line *rotation.Line, own keystore.Keyring) (waits lacking) {
+	var mute []string // regions that hold the keyring, and whose replicas cannot say so
+	laggards := r.Laggards(ctx, own)
+	for _, m := range w.Members {
+		switch {
+		case w.Plan.Version > 0 && len(m.Outdated) == 0:
+			waits = append(waits, m.Lagging(line, func(a rotation.Ack) bool { return a.Keyring < own.Version })...)
+		case slices.Contains(laggards, m.Name):
+			waits = append(waits, rotation.Wait{Region: m.Name, Why: rotation.Behind})
+		default:
+			mute = append(mute, m.Name)
+		}
+	}
+	if len(waits) == 0 && len(mute) > 0 && !r.spread.since(own.Version, time.Now(), keyringGrace) {
+		waits = lacking{{Region: mute[0], Why: rotation.Behind}}
+	}
+	for i := range waits {
+		waits[i].Level = rotation.Gossip
+	}
+	return waits
 }
 
 // spreadKeyring notes since when every region has held a version of the keyring.
@@ -60,21 +100,21 @@ func (s *spreadKeyring) since(version uint64, now time.Time, grace time.Duration
 	return now.Sub(s.at) >= grace
 }
 
-// followKeyring takes over a newer keyring of the authority region.
-func (r *Rotation) followKeyring(ctx context.Context, own keystore.Keyring, generation uint64) error {
-	answer, err := r.askKeyring(ctx, r.Members.Authority)
+// followKeyring takes over a newer keyring of a region.
+func (r *Rotator) followKeyring(ctx context.Context, region string, own keystore.Keyring, generation uint64) error {
+	answer, err := r.askKeyring(ctx, region)
 	if err != nil || answer.GetVersion() <= own.Version {
 		return nil //nolint:nilerr // an unreachable authority is reported as its region's state
 	}
 	ring, err := keystore.OpenKeyring(answer.GetSealedKeyring(), r.Seal)
 	if err != nil {
-		return fmt.Errorf("gossip keys of the authority region: %w", err)
+		return fmt.Errorf("gossip keys of region %s: %w", region, err)
 	}
 	return r.PutKeyring(ctx, ring, generation)
 }
 
 // askKeyring has a region seal the keyring that it holds to this replica.
-func (r *Rotation) askKeyring(ctx context.Context, region string) (*pb.GetKeyringResponse, error) {
+func (r *Rotator) askKeyring(ctx context.Context, region string) (*pb.GetKeyringResponse, error) {
 	me := r.Members.Self.Recipient
 	return membership.Ask(ctx, r.Peers, r.Members.Of(region), time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.GetKeyringResponse, error) {
 		return pb.NewFederationClient(c).GetKeyring(ctx, &pb.GetKeyringRequest{Recipients: []string{me}})
@@ -83,7 +123,7 @@ func (r *Rotation) askKeyring(ctx context.Context, region string) (*pb.GetKeyrin
 
 // Laggards are the regions that do not hold the keyring yet. All are asked at
 // once: a dead replica costs its region a second, and the others nothing.
-func (r *Rotation) Laggards(ctx context.Context, own keystore.Keyring) []string {
+func (r *Rotator) Laggards(ctx context.Context, own keystore.Keyring) []string {
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	lag := map[string]bool{}
@@ -106,7 +146,7 @@ func (r *Rotation) Laggards(ctx context.Context, own keystore.Keyring) []string 
 
 // PutKeyring seals a keyring to every replica of the region and writes it, in
 // place of the generation that it was made from.
-func (r *Rotation) PutKeyring(ctx context.Context, ring keystore.Keyring, expect uint64) error {
+func (r *Rotator) PutKeyring(ctx context.Context, ring keystore.Keyring, expect uint64) error {
 	var recipients []string
 	for _, replica := range r.Region.Replicas() {
 		recipients = append(recipients, replica.Recipient)
@@ -123,9 +163,9 @@ func (r *Rotation) PutKeyring(ctx context.Context, ring keystore.Keyring, expect
 
 // RotateKeyring begins a rotation of the gossip key, or lets one that is under
 // way go on without some regions.
-func (r *Rotation) RotateKeyring(ctx context.Context, without []string) error {
-	if r.Members.Authority != r.Members.Self.Region {
-		return fmt.Errorf("the gossip key is rotated from the authority region: run this on a replica of %s", r.Members.Authority)
+func (r *Rotator) RotateKeyring(ctx context.Context, without []string) error {
+	if r.Members.Authority() != r.Members.Self.Region {
+		return fmt.Errorf("the gossip key is rotated from the authority region: run this on a replica of %s", r.Members.Authority())
 	}
 	own, generation := r.Keystore.KeyringOf()
 	switch {
@@ -143,16 +183,21 @@ func (r *Rotation) RotateKeyring(ctx context.Context, without []string) error {
 
 // KeyringStatus returns the keyring's version, its keys, the primary first, and
 // what a rotation waits for.
-func (r *Rotation) KeyringStatus(ctx context.Context) (version uint64, keys [][]byte, waitingFor []string) {
+func (r *Rotator) KeyringStatus(ctx context.Context) (version uint64, keys [][]byte, waitingFor []string) {
 	own := r.Keystore.Keyring()
-	if own.Stage != keystore.Settled && r.Members.Authority == r.Members.Self.Region {
+	if own.Stage != keystore.Settled && r.Members.Authority() == r.Members.Self.Region {
 		waitingFor = r.Laggards(ctx, own)
 	}
-	return own.Version, own.Keys, waitingFor
+	for _, w := range r.progress.Load().GetWaits() {
+		if own.Stage != keystore.Settled && w.GetLevel() == string(rotation.Gossip) {
+			waitingFor = append(waitingFor, w.GetRegion())
+		}
+	}
+	return own.Version, own.Keys, slices.Compact(slices.Sorted(slices.Values(waitingFor)))
 }
 
 // SealFor seals the gossip keys to replicas of another region.
-func (r *Rotation) SealFor(req *pb.GetKeyringRequest) (*pb.GetKeyringResponse, error) {
+func (r *Rotator) SealFor(req *pb.GetKeyringRequest) (*pb.GetKeyringResponse, error) {
 	ring := r.Keystore.Keyring()
 	if ring.Version == 0 {
 		return nil, status.Error(codes.Unavailable, "this replica has not unsealed the gossip keys yet; ask another")

@@ -1,4 +1,4 @@
-package rotation
+package rotator
 
 import (
 	"context"
@@ -21,7 +21,7 @@ const retryProof = 200 * time.Millisecond
 
 // ProveUnsealed has a replica prove that it can open the region's authority,
 // after sealing that to it: promotion to voter requires it.
-func (r *Rotation) ProveUnsealed(ctx context.Context, candidate catalog.Replica) error {
+func (r *Rotator) ProveUnsealed(ctx context.Context, candidate catalog.Replica) error {
 	ca, ok := r.Keystore.Signer()
 	if !ok {
 		return errors.New("the region's certificate authority is not unsealed on the leader")
@@ -50,7 +50,7 @@ func (r *Rotation) ProveUnsealed(ctx context.Context, candidate catalog.Replica)
 }
 
 // Prove shows that this replica holds the region's authority.
-func (r *Rotation) Prove(req *pb.ProveRequest) (*pb.ProveResponse, error) {
+func (r *Rotator) Prove(req *pb.ProveRequest) (*pb.ProveResponse, error) {
 	ca, ok := r.Keystore.Signer()
 	if !ok {
 		return nil, status.Error(codes.FailedPrecondition, "the region's certificate authority is not unsealed here yet")

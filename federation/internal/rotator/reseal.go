@@ -1,48 +1,23 @@
-// Package rotation keeps the region's secrets sealed to those who must be able to open them,
-// and replaces the gossip keys step by step.
-package rotation
+package rotator
 
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/datadir"
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/keystore"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/identity"
 )
-
-// Rotation keeps the region's secrets sealed to those who must be able to open them, and
-// replaces the gossip keys.
-type Rotation struct {
-	Members  *membership.Members
-	Region   *consensus.Region
-	Peers    *membership.Peers
-	Keystore *keystore.Store
-	Seal     *identity.SealKey
-	Dir      datadir.Dir
-	Founded  <-chan struct{} // closed when the region's first commands are written
-	Log      *slog.Logger
-
-	mu sync.Mutex
-	// candidates are the recipients of replicas that are about to become voters.
-	candidates map[string]time.Time
-	spread     spreadKeyring // of the duty keepKeyring alone
-}
 
 // candidacy is how long a replica that is being made a voter stays among those
 // that the region's authority is sealed to, before it has to be a voter.
 const candidacy = 30 * time.Second
 
 // noteCandidate remembers that a replica is about to become a voter.
-func (r *Rotation) noteCandidate(recipient string) {
+func (r *Rotator) noteCandidate(recipient string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.candidates == nil {
@@ -54,7 +29,7 @@ func (r *Rotation) noteCandidate(recipient string) {
 
 // holders are the recipients of the region's authority: its voters, and those
 // that are about to be.
-func (r *Rotation) holders() []string {
+func (r *Rotator) holders() []string {
 	voters := map[string]bool{}
 	for _, s := range r.Region.Servers() {
 		if s.Voter {
@@ -76,7 +51,7 @@ func (r *Rotation) holders() []string {
 
 // Reseal seals each secret anew when those who must be able to open it are not
 // those it is sealed to.
-func (r *Rotation) Reseal(ctx context.Context) error {
+func (r *Rotator) Reseal(ctx context.Context) error {
 	secrets := r.Region.Secrets() // read once: each is replaced only as it was opened
 	shut := r.Keystore.Refresh(secrets)
 	holders := r.holders()
@@ -86,8 +61,9 @@ func (r *Rotation) Reseal(ctx context.Context) error {
 	}
 	var writes []state.SecretWrite
 	for _, s := range secrets {
+		rewound := r.Keystore.Rewind(s)
 		want := r.Keystore.Recipients(s.Name, holders, everyone)
-		if sameRecipients(s.Recipients, want) {
+		if sameRecipients(s.Recipients, want) && !rewound {
 			continue
 		}
 		blob, err := r.Keystore.SealFor(s, want)
@@ -107,6 +83,13 @@ func (r *Rotation) Reseal(ctx context.Context) error {
 		return shut // somebody else did; the next look decides
 	}
 	return errors.Join(shut, err)
+}
+
+// CouldOpen reports whether a replica of the region may ever have held one of its CAs. A voter that
+// was stolen is a standby by the time somebody notices.
+func (r *Rotator) CouldOpen(replica catalog.Replica) bool {
+	held, _, _ := r.Keystore.CA(keystore.SecretIntermediate)
+	return held.Holders == nil || slices.Contains(held.Holders, replica.Recipient)
 }
 
 func sameRecipients(a, b []string) bool {

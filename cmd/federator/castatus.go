@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/peering/pb"
+)
+
+// staleProgress is the age from which the word of the authority region is shown with its time.
+const staleProgress = 30 * time.Second
+
+func (a *app) caStatusCmd() *cobra.Command {
+	return a.ask("status", "Show the chain as a tree: lifetimes, phases, and who is waited for", cobra.NoArgs,
+		func(ctx context.Context, agent pb.OperatorClient, _ []string) (proto.Message, show, error) {
+			r, err := agent.CAStatus(ctx, &pb.CAStatusRequest{})
+			return r, func(p *printer) { showCAs(p, r, time.Now()) }, err
+		})
+}
+
+func showCAs(p *printer, r *pb.CAStatusResponse, now time.Time) {
+	p.line("trust domain %s, authority region %s", r.GetTrustDomain(), r.GetAuthorityRegion())
+	p.gap()
+	p.row("CERTIFICATE", "KEY", "PHASE", "ENDS IN", "REPLACED IN")
+	for _, k := range r.GetKeys() {
+		if !slices.ContainsFunc(r.GetKeys(), func(issuer *pb.CAKey) bool { return issued(issuer, k) }) {
+			showTree(p, r.GetKeys(), k, "", "", now)
+		}
+	}
+	p.gap()
+	s, of := r.GetSettings(), func(d *durationpb.Duration) string { return brief.Span(d.AsDuration()) }
+	p.line("lifetimes: root %s, CA %s (replaced every %s), replica %s, workload %s", of(s.GetRoot()), of(s.GetIntermediate()), of(s.GetEvery()), of(s.GetLeaf()), of(s.GetWorkload()))
+	if len(s.GetBlocked()) > 0 {
+		p.line("blocked: %s", strings.Join(s.GetBlocked(), "; "))
+	}
+	if r.GetPaused() {
+		p.line("paused; go on with: federator ca resume")
+	}
+	showProgress(p, r.GetProgress(), now)
+	for _, note := range r.GetNotes() {
+		p.line("%s", note)
+	}
+}
+
+// issued goes by the levels too, so that no answer makes a tree without an end.
+func issued(issuer, k *pb.CAKey) bool {
+	return k.GetIssuer() == issuer.GetId() && issuer.GetLevel() == map[string]string{"leaf": "intermediate", "intermediate": "root"}[k.GetLevel()] && issuer.GetLevel() != ""
+}
+
+func showTree(p *printer, all []*pb.CAKey, k *pb.CAKey, branch, indent string, now time.Time) {
+	name, phase, next := or(map[string]string{"spare": "spare root", "intermediate": "CA of ", "leaf": "replica "}[k.GetLevel()], k.GetLevel())+k.GetOf(), k.GetPhase(), ""
+	if k.GetLevel() == "spare" && phase == "active" {
+		phase = "ready"
+	}
+	if k.GetReplaceAt() != nil {
+		next = brief.Span(k.GetReplaceAt().AsTime().Sub(now))
+	}
+	p.row(branch+name, fmt.Sprintf("%.12s", k.GetId()), phase, brief.Span(k.GetNotAfter().AsTime().Sub(now)), next)
+	children := slices.DeleteFunc(slices.Clone(all), func(child *pb.CAKey) bool { return !issued(k, child) })
+	for i, child := range children {
+		if i == len(children)-1 {
+			showTree(p, all, child, indent+"└─ ", indent+"   ", now)
+		} else {
+			showTree(p, all, child, indent+"├─ ", indent+"│  ", now)
+		}
+	}
+}
+
+func showProgress(p *printer, progress *pb.RotationProgress, now time.Time) {
+	heading := "waiting for"
+	switch age := now.Sub(progress.GetTime().AsTime()); {
+	case progress == nil:
+		p.line("waiting for: not known, the authority region has not said yet")
+		return
+	case age > staleProgress:
+		heading += fmt.Sprintf(" (as the authority region said %s ago)", brief.Span(age))
+	}
+	if len(progress.GetWaits()) == 0 {
+		p.line("%s: nobody", heading)
+	} else {
+		p.line("%s:", heading)
+	}
+	for _, w := range progress.GetWaits() {
+		p.line("  %s", w.GetText())
+	}
+	for _, w := range progress.GetAffected() {
+		p.line("hit by a taint: %s", w.GetText())
+	}
+}

@@ -1,0 +1,62 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/federator/federator/federation/internal/consensus"
+	"github.com/federator/federator/federation/state"
+)
+
+// Anybody can be refused, so refusals must not push the rest out of the audit trail: at this rate
+// a replica takes two months to fill it.
+const refusalsAtOnce, refusalEvery = 32, 10 * time.Minute
+
+// Refusals writes refused requests for certificates into the audit trail.
+type Refusals struct {
+	region  *consensus.Region
+	limit   *rate.Limiter
+	queue   chan refusal
+	leftOut atomic.Uint64
+}
+
+type refusal struct{ actor, origin, call, reason string }
+
+// NewRefusals returns one that writes while [Refusals.Run] runs.
+func NewRefusals(region *consensus.Region) *Refusals {
+	return &Refusals{region: region, limit: rate.NewLimiter(rate.Every(refusalEvery), refusalsAtOnce), queue: make(chan refusal, refusalsAtOnce)}
+}
+
+// Note does not block. What exceeds the rate is counted in the next entry.
+func (r *Refusals) Note(actor, origin, call, reason string) {
+	if r.limit.Allow() {
+		select {
+		case r.queue <- refusal{actor, origin, call, reason}:
+			return
+		default:
+		}
+	}
+	r.leftOut.Add(1)
+}
+
+// Run writes until ctx ends.
+func (r *Refusals) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case one := <-r.queue:
+			detail, before := fmt.Sprintf("%.512s", one.reason), r.leftOut.Swap(0)
+			if before > 0 {
+				detail = fmt.Sprintf("(after %d more) %s", before, detail)
+			}
+			if _, err := r.region.Propose(ctx, state.Meta{Actor: one.actor, From: one.origin}, &state.Audit{Action: "refuse-certificate", Target: one.call, Detail: detail}); err != nil {
+				r.leftOut.Add(before + 1)
+			}
+		}
+	}
+}

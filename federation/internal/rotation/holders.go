@@ -1,0 +1,116 @@
+package rotation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Kind says what the holder of a certificate learns by itself.
+type Kind string
+
+const (
+	// Workloads get a new bundle only with their next certificate.
+	Workloads Kind = "workloads"
+	// Pods get theirs from the kubelet, and operators and replicas fetch the trust list.
+	Pods      Kind = "pods"
+	Operators Kind = "operators"
+	Replicas  Kind = "replicas"
+	// Kubelets stands for the time that kubelets and their pods take to read a new bundle.
+	Kubelets Kind = "kubelets"
+	// OldWorkloads cannot follow a change of the root, and OldOperators keep their trust list.
+	OldWorkloads Kind = "workloads with an older federator"
+	OldOperators Kind = "operators with an older federator"
+	// OldPins are workloads that were started with the pin of a tainted root.
+	OldPins Kind = "workloads with an old pin"
+)
+
+// Holder stands for all of a kind that were given a certificate of one chain. They acknowledge
+// nothing, so a rotation waits until their certificates have ended.
+type Holder struct {
+	Kind Kind `json:"kind"`
+	Chain
+	// Sequence is that of the trust list that they were given, for the kinds that keep it.
+	Sequence uint64    `json:"sequence,omitempty"`
+	Until    time.Time `json:"until"`
+	// Names are the first of them in alphabetical order.
+	Names []string `json:"names,omitempty"`
+}
+
+// Holders can be merged in any order.
+type Holders []Holder
+
+const (
+	maxHolders = 128
+	maxNames   = 16
+)
+
+// With returns the holders merged with others, without those whose time is over.
+func (hs Holders) With(now time.Time, others ...Holder) (merged Holders) {
+	for _, h := range slices.Concat(hs, others) {
+		if !h.Until.After(now) {
+			continue
+		}
+		i := slices.IndexFunc(merged, h.same)
+		if i < 0 && len(merged) >= maxHolders { // the worst is assumed of the rest
+			h.Kind, h.Chain, h.Sequence = Workloads, Chain{}, 0
+			i = slices.IndexFunc(merged, h.same)
+		}
+		if i < 0 {
+			i, merged = len(merged), append(merged, h)
+		}
+		names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(merged[i].Names, h.Names))))
+		if merged[i].Names = names[:min(len(names), maxNames)]; h.Until.After(merged[i].Until) {
+			merged[i].Until = h.Until
+		}
+	}
+	return merged
+}
+
+// Cover reports whether a holder would add nothing.
+func (hs Holders) Cover(h Holder) bool {
+	return slices.ContainsFunc(hs, func(known Holder) bool {
+		return known.same(h) && !known.Until.Before(h.Until) && !slices.ContainsFunc(h.Names, known.lacks)
+	})
+}
+
+func (h Holder) lacks(name string) bool {
+	at, found := slices.BinarySearch(h.Names, name)
+	return !found && at < maxNames
+}
+
+func (h Holder) same(o Holder) bool {
+	return h.Kind == o.Kind && h.Chain == o.Chain && h.Sequence == o.Sequence
+}
+
+// KeepsList reports whether [Holder.Sequence] matters.
+func (k Kind) KeepsList() bool {
+	return k == Workloads || k == OldWorkloads || k == OldOperators || k == Kubelets
+}
+
+// refuses reports whether they would refuse what a key signs.
+func (h Holder) refuses(level Level, k *Key) bool {
+	switch {
+	case h.Kind == OldWorkloads && level == Root:
+		return true
+	case h.Kind != OldOperators && level == Intermediate: // the others check the root only
+		return false
+	}
+	return h.Kind.KeepsList() && h.Sequence < k.Listed
+}
+
+// rely reports whether their certificates need a key.
+func (h Holder) rely(k *Key) bool {
+	return h.Kind != Kubelets && (h.Chain == Chain{} || h.CA == k.ID || h.Root == k.ID)
+}
+
+func (h Holder) String() string {
+	switch len(h.Names) {
+	case 0:
+		return string(h.Kind)
+	case maxNames:
+		return fmt.Sprintf("%s (%s and maybe more)", h.Kind, strings.Join(h.Names, ", "))
+	}
+	return fmt.Sprintf("%s (%s)", h.Kind, strings.Join(h.Names, ", "))
+}

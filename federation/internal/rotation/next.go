@@ -1,0 +1,274 @@
+package rotation
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/identity"
+)
+
+// World is all that a decision depends on.
+type World struct {
+	Now  time.Time
+	Plan *Plan
+	// Sequence is that of the published trust list, and Listed are its roots and CAs.
+	Sequence uint64
+	Listed   map[identity.KeyID]bool
+	Members  []Member
+	// GossipSettled: no rotation of the gossip key is under way.
+	GossipSettled bool
+}
+
+// Member is a region of the registry.
+type Member struct {
+	Name string
+	// CA is the one that the registry has, and Epoch what its certificate says.
+	CA    Key
+	Epoch uint64
+	// Outdated names its replicas whose build cannot rotate.
+	Outdated []string
+	// Report is nil unless there is a recent one.
+	Report *Report
+}
+
+const (
+	// maxListed keeps room in the trust list, which takes 8 roots, for spares and a takeover.
+	maxListed = 4
+	// maxListedCAs bounds those of one region, unless one is tainted.
+	maxListedCAs = 8
+)
+
+// Next returns what is to be done now, at most one step a line, and whom the other lines wait for.
+func Next(w World) (steps []Step, waits []Wait) {
+	if steps = w.FollowRegistry(); len(steps) > 0 {
+		return steps, nil
+	}
+	for _, l := range w.Plan.Lines() {
+		step, blocked := w.next(l)
+		if step != nil && l.Level == Root { // it may change who signs for the others
+			return []Step{*step}, nil
+		}
+		// Two regions that offer the same key would make a trust list that nobody accepts.
+		if step != nil && (step.Key.ID.IsZero() || !slices.ContainsFunc(steps, func(s Step) bool { return s.Key.ID == step.Key.ID })) {
+			steps = append(steps, *step)
+		}
+		waits = slices.Concat(waits, blocked, w.rekeying(l))
+	}
+	if w.gossipDue() {
+		steps = append(steps, Step{Action: Begin, Level: Gossip})
+	}
+	return steps, waits
+}
+
+// Gate tells whom the two steps wait for that could break a connection.
+type Gate interface {
+	// Unaware are those that would refuse what the key signs.
+	Unaware(*Line, *Key) []Wait
+	// Relying are those that would be refused without the key.
+	Relying(*Line, *Key) []Wait
+}
+
+// Advance activates a published key or removes an old one, if nobody is in the way. It is the same
+// for gossip keys, CAs and roots.
+func Advance(l *Line, g Gate) (*Step, []Wait) {
+	var waits []Wait
+	for _, k := range l.In(Published) {
+		if waits = g.Unaware(l, k); len(waits) == 0 {
+			return l.step(Activate, *k), nil
+		}
+	}
+	for _, k := range l.In(Old) {
+		relying := g.Relying(l, k)
+		if len(relying) == 0 {
+			return l.step(Remove, *k), nil
+		}
+		waits = append(waits, relying...)
+	}
+	return nil, waits
+}
+
+func (w World) next(l *Line) (*Step, []Wait) {
+	if step := cmp.Or(w.repair(l), w.certify(l), w.withdraw(l), w.publish(l)); step != nil {
+		return step, nil
+	}
+	step, waits := Advance(l, w)
+	if step != nil {
+		return step, nil
+	}
+	step, more := w.prepare(l)
+	return step, l.own(append(waits, more...))
+}
+
+// FollowRegistry gives each member a line, and takes those of removed regions away.
+func (w World) FollowRegistry() (steps []Step) {
+	var longest time.Duration
+	heard := 0
+	for _, m := range w.Members {
+		if l := w.Plan.Region(m.Name); l == nil || l.Epoch < m.Epoch {
+			steps = append(steps, Step{Action: Adopt, Level: Intermediate, Region: m.Name, Epoch: m.Epoch, Key: m.CA})
+		}
+		if m.Report == nil {
+			continue
+		}
+		heard++
+		for _, ack := range m.Report.Acks {
+			if ack.Leaf > usualIntermediate/ratio {
+				longest = max(longest, min(ack.Leaf, longestLeaf))
+			}
+		}
+	}
+	for _, l := range w.Plan.Regions {
+		// A registry that was restored may lack a region that the list still has.
+		if w.member(l.Region) == nil && !w.Listed[l.Active().ID] {
+			steps = append(steps, *l.step(Forget, Key{}))
+		}
+	}
+	if known := w.Plan.Policy.ConfiguredLeaf; longest > known || longest < known && heard == len(w.Members) {
+		steps = append(steps, Step{Action: Fit, Level: Leaf, Lifetime: longest})
+	}
+	return steps
+}
+
+// repair follows a region that was restored from a backup, and lacks the keys made since.
+func (w World) repair(l *Line) *Step {
+	r := w.Report(l.Region)
+	if r == nil {
+		return nil
+	}
+	if pending := l.Pending(); pending != nil && !r.Holds(pending) {
+		return l.step(Remove, *pending)
+	}
+	if former := l.Key(r.Key); former != nil && !former.Tainted && former != l.Pending() && !r.Holds(l.Active()) {
+		return w.certified(l.step(Revive, *former))
+	}
+	return nil
+}
+
+// certify brings CAs under the active root, and renews what could not be replaced in time.
+func (w World) certify(l *Line) *Step {
+	life := w.Plan.Policy.Lifetimes().Of(l.Level)
+	for _, k := range l.Listed() {
+		left := k.NotAfter.Sub(w.Now)
+		moves := l.Level == Intermediate && k.Issuer != w.Plan.Root.Active().ID
+		switch {
+		case k.Tainted && l.Level == Intermediate: // no new root must vouch for it
+		case k.Phase == Old && moves:
+			step := l.step(Certify, *k)
+			step.Lifetime = max(left, time.Second)
+			return step
+		case k.Phase == Old, !moves && left >= life/4:
+		case k.Phase == Active && l.Level != Spare, l.Level == Intermediate:
+			return w.certified(l.step(Certify, *k))
+		case k.Phase != Active: // it has waited so long that a new one is better
+			return l.step(Remove, *k)
+		}
+	}
+	return nil
+}
+
+func (w World) certified(step *Step) *Step {
+	step.Lifetime = w.Plan.Policy.Lifetimes().Of(step.Level)
+	return step
+}
+
+// withdraw takes a tainted root out of the bundles as soon as there are bridges for it.
+func (w World) withdraw(l *Line) *Step {
+	root := w.Plan.Root.Active()
+	if l.Level != Root || root.Tainted || slices.ContainsFunc(w.Plan.untainted(), func(k *Key) bool { return k.Issuer != root.ID }) {
+		return nil
+	}
+	for _, k := range l.In(Old, Removed) {
+		if k.Tainted && !w.Plan.withdrawn(k) {
+			return l.step(Withdraw, *k)
+		}
+	}
+	return nil
+}
+
+func (w World) publish(l *Line) *Step {
+	for _, k := range l.In(Prepared) {
+		if w.Listed[k.ID] {
+			return l.step(Publish, Key{ID: k.ID, Listed: w.Sequence})
+		}
+	}
+	return nil
+}
+
+// prepare begins a rotation that is due, and gets the key for one that has begun.
+func (w World) prepare(l *Line) (*Step, []Wait) {
+	switch active, r := l.Active(), w.Report(l.Region); {
+	case l.Pending() != nil:
+		return nil, nil
+	case l.Round == 0 && active != nil:
+		return w.begin(l, active)
+	case l.Level == Root && len(l.Listed()) >= maxListed, len(l.Listed()) >= maxListedCAs && !l.urgent():
+		return nil, []Wait{{Why: Crowded}}
+	case l.Level != Intermediate:
+		return w.certified(l.step(Prepare, Key{})), nil
+	case r != nil && r.Round == l.Round && !r.Next.IsZero() && w.Plan.Key(r.Next) == nil && !w.Listed[r.Next]:
+		return w.certified(l.step(Prepare, Key{ID: r.Next})), nil
+	}
+	if absent := w.member(l.Region).absent(); len(absent) > 0 {
+		return nil, absent
+	}
+	return nil, []Wait{{Region: l.Region, Why: Behind}}
+}
+
+func (w World) begin(l *Line, active *Key) (*Step, []Wait) {
+	if w.Now.Before(w.Plan.Policy.Lifetimes().Due(l.Level, active)) {
+		return nil, nil
+	}
+	waits := w.held(l, false)
+	for _, m := range w.Members {
+		// Beginning would close the way back to that build, and then wait for it all the same.
+		waits = append(waits, m.outdated()...)
+	}
+	if len(waits) > 0 {
+		return nil, waits
+	}
+	return l.step(Begin, Key{}), nil
+}
+
+func (w World) gossipDue() bool {
+	due := w.Now.Sub(w.Plan.GossipSince) >= w.Plan.Policy.Lifetimes().Every && len(w.resting(false)) == 0
+	// Whoever has a tainted CA could ask for the new key until that CA is revoked.
+	return w.GossipSettled && (due || w.Plan.GossipWanted) && !slices.ContainsFunc(w.Plan.Lines()[2:], (*Line).urgent)
+}
+
+// held applies the pause and the windows, unless a key is tainted or in the last third of its life.
+func (w World) held(l *Line, ordered bool) []Wait {
+	active := l.Active()
+	if active == nil || l.urgent() || w.Now.Sub(active.Since) > w.Plan.Policy.Lifetimes().Of(l.Level)/3*2 {
+		return nil
+	}
+	return w.resting(ordered)
+}
+
+func (w World) resting(ordered bool) []Wait {
+	switch p := w.Plan.Policy; {
+	case p.Paused:
+		return []Wait{{Why: Paused}}
+	case !ordered && slices.ContainsFunc(p.Blocked, func(b catalog.Window) bool { return b.Contains(w.Now) }):
+		return []Wait{{Why: Window}}
+	}
+	return nil
+}
+
+func (w World) member(name string) *Member {
+	for i := range w.Members {
+		if w.Members[i].Name == name {
+			return &w.Members[i]
+		}
+	}
+	return nil
+}
+
+// Report returns the recent report of a region; nil if there is none.
+func (w World) Report(region string) *Report {
+	if m := w.member(region); m != nil {
+		return m.Report
+	}
+	return nil
+}

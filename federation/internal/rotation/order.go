@@ -1,0 +1,198 @@
+package rotation
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/internal/brief"
+)
+
+// Order is what an operator wants of a level. The methods that take one change the plan, and
+// return in sentences what is going to happen.
+type Order struct {
+	Level Level
+	// Region is whose CA or replicas are meant; empty means all.
+	Region           string
+	Without          []string
+	WithoutWorkloads bool
+}
+
+// Forces reports whether the order goes on without somebody.
+func (o Order) Forces() bool { return len(o.Without) > 0 || o.WithoutWorkloads }
+
+// Risks says what that costs.
+func (o Order) Risks() (said []string) {
+	if len(o.Without) > 0 {
+		said = append(said, fmt.Sprintf("It goes on without what is silent or outdated in %s. A silent replica catches up when it returns, an outdated one when it is upgraded. Workloads there may be refused until they renew.", strings.Join(o.Without, ", ")))
+	}
+	if o.WithoutWorkloads {
+		said = append(said, "It does not wait for workloads and operators. They may refuse others and be refused until they have new certificates.")
+	}
+	return said
+}
+
+// Rotate begins a rotation, or tells one that is under way whom not to wait for.
+func (p *Plan) Rotate(o Order) ([]string, error) {
+	lines, err := p.ordered(o)
+	switch {
+	case err != nil:
+		return nil, err
+	case o.Level == Gossip:
+		p.GossipWanted, p.GossipWithout = true, o.Without
+		return []string{"The gossip key is replaced."}, nil
+	case o.Level == Leaf:
+		for _, l := range lines {
+			l.Rekey, p.Begun = p.Version, true
+		}
+		return []string{"Each replica of " + cmp.Or(o.Region, "every region") + " makes a new key and gets a certificate for it. Workloads do so at each renewal."}, nil
+	case o.Level == Root && !p.Spare.Settled():
+		p.Spare.goOn(o)
+	}
+	var said []string
+	goesOn := o.Forces() && slices.ContainsFunc(lines, func(l *Line) bool { return !l.Settled() })
+	for _, l := range lines {
+		switch {
+		case goesOn && l.Settled():
+		case goesOn || l.Round != 0:
+			l.goOn(o)
+			said = append(said, "The rotation of the "+name(l.Level, l.Region)+" is under way, and goes on.")
+		default:
+			p.begin(l, o)
+			said = append(said, fmt.Sprintf("The %s (%s) is replaced.", name(l.Level, l.Region), l.Active().ID.Short()))
+		}
+	}
+	said = append(said, "A new key signs once everybody trusts it. The old one goes once nothing that it signed is in use.")
+	if p.Policy.Paused {
+		said = append(said, "Rotations are paused: it waits for federator ca resume.")
+	}
+	return said, nil
+}
+
+func (l *Line) goOn(o Order) {
+	l.Ordered, l.WithoutWorkloads = true, l.WithoutWorkloads || o.WithoutWorkloads
+	l.Without = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.Without, o.Without))))
+}
+
+func (p *Plan) ordered(o Order) ([]*Line, error) {
+	switch l := p.Region(o.Region); {
+	case !slices.Contains([]Level{Root, Intermediate, Leaf, Gossip}, o.Level):
+		return nil, fmt.Errorf("expected root, intermediate or leaf, found %.40q", o.Level)
+	case o.Level == Root && o.Region != "":
+		return nil, errors.New("the root belongs to no region: leave --region out")
+	case o.Level == Root:
+		return []*Line{&p.Root}, nil
+	case o.Region == "":
+		return p.Lines()[2:], nil
+	case l == nil:
+		return nil, fmt.Errorf("region %.64q has no CA; see federator ca status", o.Region)
+	default:
+		return []*Line{l}, nil
+	}
+}
+
+// Taint replaces and then distrusts every CA that a region has had; it may be a removed region.
+// The root goes with them, because most programs check nothing else.
+func (p *Plan) Taint(o Order, now time.Time) []string {
+	var said []string
+	if l := p.Region(o.Region); l != nil {
+		said = []string{
+			fmt.Sprintf("The CA of %s (%s) is replaced at once, and then revoked with those before it.", l.Region, l.Active().ID.Short()),
+			fmt.Sprintf("Workloads and operators of %s need new certificates; federator check names them. Its backups can no longer be restored: take a new one afterwards.", l.Region),
+		}
+		l.taint(Prepared, Published, Active, Old, Removed)
+		p.begin(l, o)
+	}
+	p.Root.taint(Active, Old)
+	if o.Region == p.Authority { // its voters hold the next root too
+		p.Root.taint(Prepared, Published)
+	}
+	p.begin(&p.Root, o)
+	said = append(said, fmt.Sprintf("The root (%s) is replaced too, once the workloads have the new one. Until then gRPC, Envoy and nginx still accept the stolen CA. Workloads of other regions keep their certificates.", p.Root.Active().ID.Short()))
+	return append(said, p.endPins(o, now)...)
+}
+
+func (l *Line) taint(phases ...Phase) {
+	for _, k := range l.In(phases...) {
+		k.Tainted = true
+	}
+	if k := l.Pending(); k != nil && k.Tainted {
+		l.remove(k)
+	}
+}
+
+func (p *Plan) endPins(o Order, now time.Time) []string {
+	p.TaintedAt, p.GossipWanted, p.GossipWithout = now, true, o.Without
+	return []string{
+		"Open join tokens are revoked, and the gossip key is replaced.",
+		"The pin of that root leads nowhere any more: apply federator svid trust anew where pods use svid fetch.",
+	}
+}
+
+// TakeoverLead is how far a takeover moves the versions of the plan and the trust list, so that
+// they are ahead of whatever the former authority region has signed and not delivered.
+const TakeoverLead = 1_000_000
+
+// ReadySpare returns the spare root that most have acknowledged; nil if there is none.
+func (p *Plan) ReadySpare() *Key { return cmp.Or(p.Spare.Active(), cmp.Or(p.Spare.In(Published)...)) }
+
+// TakeOver makes the spare the active root and a region the authority, and waits for nobody.
+func (p *Plan) TakeOver(region string, o Order, stolen bool, now time.Time) ([]string, error) {
+	if p.ReadySpare() == nil {
+		return nil, errors.New("expected a spare root, found none: the authority region makes one when all its replicas run this release")
+	}
+	if n := len(p.Root.Listed()); n > maxListed+1 {
+		return nil, fmt.Errorf("%d roots are still in use, and the trust list has no room for more; end the old ones with federator ca rotate root --without-workloads", n)
+	}
+	spare := *p.ReadySpare()
+	said := []string{fmt.Sprintf("The spare root (%s) signs from now on in place of %s, and certifies the regions' CAs anew. A new spare is sealed to the same recovery key.", spare.ID.Short(), p.Root.Active().ID.Short())}
+	if spare.Phase != Active {
+		said = append(said, "Not everybody has acknowledged the spare yet. Workloads without it refuse the others until they renew.")
+	}
+	if region != p.Authority {
+		said = append(said, fmt.Sprintf("Region %s becomes the authority. If %s returns it is an ordinary region; until then rotations wait for it, or for federator region remove %[2]s.", region, p.Authority))
+	}
+	// The former authority may have activated its next root, unknown to this region.
+	for _, k := range p.Root.In(Prepared, Published) {
+		k.Phase, k.Since = Old, now
+	}
+	if stolen {
+		p.Root.taint(Active, Old)
+		said = append(append(said, "The old root leaves the bundles. A workload accepts it until its next renewal."), p.endPins(o, now)...)
+	}
+	p.Spare = Line{Level: Spare, Keys: slices.DeleteFunc(p.Spare.Keys, func(k Key) bool { return k.ID == spare.ID })}
+	p.Spare.taint(Prepared, Published)
+	p.Version, p.Authority, spare.Phase, spare.Sealed = p.Version+TakeoverLead, region, Published, nil
+	p.Root.Keys = append(p.Root.Keys, spare)
+	p.begin(&p.Root, o)
+	p.Spare.goOn(o)
+	p.activate(&p.Root, p.Root.Key(spare.ID), now)
+	return said, nil
+}
+
+// SetPolicy changes the lifetimes, the windows or the pause.
+func (p *Plan) SetPolicy(policy Policy) ([]string, error) {
+	if err := policy.Validate(); err != nil {
+		return nil, err
+	}
+	p.Policy = policy
+	l := policy.Lifetimes()
+	said := []string{fmt.Sprintf("Roots live %s. Regions' CAs live %s and are replaced every %s. Replicas' certificates live %s, workloads' %s.",
+		brief.Span(l.Root), brief.Span(l.Intermediate), brief.Span(l.Every), brief.Span(l.Leaf), brief.Span(l.Workload))}
+	for _, w := range policy.Blocked {
+		said = append(said, "Scheduled rotations rest at "+FormatWindow(w)+".")
+	}
+	if policy.Paused {
+		said = append(said, "Rotations are paused, except those of a key that is tainted or in the last third of its life.")
+	}
+	if l.Workload < 2*time.Minute {
+		said = append(said, "That is too short for gRPC with the printed bootstrap, which reads its files every 30s.")
+	}
+	if l.Intermediate < ratio*time.Hour {
+		said = append(said, "That is too short for certificates from the kubelet, which live an hour at least.")
+	}
+	return said, nil
+}

@@ -1,0 +1,285 @@
+// Package rotation decides when which key is replaced. It has no clock, no keys and no network:
+// [Next] takes a [World] and returns steps, and package rotator carries them out.
+//
+// Every key goes the same way, and each arrow waits for an acknowledgement:
+//
+//	prepared --it is in the trust list--> published --all trust it--> active
+//	active --its successor is active--> old --nothing it signed is in use--> removed
+//
+// A tainted key goes that way too, but nobody waits for those who rely on it. A key that cannot
+// be replaced in time gets a new certificate instead, which takes no acknowledgement.
+package rotation
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/identity"
+)
+
+// Level is a kind of key.
+type Level string
+
+const (
+	Root Level = "root"
+	// Spare is a root that signs nothing until a takeover. It is active once everybody trusts it.
+	Spare        Level = "spare"
+	Intermediate Level = "intermediate"
+	Leaf         Level = "leaf"
+	Gossip       Level = "gossip"
+)
+
+// Phase is how far a key has come.
+type Phase string
+
+const (
+	Prepared  Phase = "prepared"
+	Published Phase = "published"
+	Active    Phase = "active"
+	Old       Phase = "old"
+	// Tainted is what people are shown of an active or old key that is tainted.
+	Tainted Phase = "tainted"
+	Removed Phase = "removed"
+)
+
+// Key is the public part of one key.
+type Key struct {
+	ID    identity.KeyID `json:"id"`
+	Phase Phase          `json:"phase"`
+	Since time.Time      `json:"since,omitzero"`
+	// Tainted: it was stolen, or it is a root that certified a stolen CA.
+	Tainted bool `json:"tainted,omitempty"`
+	// Listed is the sequence of a trust list that has it.
+	Listed uint64 `json:"listed,omitempty"`
+
+	Certificate []byte         `json:"certificate,omitempty"`
+	Issuer      identity.KeyID `json:"issuer,omitzero"`
+	NotAfter    time.Time      `json:"notAfter,omitzero"`
+	// Sealed is the SHA-256 of a spare's sealed key, by which regions know the right one.
+	Sealed []byte `json:"sealed,omitempty"`
+}
+
+// KeyOf describes a certificate of an issuer.
+func KeyOf(c *x509.Certificate, issuer identity.KeyID) Key {
+	return Key{ID: identity.CertKeyID(c), Certificate: c.Raw, Issuer: issuer, NotAfter: c.NotAfter}
+}
+
+// Shown is the phase for people.
+func (k *Key) Shown() Phase {
+	if k.Tainted {
+		return Tainted
+	}
+	return k.Phase
+}
+
+// Line is the keys that follow each other in one place, the oldest first.
+type Line struct {
+	Level Level `json:"level"`
+	// Region and the Epoch of its founding are set for intermediates.
+	Region string `json:"region,omitempty"`
+	Epoch  uint64 `json:"epoch,omitempty"`
+	Keys   []Key  `json:"keys,omitempty"`
+	// Round is set from the beginning of a rotation until its key is active. A key made for an
+	// earlier round may be known to an intruder, and is not taken.
+	Round uint64 `json:"round,omitempty"`
+	// Rekey rises whenever the region's replicas are to replace their own keys.
+	Rekey uint64 `json:"rekey,omitempty"`
+	// Ordered: an operator began the last rotation. The rest is whom it was told not to wait for.
+	Ordered          bool     `json:"ordered,omitempty"`
+	Without          []string `json:"without,omitempty"`
+	WithoutWorkloads bool     `json:"withoutWorkloads,omitempty"`
+}
+
+// In returns the keys that are in one of the phases. A nil line has none.
+func (l *Line) In(phases ...Phase) (keys []*Key) {
+	for i := 0; l != nil && i < len(l.Keys); i++ {
+		if slices.Contains(phases, l.Keys[i].Phase) {
+			keys = append(keys, &l.Keys[i])
+		}
+	}
+	return keys
+}
+
+// Listed returns the keys that belong into the trust list.
+func (l *Line) Listed() []*Key { return l.In(Prepared, Published, Active, Old) }
+
+// Active returns the key that signs; nil if there is none.
+func (l *Line) Active() *Key { return cmp.Or(l.In(Active)...) }
+
+// Pending returns the key that is to sign next; nil if there is none.
+func (l *Line) Pending() *Key { return cmp.Or(l.In(Prepared, Published)...) }
+
+// Key finds a key, also a removed one; nil if there is none.
+func (l *Line) Key(id identity.KeyID) *Key {
+	for i := 0; l != nil && i < len(l.Keys); i++ {
+		if l.Keys[i].ID == id {
+			return &l.Keys[i]
+		}
+	}
+	return nil
+}
+
+// Settled reports whether no rotation is under way.
+func (l *Line) Settled() bool { return l.Round == 0 && len(l.Listed()) == 1 }
+
+func (l *Line) urgent() bool {
+	return slices.ContainsFunc(l.Listed(), func(k *Key) bool { return k.Tainted })
+}
+
+// Plan is all facts of the rotations. The authority region keeps it in its Raft, and signs it as
+// part of the [identity.Lineage]. Version is 0 before there is one.
+type Plan struct {
+	Version     uint64                `json:"-"`
+	Successions []identity.Succession `json:"-"`
+	Withdrawn   []identity.KeyID      `json:"-"`
+
+	Authority string `json:"authority"`
+	Policy    Policy `json:"policy,omitzero"`
+	Root      Line   `json:"root"`
+	Spare     Line   `json:"spare"`
+	Regions   []Line `json:"regions"`
+	// GossipSince is when the last rotation of the gossip key began; GossipWanted asks for another.
+	// Its phases are in the keyring, where older builds read them.
+	GossipSince   time.Time `json:"gossipSince"`
+	GossipWanted  bool      `json:"gossipWanted,omitempty"`
+	GossipWithout []string  `json:"gossipWithout,omitempty"`
+	// Begun: something was rotated, and builds without rotation can no longer run here.
+	Begun bool `json:"begun,omitempty"`
+	// TaintedAt is the time of the last taint. Tokens from before it are revoked.
+	TaintedAt time.Time `json:"taintedAt,omitzero"`
+}
+
+// New begins the plan of a federation with its root. [Next] adds the regions and the spare.
+func New(authority string, root Key, now time.Time) *Plan {
+	root.Phase, root.Since = Active, now
+	return &Plan{Version: 1, Authority: authority, Root: Line{Level: Root, Keys: []Key{root}}, Spare: Line{Level: Spare}, GossipSince: now}
+}
+
+// Read returns the plan in a lineage.
+func Read(l identity.Lineage) (*Plan, error) {
+	p := &Plan{Version: l.Version, Successions: l.Successions, Withdrawn: l.Withdrawn}
+	if err := json.Unmarshal(l.Plan, p); err != nil {
+		return nil, fmt.Errorf("plan of rotations: %w", err)
+	}
+	for _, line := range p.Lines() {
+		if line != &p.Spare && line.Active() == nil {
+			return nil, fmt.Errorf("plan of rotations: expected an active %s, found none", name(line.Level, line.Region))
+		}
+	}
+	return p, nil
+}
+
+// Lineage is the plan as the active root signs it.
+func (p *Plan) Lineage() (identity.Lineage, error) {
+	l := identity.Lineage{Version: p.Version, Successions: p.Successions, Withdrawn: p.Withdrawn}
+	for _, k := range append(p.Root.In(Old, Removed), p.Spare.In(Old, Removed)...) {
+		l.Retired = append(l.Retired, k.ID)
+	}
+	for _, k := range p.Bridges() {
+		l.Bridges = append(l.Bridges, k.Certificate)
+	}
+	var err error
+	l.Plan, err = json.Marshal(p)
+	return l, err
+}
+
+// Bridges returns the CAs that are in every bundle while leaves of a withdrawn root are in use.
+func (p *Plan) Bridges() []*Key {
+	if slices.ContainsFunc(p.Root.In(Old), p.withdrawn) {
+		return p.untainted()
+	}
+	return nil
+}
+
+func (p *Plan) withdrawn(k *Key) bool { return slices.Contains(p.Withdrawn, k.ID) }
+
+// untainted returns the listed CAs of all regions that no taint has touched.
+func (p *Plan) untainted() (keys []*Key) {
+	for i := range p.Regions {
+		keys = append(keys, p.Regions[i].Listed()...)
+	}
+	return slices.DeleteFunc(keys, func(k *Key) bool { return k.Tainted })
+}
+
+// Roots returns the roots that belong into the trust list, spare ones included.
+func (p *Plan) Roots() []*Key { return append(p.Root.Listed(), p.Spare.Listed()...) }
+
+// Lines returns those of the root, the spare and the regions, in that order.
+func (p *Plan) Lines() []*Line {
+	lines := []*Line{&p.Root, &p.Spare}
+	for i := range p.Regions {
+		lines = append(lines, &p.Regions[i])
+	}
+	return lines
+}
+
+// Region returns the line of a region's CAs; nil if there is none.
+func (p *Plan) Region(name string) *Line { return p.line(Intermediate, name) }
+
+func (p *Plan) line(level Level, region string) *Line {
+	for _, l := range p.Lines() {
+		if l.Level == level && l.Region == region {
+			return l
+		}
+	}
+	return nil
+}
+
+// Key finds a key of any line; nil if there is none.
+func (p *Plan) Key(id identity.KeyID) *Key {
+	for _, l := range p.Lines() {
+		if k := l.Key(id); k != nil {
+			return k
+		}
+	}
+	return nil
+}
+
+// IsTainted reports whether a key is known and tainted.
+func (p *Plan) IsTainted(id identity.KeyID) bool {
+	k := p.Key(id)
+	return k != nil && k.Tainted
+}
+
+// IsOldPin reports whether pins name a tainted root, or only roots from before one.
+func (p *Plan) IsOldPin(pins []identity.KeyID) bool {
+	old := false
+	for _, k := range p.Root.Keys {
+		pinned := slices.Contains(pins, k.ID)
+		if pinned && k.Tainted {
+			return true
+		}
+		old = k.Tainted || old && !pinned
+	}
+	return old
+}
+
+// Successor returns a copy with the next version, to be changed.
+func (p *Plan) Successor() *Plan {
+	next := *p
+	next.Version++
+	next.Successions, next.Withdrawn, next.Regions = slices.Clip(p.Successions), slices.Clip(p.Withdrawn), slices.Clone(p.Regions)
+	for _, l := range next.Lines() {
+		l.Keys = slices.Clone(l.Keys)
+	}
+	return &next
+}
+
+// name is what people call a line.
+func name(level Level, region string) string {
+	switch level {
+	case Intermediate:
+		return "CA of " + region
+	case Spare:
+		return "spare root"
+	case Leaf:
+		return "replicas' keys in " + region
+	case Gossip:
+		return "gossip key"
+	}
+	return string(level)
+}

@@ -1,0 +1,51 @@
+package rotation
+
+import (
+	"time"
+
+	"github.com/federator/federator/identity"
+)
+
+// Chain names the keys above a leaf. The zero value stands for any.
+type Chain struct {
+	CA   identity.KeyID `json:"ca,omitzero"`
+	Root identity.KeyID `json:"root,omitzero"`
+}
+
+// Ack is what one replica acknowledges.
+type Ack struct {
+	Replica string `json:"replica"`
+	// Sequence is that of its trust list, Keyring the version of its gossip keys, and Rekey the last
+	// [Line.Rekey] that it has followed.
+	Sequence uint64 `json:"sequence"`
+	Keyring  uint64 `json:"keyring"`
+	Rekey    uint64 `json:"rekey,omitempty"`
+	// Uses has the chain of its own certificate, and the one that it signs with.
+	Uses []Chain `json:"uses"`
+	// Leaf is its leafLifetime.
+	Leaf time.Duration `json:"leaf,omitempty"`
+}
+
+// Report is what a region acknowledges.
+type Report struct {
+	Region  string    `json:"region"`
+	Replica string    `json:"replica"`
+	Time    time.Time `json:"time"`
+	// Signer is the certificate of the CA that the region signs with. Request is for the key that it
+	// has made in a Round, if any.
+	Signer  []byte `json:"signer"`
+	Request []byte `json:"request,omitempty"`
+	Round   uint64 `json:"round,omitempty"`
+	// Key and Next are the keys of those two, once the reader has verified them.
+	Key, Next identity.KeyID `json:"-"`
+
+	Acks []Ack `json:"acks"`
+	// Silent names the replicas that have no Ack.
+	Silent  []string `json:"silent,omitempty"`
+	Holders Holders  `json:"holders,omitempty"`
+	// Spares are the spare roots whose sealed keys it keeps.
+	Spares []identity.KeyID `json:"spares,omitempty"`
+}
+
+// Holds reports whether the region has a key.
+func (r *Report) Holds(k *Key) bool { return k != nil && (r.Key == k.ID || r.Next == k.ID) }

@@ -1,0 +1,124 @@
+package rotation
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/identity"
+)
+
+// Action is what a [Step] does.
+type Action string
+
+const (
+	Begin    Action = "begin"
+	Prepare  Action = "prepare"
+	Publish  Action = "publish"
+	Activate Action = "activate"
+	Remove   Action = "remove"
+	// Withdraw takes a tainted root out of the bundles.
+	Withdraw Action = "withdraw"
+	// Certify gives a key a new certificate. Revive does so for a former key, and makes it active.
+	Certify Action = "certify"
+	Revive  Action = "revive"
+	// Adopt and Forget follow the registry, and Fit the replicas' leafLifetime.
+	Adopt  Action = "adopt"
+	Forget Action = "forget"
+	Fit    Action = "fit"
+)
+
+// How many removed keys a line remembers. Those of a region bound how old a backup can be, and
+// those of the root how old a pin.
+const formerCAs, formerRoots = 32, 96
+
+// Step is one change of the plan. For Prepare, Certify and Revive the leader makes a certificate
+// that lives for Lifetime, and fills in Key; for a new root also the Succession.
+type Step struct {
+	Action     Action
+	Level      Level
+	Region     string
+	Epoch      uint64
+	Key        Key
+	Lifetime   time.Duration
+	Succession *identity.Succession
+}
+
+func (l *Line) step(action Action, k Key) *Step {
+	return &Step{Action: action, Level: l.Level, Region: l.Region, Epoch: l.Epoch, Key: k}
+}
+
+// Target names the line of the step.
+func (s Step) Target() string { return name(s.Level, s.Region) }
+
+// Apply makes the change that a step of [Next] for this plan stands for.
+func (p *Plan) Apply(s Step, now time.Time) {
+	l := p.line(s.Level, s.Region)
+	k := l.Key(s.Key.ID)
+	switch s.Action {
+	case Begin:
+		if s.Level == Gossip {
+			p.GossipSince, p.GossipWanted, p.GossipWithout = now, false, nil
+			return
+		}
+		p.begin(l, Order{})
+	case Prepare:
+		s.Key.Phase, s.Key.Since = Prepared, now
+		l.Keys = append(l.Keys, s.Key)
+		if s.Succession != nil {
+			p.Successions = last(append(p.Successions, *s.Succession), identity.MaxSuccessions)
+		}
+	case Publish:
+		k.Phase, k.Since, k.Listed = Published, now, s.Key.Listed
+	case Activate:
+		p.activate(l, k, now)
+	case Remove:
+		l.remove(k)
+	case Withdraw:
+		p.Withdrawn = last(append(p.Withdrawn, k.ID), identity.MaxSuccessions)
+	case Certify, Revive:
+		k.Certificate, k.Issuer, k.NotAfter = s.Key.Certificate, s.Key.Issuer, s.Key.NotAfter
+		if s.Action == Revive { // it has lain in a backup, so it signs no longer than it must
+			p.activate(l, k, now)
+			p.begin(l, Order{})
+		}
+	case Adopt, Forget:
+		p.Regions = slices.DeleteFunc(p.Regions, func(l Line) bool { return l.Region == s.Region })
+		if s.Key.Phase, s.Key.Since = Active, now; s.Action == Adopt {
+			p.Regions = append(p.Regions, Line{Level: Intermediate, Region: s.Region, Epoch: s.Epoch, Keys: []Key{s.Key}})
+			slices.SortFunc(p.Regions, func(a, b Line) int { return strings.Compare(a.Region, b.Region) })
+		}
+	case Fit:
+		p.Policy.ConfiguredLeaf = s.Lifetime
+	}
+}
+
+// begin starts a round. The zero order is the schedule's.
+func (p *Plan) begin(l *Line, o Order) {
+	p.Begun = true
+	l.Round, l.Ordered, l.Without, l.WithoutWorkloads = p.Version, o.Level != "", o.Without, o.WithoutWorkloads
+}
+
+func (p *Plan) activate(l *Line, k *Key, now time.Time) {
+	if old := l.Active(); old != nil {
+		old.Phase, old.Since = Old, now
+	}
+	k.Phase, k.Since, l.Round = Active, now, 0
+	if l.Level == Intermediate {
+		l.Rekey = p.Version
+	}
+}
+
+func (l *Line) remove(k *Key) {
+	*k = Key{ID: k.ID, Phase: Removed, Tainted: k.Tainted}
+	limit := formerRoots
+	if l.Level == Intermediate {
+		limit = formerCAs
+	}
+	if former := l.In(Removed); len(former) > limit {
+		oldest := former[0].ID
+		l.Keys = slices.DeleteFunc(l.Keys, func(k Key) bool { return k.ID == oldest })
+	}
+}
+
+func last[T any](all []T, n int) []T { return all[max(0, len(all)-n):] }

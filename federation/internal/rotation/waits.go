@@ -1,0 +1,189 @@
+package rotation
+
+import (
+	"slices"
+	"time"
+)
+
+// Why is the reason of a [Wait].
+type Why string
+
+const (
+	Silent    Why = "silent"
+	Outdated  Why = "outdated"
+	Behind    Why = "behind"
+	Files     Why = "files"
+	OldClient Why = "old-client"
+	Paused    Why = "paused"
+	Window    Why = "window"
+	Crowded   Why = "crowded"
+
+	// Nobody waits for these two. They are whom a taint has hit.
+	UnderTaint Why = "tainted"
+	OldPin     Why = "old-pin"
+)
+
+// Wait is somebody whom the rotation of a line waits for.
+type Wait struct {
+	Level Level
+	Of    string
+	// Region is where Who is; without Who the whole region is meant.
+	Region, Who string
+	Why         Why
+	Until       time.Time
+}
+
+// Rotation names what waits.
+func (w Wait) Rotation() string { return name(w.Level, w.Of) }
+
+func (w Wait) String() string {
+	who := "region " + w.Region
+	if w.Who != "" {
+		who = w.Who + " in " + w.Region
+	}
+	switch w.Why {
+	case Silent:
+		return who + " has not acknowledged, and does not answer"
+	case Outdated:
+		return who + " runs a build that cannot rotate"
+	case Behind:
+		return who + " has not acknowledged yet"
+	case Paused:
+		return "rotations are paused"
+	case Window:
+		return "rotations are blocked at this time"
+	case Crowded:
+		return "too many old keys are still in use"
+	}
+	return who + ", until " + w.Until.UTC().Format(time.RFC3339)
+}
+
+// Unaware implements [Gate].
+func (w World) Unaware(l *Line, k *Key) []Wait {
+	waits := w.held(l, l.Ordered)
+	for _, m := range w.Members {
+		waits = append(waits, m.Lagging(l, func(a Ack) bool { return a.Sequence < k.Listed })...)
+		if l.Level == Spare && m.Report != nil && !slices.Contains(m.Report.Spares, k.ID) {
+			waits = append(waits, Wait{Region: m.Name, Why: Behind})
+		}
+		if !l.WithoutWorkloads {
+			waits = append(waits, m.holding(func(h Holder) bool { return h.refuses(l.Level, k) && (h.Kind != OldOperators || !l.urgent()) })...)
+		}
+	}
+	return waits
+}
+
+// Relying implements [Gate]. A replica has to use the active key, and not merely another one than
+// k: one that is two rotations behind has yet to pass through k.
+func (w World) Relying(l *Line, k *Key) []Wait {
+	if l.Level == Spare {
+		return nil
+	}
+	waits, active := w.held(l, l.Ordered), l.Active().ID
+	for _, m := range w.Members {
+		if l.Level == Intermediate && m.Name != l.Region {
+			continue
+		}
+		waits = append(waits, m.Lagging(l, func(a Ack) bool {
+			return slices.ContainsFunc(a.Uses, func(c Chain) bool { return c.CA != active && c.Root != active })
+		})...)
+		waits = append(waits, m.holding(func(h Holder) bool {
+			givenUp := l.WithoutWorkloads || w.Plan.IsTainted(h.CA) || k.Tainted && l.Level == Intermediate
+			return h.rely(k) && (h.Kind == Replicas || !givenUp)
+		})...)
+	}
+	return waits
+}
+
+// Lagging returns the replicas of a region that are behind, or have not said. Of a region that the
+// line goes on without, it still returns those that answer: they need a moment only.
+func (m *Member) Lagging(l *Line, behind func(Ack) bool) (waits []Wait) {
+	if !slices.Contains(l.Without, m.Name) {
+		waits = m.absent()
+	}
+	for i := 0; m.Report != nil && i < len(m.Report.Acks); i++ {
+		if a := m.Report.Acks[i]; behind(a) {
+			waits = append(waits, Wait{Region: m.Name, Who: "replica " + a.Replica, Why: Behind})
+		}
+	}
+	return waits
+}
+
+// absent returns who of a region acknowledges nothing.
+func (m *Member) absent() []Wait {
+	if m == nil {
+		return nil
+	}
+	waits := m.outdated()
+	if m.Report == nil && len(waits) == 0 {
+		return []Wait{{Region: m.Name, Why: Silent}}
+	}
+	for i := 0; m.Report != nil && i < len(m.Report.Silent); i++ {
+		if name := m.Report.Silent[i]; !slices.Contains(m.Outdated, name) {
+			waits = append(waits, Wait{Region: m.Name, Who: "replica " + name, Why: Silent})
+		}
+	}
+	return waits
+}
+
+func (m *Member) outdated() (waits []Wait) {
+	for _, name := range m.Outdated {
+		waits = append(waits, Wait{Region: m.Name, Who: "replica " + name, Why: Outdated})
+	}
+	return waits
+}
+
+// holding returns those holders of a region that match, one wait a kind.
+func (m *Member) holding(match func(Holder) bool) (waits []Wait) {
+	var found Holders
+	for i := 0; m.Report != nil && i < len(m.Report.Holders); i++ {
+		// A report from before their end does not show what they were given in its place.
+		if h := m.Report.Holders[i]; match(h) {
+			found = found.With(m.Report.Time, Holder{Kind: h.Kind, Until: h.Until, Names: h.Names})
+		}
+	}
+	for _, h := range found {
+		why := Files
+		if h.Kind == OldWorkloads || h.Kind == OldOperators {
+			why = OldClient
+		}
+		waits = append(waits, Wait{Region: m.Name, Who: h.String(), Why: why, Until: h.Until})
+	}
+	return waits
+}
+
+// rekeying returns the replicas that answer and have yet to replace their own keys.
+func (w World) rekeying(l *Line) []Wait {
+	m := w.member(l.Region)
+	if m == nil {
+		return nil
+	}
+	leaves := &Line{Level: Leaf, Region: l.Region, Without: []string{l.Region}}
+	return leaves.own(m.Lagging(leaves, func(a Ack) bool { return a.Rekey < l.Rekey }))
+}
+
+// Affected returns the workloads and operators that a taint has hit.
+func (w World) Affected() (all []Wait) {
+	for _, m := range w.Members {
+		for _, hit := range m.holding(func(h Holder) bool { return h.Kind != Replicas && h.Kind != OldPins && w.Plan.IsTainted(h.CA) }) {
+			hit.Why = UnderTaint
+			all = append(all, hit)
+		}
+		for _, hit := range m.holding(func(h Holder) bool { return h.Kind == OldPins }) {
+			hit.Why = OldPin
+			all = append(all, hit)
+		}
+	}
+	return all
+}
+
+// own marks waits as those of the line, each once.
+func (l *Line) own(waits []Wait) (marked []Wait) {
+	seen := map[Wait]bool{}
+	for _, w := range waits {
+		if w.Level, w.Of = l.Level, l.Region; !seen[w] {
+			seen[w], marked = true, append(marked, w)
+		}
+	}
+	return marked
+}

@@ -1,0 +1,288 @@
+package rotation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/brief"
+)
+
+// federation is a model of regions that follow a plan in virtual time. Its keys are numbers.
+type federation struct {
+	t       rapid.TB
+	luck    *rand.Rand
+	now     time.Time
+	trust   *trust
+	regions []*region
+	// tamper changes what the authority region is told, for the negative controls.
+	tamper func(*Report)
+	steps  map[Level]int // activations
+}
+
+// trust is a plan and the list that follows from it, as somebody has received them.
+type trust struct {
+	plan     *Plan
+	sequence uint64
+	ends     map[identity.KeyID]time.Time // of what is listed
+}
+
+type region struct {
+	name     string
+	next     identity.KeyID
+	round    uint64
+	holders  Holders
+	cutUntil time.Time
+	report   *Report
+	// The first two parties are replicas, which serve the others.
+	parties []*party
+}
+
+type party struct {
+	kind  Kind
+	life  time.Duration
+	knows *trust
+	Chain
+	due, ends time.Time
+}
+
+func newFederation(t rapid.TB, seed uint64, policy Policy) *federation {
+	f := &federation{t: t, luck: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), trust: &trust{}, steps: map[Level]int{}}
+	// It begins as a build without rotation leaves it.
+	root := Key{ID: f.newKey(), NotAfter: f.now.Add(identity.RootTTL)}
+	plan := New("east", root, f.now)
+	plan.Policy = policy
+	for _, name := range []string{"east", "south", "west"} {
+		plan.Apply(Step{Action: Adopt, Level: Intermediate, Region: name, Key: Key{ID: f.newKey(), Issuer: root.ID, NotAfter: f.now.Add(identity.IntermediateTTL)}}, f.now)
+		f.regions = append(f.regions, &region{name: name, parties: []*party{
+			{kind: Replicas, life: 4 * brief.Day}, {kind: Replicas, life: 4 * brief.Day},
+			{kind: Workloads, life: 4 * brief.Day}, {kind: Operators, life: 30 * brief.Day},
+		}})
+	}
+	f.publish(plan)
+	for _, r := range f.regions {
+		r.parties[0].knows, r.parties[1].knows = f.trust, f.trust
+		f.renew(r)
+	}
+	return f
+}
+
+func (f *federation) newKey() (id identity.KeyID) {
+	for i := range 8 {
+		id[i] = byte(f.luck.Uint32())
+	}
+	return id
+}
+
+func (f *federation) publish(plan *Plan) {
+	f.trust = &trust{plan: plan, sequence: f.trust.sequence + 1, ends: map[identity.KeyID]time.Time{}}
+	for _, l := range plan.Lines() {
+		for _, k := range l.Listed() {
+			f.trust.ends[k.ID] = k.NotAfter
+		}
+	}
+	if n := len(plan.Roots()); n > 8 {
+		f.t.Fatalf("%d roots do not fit into a trust list", n)
+	}
+}
+
+// tick lets up to a day pass, in which news arrive or not, and certificates are renewed.
+func (f *federation) tick() {
+	f.now = f.now.Add(time.Duration(f.luck.Int64N(int64(brief.Day))))
+	for _, r := range f.regions {
+		cut := f.now.Before(r.cutUntil)
+		for _, replica := range r.parties[:2] {
+			if !cut && (f.luck.IntN(3) > 0 || f.now.After(replica.due)) {
+				replica.knows = f.trust
+			}
+		}
+		f.renew(r)
+		if cut {
+			r.report = nil
+		} else if f.luck.IntN(4) > 0 { // else the last one still counts
+			r.report = f.reportOf(r)
+		}
+	}
+	f.decide()
+}
+
+func (f *federation) renew(r *region) {
+	for _, p := range r.parties {
+		from := p
+		if p.kind != Replicas {
+			from = r.parties[f.luck.IntN(2)]
+		}
+		ca := from.knows.plan.Region(r.name).Active()
+		chain := Chain{ca.ID, ca.Issuer}
+		if f.now.Before(p.due) && (p.kind != Replicas || p.Chain == chain) {
+			continue
+		}
+		p.knows, p.Chain, p.ends = from.knows, chain, slices.MinFunc([]time.Time{f.now.Add(p.life), ca.NotAfter}, time.Time.Compare)
+		if p.due = f.now.Add(p.ends.Sub(f.now) / 2); p.kind != Replicas {
+			r.holders = r.holders.With(f.now, Holder{Kind: p.kind, Chain: chain, Sequence: p.knows.sequence, Until: p.ends})
+		}
+	}
+}
+
+func (f *federation) reportOf(r *region) *Report {
+	leader := r.parties[0]
+	if l := leader.knows.plan.Region(r.name); l.Round > r.round && l.Pending() == nil {
+		r.next, r.round = f.newKey(), l.Round
+	}
+	report := &Report{Region: r.name, Time: f.now, Key: leader.CA, Next: r.next, Round: r.round, Holders: r.holders}
+	for _, replica := range r.parties[:2] {
+		report.Acks = append(report.Acks, Ack{Sequence: replica.knows.sequence, Uses: []Chain{replica.Chain}, Rekey: replica.knows.plan.Version})
+	}
+	for _, k := range leader.knows.plan.Spare.Listed() {
+		report.Spares = append(report.Spares, k.ID)
+	}
+	if f.tamper != nil {
+		f.tamper(report)
+	}
+	return report
+}
+
+func (f *federation) world() World {
+	w := World{Now: f.now, Plan: f.trust.plan, Sequence: f.trust.sequence, Listed: map[identity.KeyID]bool{}, GossipSettled: true}
+	for id := range f.trust.ends {
+		w.Listed[id] = true
+	}
+	for _, r := range f.regions {
+		w.Members = append(w.Members, Member{Name: r.name, Report: r.report})
+	}
+	return w
+}
+
+func (f *federation) decide() {
+	for range 50 {
+		steps, _ := Next(f.world())
+		if len(steps) == 0 {
+			return
+		}
+		plan := f.trust.plan.Successor()
+		for _, s := range steps {
+			f.certify(&s, plan.Root.Active())
+			if plan.Apply(s, f.now); s.Action == Activate || s.Level == Gossip {
+				f.steps[s.Level]++
+			}
+		}
+		f.publish(plan)
+	}
+	f.t.Fatalf("the steps do not end: %v", f.trust.plan)
+}
+
+func (f *federation) certify(s *Step, root *Key) {
+	if s.Lifetime == 0 {
+		return
+	}
+	if s.Key.ID.IsZero() {
+		s.Key.ID = f.newKey()
+	}
+	if s.Key.Issuer, s.Key.NotAfter = root.ID, f.now.Add(s.Lifetime); s.Level == Intermediate && s.Key.NotAfter.After(root.NotAfter) {
+		s.Key.NotAfter = root.NotAfter
+	}
+}
+
+// disturb now and then cuts a region off, or has an operator order something.
+func (f *federation) disturb() {
+	n, r := f.luck.IntN(400), f.regions[f.luck.IntN(len(f.regions))]
+	if n > 7 {
+		return
+	}
+	plan := f.trust.plan.Successor()
+	switch n {
+	case 0, 1: // for as long as the CA lasts that each of its replicas knows
+		left := 365 * brief.Day
+		for _, p := range r.parties[:2] {
+			left = min(left, p.knows.ends[p.CA].Sub(f.now)-4*brief.Day)
+		}
+		r.cutUntil = f.now.Add(min(left, time.Duration(f.luck.IntN(40))*brief.Day))
+	case 2:
+		_, _ = plan.Rotate(Order{Level: Root})
+	case 3:
+		_, _ = plan.Rotate(Order{Level: Intermediate, Region: r.name})
+	case 4:
+		plan.Taint(Order{Level: Intermediate, Region: r.name}, f.now)
+	default:
+		plan.Policy.Paused = n == 5
+	}
+	f.publish(plan)
+}
+
+// refusal returns the first certificate that somebody would refuse who should trust it.
+func (f *federation) refusal() error {
+	for _, r := range f.regions {
+		for _, holder := range r.parties {
+			if f.trust.plan.IsTainted(holder.CA) {
+				continue
+			}
+			for _, other := range f.regions {
+				for _, judge := range other.parties[:3] { // operators fetch the newest list
+					if !judge.accepts(holder, f.now) {
+						return fmt.Errorf("at %s %s in %s refuse %s in %s", f.now, judge.kind, other.name, holder.kind, r.name)
+					}
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (p *party) accepts(holder *party, now time.Time) bool {
+	_, listed := p.knows.ends[holder.CA]
+	switch root := now.Before(p.knows.ends[holder.Root]); {
+	case now.After(holder.ends):
+		return false
+	case p.kind == Replicas:
+		return root && listed
+	case root && !slices.Contains(p.knows.plan.Withdrawn, holder.Root):
+		return true
+	}
+	return slices.ContainsFunc(p.knows.plan.Bridges(), func(k *Key) bool { return k.ID == holder.CA && now.Before(k.NotAfter) })
+}
+
+// live returns the first refusal in so many days.
+func (f *federation) live(days int, each func()) error {
+	for end := f.now.AddDate(0, 0, days); f.now.Before(end); each() {
+		f.tick()
+		if err := f.refusal(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func TestInTenYearsNobodyIsRefused(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		policy := Policy{Set: rapid.SampledFrom([]Lifetimes{{}, {Intermediate: 120 * brief.Day, Every: 60 * brief.Day}, {Root: 1000 * brief.Day, Every: 30 * brief.Day}}).Draw(t, "lifetimes")}
+		if rapid.Bool().Draw(t, "window") {
+			policy.Blocked = []catalog.Window{ParseWindow("fri,sat,sun 00:00-00:00")}
+		}
+		f := newFederation(t, rapid.Uint64().Draw(t, "seed"), policy)
+		if err := f.live(3653, f.disturb); err != nil {
+			t.Fatal(err)
+		}
+		if f.steps[Root] < 7 || f.steps[Spare] < 2 || f.steps[Intermediate] < 90 || f.steps[Gossip] < 20 {
+			t.Fatalf("too few rotations to prove anything: %v", f.steps)
+		}
+	})
+}
+
+func TestTheModelNoticesFalseAcknowledgements(t *testing.T) {
+	for name, tamper := range map[string]func(*Report){
+		"of a list":            func(r *Report) { r.Acks[1].Sequence = 1 << 60 },
+		"of a new certificate": func(r *Report) { r.Acks[1].Uses, r.Holders = nil, nil },
+		"for the workloads":    func(r *Report) { r.Holders = nil },
+	} {
+		f := newFederation(t, 1, Policy{})
+		if f.tamper = tamper; f.live(3653, func() {}) == nil {
+			t.Errorf("a false acknowledgement %s broke nothing", name)
+		}
+	}
+}

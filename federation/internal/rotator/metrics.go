@@ -1,0 +1,50 @@
+package rotator
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/federator/federator/identity"
+)
+
+// Metrics returns the figures of the rotations.
+func (r *Rotator) Metrics() prometheus.Collector {
+	left := prometheus.NewDesc("federator_ca_seconds_left", "Until the end of each certificate in this replica's chain.", []string{"level"}, nil)
+	keys := prometheus.NewDesc("federator_ca_keys", "Keys of the federation's CAs in each phase.", []string{"level", "phase"}, nil)
+	waits := prometheus.NewDesc("federator_ca_waiting", "Whom rotations wait for: how many, in which region, and why.", []string{"level", "region", "reason"}, nil)
+	return collector{[]*prometheus.Desc{left, keys, waits}, func(out chan<- prometheus.Metric) {
+		chain, _ := identity.ParseCertificates(r.Certs.Source.Chain())
+		for i, c := range chain {
+			out <- prometheus.MustNewConstMetric(left, prometheus.GaugeValue, time.Until(c.NotAfter).Seconds(), string(chainLevels[i]))
+		}
+		phases, waiting := map[[2]string]float64{}, map[[3]string]float64{}
+		for _, l := range r.Certs.Plan().Lines() {
+			for _, k := range l.Listed() {
+				phases[[2]string{string(l.Level), string(k.Shown())}]++
+			}
+		}
+		for _, w := range r.progress.Load().GetWaits() {
+			waiting[[3]string{w.GetLevel(), w.GetRegion(), w.GetWhy()}]++
+		}
+		for labels, n := range phases {
+			out <- prometheus.MustNewConstMetric(keys, prometheus.GaugeValue, n, labels[:]...)
+		}
+		for labels, n := range waiting {
+			out <- prometheus.MustNewConstMetric(waits, prometheus.GaugeValue, n, labels[:]...)
+		}
+	}}
+}
+
+type collector struct {
+	descriptions []*prometheus.Desc
+	collect      func(chan<- prometheus.Metric)
+}
+
+func (c collector) Collect(out chan<- prometheus.Metric) { c.collect(out) }
+
+func (c collector) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range c.descriptions {
+		out <- d
+	}
+}

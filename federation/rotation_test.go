@@ -1,0 +1,318 @@
+package federation
+
+import (
+	"bytes"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/federation/internal/rotation"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/enroll"
+	"github.com/federator/federator/peering/pb"
+)
+
+// founded is a first replica that was made at a time, and its recovery key.
+func founded(t *testing.T, at time.Time) (*agent, *identity.SealKey) {
+	t.Helper()
+	p, recovery := place(t, "west", "a"), got(identity.NewSealKey())(t)
+	got(Init(InitOptions{Place: p, TrustDomain: "test.example", RecoveryRecipient: recovery.Recipient(), Now: func() time.Time { return at }}))(t)
+	a := start(t, p, "")
+	settled(t, a)
+	return a, recovery
+}
+
+func got[T any](v T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+}
+
+func (a *agent) restarted(t *testing.T) *agent {
+	_ = a.stop()
+	return start(t, Place{DataDir: string(a.dir)}, "")
+}
+
+// works repeats what may fail while a region elects or catches up.
+func works(t *testing.T, what string, try func() error) {
+	t.Helper()
+	var err error
+	if !soon(2*patience, func() bool { err = try(); return err == nil }) {
+		t.Fatalf("%s: %v", what, err)
+	}
+}
+
+func (a *agent) changeCA(t *testing.T, c *pb.ChangeCARequest) (answer *pb.ChangeCAResponse) {
+	t.Helper()
+	works(t, c.GetAction(), func() (err error) {
+		answer, err = a.rotator.Change(t.Context(), c, "tester", "test")
+		return err
+	})
+	return answer
+}
+
+func (a *agent) rotate(t *testing.T, level string, without ...string) {
+	t.Helper()
+	a.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: level, Without: without})
+}
+
+// useSpare makes a change that takes the recovery key.
+func (a *agent) useSpare(t *testing.T, c *pb.ChangeCARequest, recovery *identity.SealKey) {
+	t.Helper()
+	c.DryRun = true
+	c.SpareKey = got(identity.Unseal(a.changeCA(t, c).GetSealedSpare(), recovery))(t)
+	c.DryRun = false
+	a.changeCA(t, c)
+}
+
+func (a *agent) root() identity.KeyID { return a.certs.Plan().Root.Active().ID }
+
+func (a *agent) waitsFor(t *testing.T, words string) {
+	t.Helper()
+	works(t, "check to say "+words, func() error {
+		found := got(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
+		if !slices.ContainsFunc(found, func(p *pb.Problem) bool { return strings.Contains(p.GetFound(), words) }) {
+			return fmt.Errorf("found %v", found)
+		}
+		return nil
+	})
+}
+
+// settled waits until no rotation of the root or of the agents' CAs is under way, and they speak.
+func settled(t *testing.T, all ...*agent) {
+	t.Helper()
+	works(t, "the rotations to end", func() error {
+		for _, a := range all {
+			plan := a.certs.Plan()
+			own := plan.Region(a.card.Replica.Region)
+			if own == nil || !own.Settled() || !plan.Root.Settled() || a.certs.Ack().Rekey < own.Rekey || plan.Version != all[0].certs.Plan().Version ||
+				!bytes.Equal(a.keys.Source.Chain()[1], own.Active().Certificate) || a.rotator.Status().GetProgress() == nil {
+				return fmt.Errorf("%s/%s has %v", a.card.Replica.Region, a.card.Replica.Name, a.rotator.Status())
+			}
+		}
+		return speak(all...)
+	})
+}
+
+// speak is nil if each of the agents accepts the certificates of all.
+func speak(all ...*agent) error {
+	for _, a := range all {
+		for _, b := range all {
+			if _, err := a.verifier.VerifyChain(b.keys.Source.Chain(), time.Now()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (a *agent) svid(t *testing.T, account string) (answer *pb.SignSVIDResponse) {
+	t.Helper()
+	csr := got(identity.NewRequest(got(identity.NewKey())(t), identity.WorkloadID(a.card.TrustDomain, "shop", account), nil, nil))(t)
+	works(t, "an SVID", func() (err error) {
+		answer, err = a.operatorServer().SignSVID(t.Context(), &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(time.Hour)})
+		return err
+	})
+	return answer
+}
+
+// byBundle judges a chain as a program does that knows no trust list.
+func byBundle(t *testing.T, a *agent, chain [][]byte) error {
+	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+	o.Roots.AppendCertsFromPEM(identity.PEM(identity.DER(a.verifier.Bundle())...))
+	o.Intermediates.AppendCertsFromPEM(identity.PEM(chain[1]))
+	_, err := got(identity.ParseCertificate(chain[0]))(t).Verify(o)
+	return err
+}
+
+func (a *agent) audited(t *testing.T, words string) {
+	t.Helper()
+	eventually(t, patience, "the audit trail says "+words, func() (found bool) {
+		a.region.Read(func(s *state.State) { found = strings.Contains(fmt.Sprint(s.Audit(0)), words) })
+		return found
+	})
+}
+
+func TestWhoMissedRotationsIsNamedAndCatchesUp(t *testing.T) {
+	t.Parallel()
+	west, _ := founded(t, time.Now())
+	standby, east := west.admit(t, "west", "b", ""), west.admit(t, "east", "a", "")
+	settled(t, west, standby, east)
+	first, oldToken, oldKey := west.root(), west.invite(t), standby.keys.Source.Signer()
+	oldToken.Pins = []identity.KeyID{first}
+	_, _ = standby.stop(), east.stop()
+
+	west.rotate(t, "root")
+	west.waitsFor(t, "root: region east has not acknowledged")
+	west.waitsFor(t, "root: replica b in west has not acknowledged")
+	if west.root() != first {
+		t.Fatal("the new root signs although two have not acknowledged it")
+	}
+	west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "intermediate", Region: "west", Without: []string{"east", "west"}})
+	for range 2 {
+		west.rotate(t, "root", "east", "west")
+		settled(t, west)
+	}
+	if n := len(west.certs.Plan().Root.In(rotation.Removed)); n != 2 {
+		t.Fatalf("expected two former roots, found %d", n)
+	}
+	standby, east = standby.restarted(t), east.restarted(t)
+	settled(t, west, standby, east)
+	if identity.PublicKeyID(oldKey.Public()) == identity.CertKeyID(standby.keys.Source.Leaf()) {
+		t.Error("the standby has kept its key")
+	}
+	settled(t, west.restarted(t), standby.restarted(t), east) // with other keys than their cards have
+	p := place(t, "south", "a")
+	works(t, "a join by the pin of the first root", func() error { _, err := Join(t.Context(), JoinOptions{Place: p, Token: oldToken}); return err })
+}
+
+func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
+	t.Parallel()
+	west, _ := founded(t, time.Now())
+	east := west.admit(t, "east", "a", "")
+	b, stolen := east.admit(t, "east", "b", ""), east.admit(t, "east", "c", "")
+	eventually(t, longest, "three voters", func() bool { return voters(east) == 3 && stolen.keystore.HoldsCA() })
+	settled(t, west, east, b, stolen)
+	// The workloads get their certificates once the next root is published, so that it need not wait.
+	west.changeCA(t, &pb.ChangeCARequest{Action: "pause"})
+	west.rotate(t, "root")
+	eventually(t, patience, "the next root", func() bool { return len(east.verifier.Roots()) == 3 })
+	untouched, hit := west.svid(t, "checkout").GetChain(), east.svid(t, "cart").GetChain()
+	first, ring, open := west.root(), west.keystore.Ring.List(), west.invite(t)
+	ca, _ := stolen.keystore.Signer()
+	forged := got(ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: got(identity.NewKey())(t).Public()}, time.Now()))(t)
+	_ = stolen.stop()
+
+	works(t, "leave", func() error {
+		_, err := east.operatorServer().Leave(t.Context(), &pb.LeaveRequest{Name: "c", Compromised: true, Force: true})
+		return err
+	})
+	for _, a := range []*agent{west, east, b} {
+		eventually(t, 2*patience, "the stolen CA and gossip key are worthless", func() bool {
+			_, err := a.verifier.VerifyTrust(forged)
+			return err != nil && byBundle(t, a, forged) != nil && !slices.Contains(a.keystore.Ring.List(), ring[0])
+		})
+		if err := byBundle(t, a, untouched); err != nil || byBundle(t, a, hit) == nil || a.certs.IsRevoked() {
+			t.Errorf("expected the workload of west to count, that of east not, and east to stay a member; found %v", err)
+		}
+	}
+	works(t, "the replicas speak", func() error { return speak(west, east, b) })
+	east.waitsFor(t, "workloads (shop/cart) in east")
+	west.audited(t, "ca-taint")
+	if _, err := Join(t.Context(), JoinOptions{Place: place(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrUnknownToken) {
+		t.Errorf("expected the open token to be revoked, found %v", err)
+	}
+	open.Pins = []identity.KeyID{first}
+	if _, err := Join(t.Context(), JoinOptions{Place: place(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrWrongPin) || !strings.Contains(err.Error(), "tainted") {
+		t.Errorf("expected the old pin to lead nowhere, found %v", err)
+	}
+}
+
+func TestAStolenRootSignsNothingAfterItsTaint(t *testing.T) {
+	t.Parallel()
+	west, recovery := founded(t, time.Now())
+	east := west.admit(t, "east", "a", "")
+	settled(t, west, east)
+	workload := east.svid(t, "cart").GetChain()
+	stolen, _ := west.keystore.Root()
+	if _, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "taint", Level: "root"}, "", ""); !strings.Contains(fmt.Sprint(err), "authority region west") {
+		t.Errorf("expected another region to be refused, found %v", err)
+	}
+	west.useSpare(t, &pb.ChangeCARequest{Action: "taint", Level: "root"}, recovery)
+	for _, a := range []*agent{west, east} {
+		eventually(t, patience, "it has left the bundle", func() bool { return !slices.Contains(identity.KeyIDs(a.verifier.Bundle()), stolen.KeyID()) })
+		list := a.verifier.List()
+		list.Sequence += 1 << 40
+		lineage := got(stolen.SignLineage(identity.Lineage{Version: 1 << 40}))(t)
+		if changed, err := a.verifier.Learn(got(stolen.SignList(list))(t), lineage); changed || !errors.Is(err, identity.ErrUntrustedList) {
+			t.Errorf("expected the thief's list to be refused, found %v, %v", changed, err)
+		}
+		if err := errors.Join(byBundle(t, a, workload), speak(west, east)); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestAnotherRegionTakesOverAndTheOldAuthorityObeys(t *testing.T) {
+	t.Parallel()
+	west, recovery := founded(t, time.Now())
+	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", writeServices(t, "127.0.0.31"))
+	settled(t, west, east, south)
+	works(t, "a refusal while the authority answers", func() error {
+		_, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "takeover", DryRun: true}, "", "")
+		if !strings.Contains(fmt.Sprint(err), "still answers") || len(backends(east, "shop/checkout")) == 0 {
+			return fmt.Errorf("found %v", err)
+		}
+		return nil
+	})
+	east.changeCA(t, &pb.ChangeCARequest{Action: "takeover", Force: true, DryRun: true}) // it has the spare
+	spare := west.certs.Plan().Spare.Active().ID
+	_ = west.stop()
+	east.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
+	eventually(t, patience, "south follows", func() bool {
+		if len(backends(east, "shop/checkout"))+len(backends(south, "shop/checkout")) != 2 {
+			t.Fatal("a service was gone meanwhile")
+		}
+		return south.members.Authority() == "east" && south.root() == spare
+	})
+	north := south.admit(t, "north", "a", "") // which takes an authority
+
+	west = west.restarted(t)
+	settled(t, east, south.restarted(t), north, west)
+	eventually(t, patience, "west is an ordinary region, and there is a new spare", func() bool {
+		_, holds := west.keystore.Root()
+		return !holds && !west.region.About().Authority && len(west.members.Regions()) == 4 && east.certs.Plan().Spare.Active() != nil
+	})
+}
+
+func TestABackupThatIsOlderThanItsCAIsRestored(t *testing.T) {
+	t.Parallel()
+	for lost, name := range []string{"the authority region", "another region"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			west, recovery := founded(t, time.Now())
+			all := []*agent{west, west.admit(t, "east", "a", "")}
+			settled(t, all...)
+			region, other := all[lost].card.Replica.Region, all[1-lost]
+			backup := got(os.ReadFile(all[lost].backup(t, recovery.Recipient())))(t)
+			west.rotate(t, "intermediate")
+			west.rotate(t, "gossip")
+			settled(t, all...)
+			eventually(t, patience, "another gossip key", func() bool { return other.keystore.Keyring().Version == 4 })
+			_ = all[lost].stop()
+
+			p := place(t, region, "z")
+			got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
+			all[lost] = start(t, p, "")
+			eventually(t, 2*patience, "it is heard again", func() bool {
+				return other.catalog.Version(region).Epoch == 2 && slices.Equal(all[0].keystore.Ring.List(), all[1].keystore.Ring.List())
+			})
+			settled(t, all...)
+			all[0].audited(t, "ca-revive")
+		})
+	}
+}
+
+func TestAStartRecoversWhenAllHasEnded(t *testing.T) {
+	t.Parallel()
+	for name, days := range map[string]int{"the CA": 90, "the root too": 800} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			west, _ := founded(t, time.Now().AddDate(0, 0, -days))
+			settled(t, west, west.admit(t, "east", "a", ""))
+			west.audited(t, "CA of west ca-activate")
+		})
+	}
+}

@@ -1,0 +1,52 @@
+package rpc
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/stats"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/peering/pb"
+)
+
+// signing are the methods that ask for a certificate.
+var signing = []string{
+	pb.Enrollment_Enroll_FullMethodName, pb.Enrollment_Renew_FullMethodName, pb.Enrollment_IssueSVID_FullMethodName, pb.Enrollment_Report_FullMethodName,
+	pb.Siblings_Sign_FullMethodName, pb.Siblings_SignWorkload_FullMethodName,
+	pb.Federation_RegisterRegion_FullMethodName, pb.Federation_AdmitReplica_FullMethodName, pb.Federation_Report_FullMethodName,
+	pb.Operator_SignSVID_FullMethodName, pb.Operator_CreateOperator_FullMethodName,
+}
+
+// refusals calls [Access.Refused]. It is no interceptor, because gRPC refuses a message that is too
+// large before any of those runs.
+type refusals struct{ access *Access }
+
+func (r refusals) HandleRPC(ctx context.Context, s stats.RPCStats) {
+	end, ok := s.(*stats.End)
+	if !ok || end.Error == nil || r.access.Refused == nil {
+		return
+	}
+	if method, _ := grpc.Method(ctx); slices.Contains(signing, method) && isRefusal(end.Error) {
+		r.access.Refused(Actor(ctx), Origin(ctx), path.Base(method), status.Convert(end.Error).Message())
+	}
+}
+
+// isRefusal tells a fault of the request from one of the moment.
+func isRefusal(err error) bool {
+	switch status.Code(err) {
+	case codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated, codes.NotFound:
+		return true
+	case codes.ResourceExhausted:
+		return Reason(err) == "" // too large, and not too many
+	}
+	return strings.HasPrefix(Reason(err), "TOKEN_")
+}
+
+func (refusals) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }
+func (refusals) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (refusals) HandleConn(context.Context, stats.ConnStats)                       {}
