@@ -179,7 +179,13 @@ func restoreHere(dir datadir.Dir, replica catalog.Replica, head backupHeader, ar
 	if err := dir.FollowKey(&replica); err != nil {
 		return err
 	}
-	return dir.Restoring(func() error { return restoreState(dir, replica, head, archive) })
+	return dir.Restoring(func() error {
+		if err := restoreState(dir, replica, head, archive); err != nil {
+			return err
+		}
+		// Without it the first start would take the new, empty log for one that was lost.
+		return datadir.WriteJSON(dir.FoundingFile(), &datadir.Founding{Restored: true})
+	})
 }
 
 // tellWhoRuns asks every replica of the region that the backup knows, all at once.

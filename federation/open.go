@@ -8,6 +8,8 @@ import (
 	"net"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/gossip"
@@ -175,9 +177,13 @@ func (r *Replica) openXDS() error {
 	return err
 }
 
+// callWorkers keep their stacks from call to call: growing a new one is a twentieth of the cost of a
+// certificate. When all are busy, gRPC starts a goroutine as usual.
+const callWorkers = 24
+
 func (r *Replica) openServers() (err error) {
 	access := &rpc.Access{TrustDomain: r.card.TrustDomain, Region: r.card.Replica.Region, Role: r.role, Refused: r.refusals.Note, Log: r.log}
-	if r.servers, err = rpc.NewServers(access, r.metrics); err != nil {
+	if r.servers, err = rpc.NewServersWith(access, r.metrics, grpc.NumStreamWorkers(callWorkers)); err != nil {
 		return err
 	}
 	server, err := replication.NewServer(replication.ServerConfig{

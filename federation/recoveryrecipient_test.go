@@ -35,14 +35,14 @@ func TestATrustDomainIsFoundedForARecoveryKeyThatIsKeptElsewhere(t *testing.T) {
 	}
 	opened := 0
 	for _, s := range f.Secrets.Secrets {
-		if _, err := identity.Unseal(s.Blob, key); (err == nil) != (s.Name == keystore.SecretRoot) {
-			t.Errorf("%s: expected the recovery key to open the root and nothing else, found %v", s.Name, err)
+		if _, err := identity.Unseal(s.Blob, key); (err == nil) != (s.Name == keystore.SecretRoot || strings.HasPrefix(s.Name, keystore.SecretSpare)) {
+			t.Errorf("%s: expected the recovery key to open the roots and nothing else, found %v", s.Name, err)
 		} else if err == nil {
 			opened++
 		}
 	}
-	if opened != 1 {
-		t.Errorf("expected the root's secret once among %d, found it %d times", len(f.Secrets.Secrets), opened)
+	if opened != 2 {
+		t.Errorf("expected the root and the spare among %d secrets, found %d", len(f.Secrets.Secrets), opened)
 	}
 	_ = filepath.Walk(p.DataDir, func(path string, info os.FileInfo, err error) error {
 		if err == nil && info.Mode().IsRegular() {
@@ -54,7 +54,7 @@ func TestATrustDomainIsFoundedForARecoveryKeyThatIsKeptElsewhere(t *testing.T) {
 	})
 
 	a := start(t, p, "") // and its root can be used
-	eventually(t, patience, "the founder to hold the root", a.authority.HoldsRoot)
+	eventually(t, patience, "the founder to hold the root", func() bool { return a.authority.HoldsRoot() && len(a.region.Secrets()) > 0 })
 	a.region.Read(func(s *state.State) {
 		found, ok := s.Secret(keystore.SecretRoot)
 		if !ok {

@@ -357,6 +357,10 @@ func (r *Replica) close() error {
 	if r.region != nil && r.region.Node != nil {
 		errs = append(errs, r.region.Shutdown())
 	}
+	if r.servers != nil { // they have stopped already, unless the replica failed to open
+		r.servers.Main.Stop()
+		r.servers.Enroll.Stop()
+	}
 	if r.peers != nil {
 		r.peers.Close()
 	}

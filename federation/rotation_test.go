@@ -182,8 +182,11 @@ func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
 	t.Parallel()
 	west, _ := founded(t, time.Now())
 	east := west.admit(t, "east", "a", "")
+	settled(t, west, east)
 	b, stolen := east.admit(t, "east", "b", ""), east.admit(t, "east", "c", "")
 	eventually(t, longest, "three voters", func() bool { return voters(east) == 3 && stolen.keystore.HoldsCA() })
+	former := identity.CertKeyID(stolen.keys.Source.Leaf())
+	east.rotate(t, "leaf")
 	settled(t, west, east, b, stolen)
 	// The workloads get their certificates once the next root is published, so that it need not wait.
 	west.changeCA(t, &pb.ChangeCARequest{Action: "pause"})
@@ -209,6 +212,9 @@ func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
 		}
 	}
 	works(t, "the replicas speak", func() error { return speak(west, east, b) })
+	if !slices.ContainsFunc(west.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == former }) {
+		t.Error("the key that it had before is not revoked")
+	}
 	east.waitsFor(t, "workloads (shop/cart) in east")
 	west.audited(t, "ca-taint")
 	if _, err := Join(t.Context(), JoinOptions{Place: place(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrUnknownToken) {
@@ -218,6 +224,22 @@ func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
 	if _, err := Join(t.Context(), JoinOptions{Place: place(t, "west", "x"), Token: open}); !errors.Is(err, enroll.ErrWrongPin) || !strings.Contains(err.Error(), "tainted") {
 		t.Errorf("expected the old pin to lead nowhere, found %v", err)
 	}
+}
+
+func TestPodsThatCannotFollowTheRootAreNamed(t *testing.T) {
+	t.Parallel()
+	west, _ := founded(t, time.Now())
+	first, pods, fetch := west.root(), (&apiServer{}).attends(west), attempt(t, podToken(true), identity.ID{})
+	got(pods.IssueSVID(t.Context(), fetch))(t) // without pins, as older builds ask
+	west = west.restarted(t)
+	west.rotate(t, "root")
+	west.waitsFor(t, "root: workloads with an older federator (shop/web) in west")
+
+	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", WithoutWorkloads: true})
+	settled(t, west)
+	fetch.Pins = []identity.KeyID{first}
+	got((&apiServer{}).attends(west).IssueSVID(t.Context(), fetch))(t)
+	west.waitsFor(t, "workloads with an old pin (shop/web) in west")
 }
 
 func TestAStolenRootSignsNothingAfterItsTaint(t *testing.T) {
@@ -303,6 +325,44 @@ func TestABackupThatIsOlderThanItsCAIsRestored(t *testing.T) {
 			all[0].audited(t, "ca-revive")
 		})
 	}
+}
+
+func TestAnAuthorityFromBeforeItsRootTakesOverAgain(t *testing.T) {
+	t.Parallel()
+	west, recovery := founded(t, time.Now())
+	east := west.admit(t, "east", "a", "")
+	settled(t, west, east)
+	backup := got(os.ReadFile(west.backup(t, recovery.Recipient())))(t)
+	south := west.admit(t, "south", "a", "")
+	west.rotate(t, "root")
+	settled(t, west, east, south)
+	_ = west.stop()
+
+	p := place(t, "west", "z")
+	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
+	west = start(t, p, "")
+	west.waitsFor(t, "an older one, or none")
+	west.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
+	eventually(t, 2*patience, "it knows the region that came after the backup", func() bool { return west.region.Record("south") != nil })
+	settled(t, west, east, south)
+}
+
+func TestAnOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
+	t.Parallel()
+	west, _ := founded(t, time.Now())
+	backup := got(os.ReadFile(west.backup(t)))(t)
+	for range 2 {
+		west.rotate(t, "root")
+		west.rotate(t, "intermediate")
+		settled(t, west)
+		if err := errors.Join(west.stop(), os.RemoveAll(west.dir.Raft())); err != nil {
+			t.Fatal(err)
+		}
+		got(Restore(RestoreOptions{Place: Place{DataDir: string(west.dir)}, Archive: bytes.NewReader(backup)}))(t)
+		west = west.restarted(t)
+		settled(t, west)
+	}
+	settled(t, west, west.admit(t, "west", "b", ""))
 }
 
 func TestAStartRecoversWhenAllHasEnded(t *testing.T) {

@@ -178,7 +178,10 @@ func (r *Replica) found(ctx context.Context) error {
 		return nil
 	}
 	commands := []state.Command{&r.founding.Found, r.founding.Secrets}
-	if r.founding.Restored {
+	switch {
+	case r.founding.Secrets == nil: // restored beside its keys; any command shows that the log is in use
+		commands = []state.Command{&state.Audit{Action: "start", Target: r.card.Replica.Region, Detail: "from a backup"}}
+	case r.founding.Restored:
 		r.expectPresent(r.founding.Secrets)
 		commands = commands[1:]
 	}

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"crypto"
+	"crypto/rand"
 	"crypto/x509"
 	"fmt"
 	"net"
@@ -17,8 +18,9 @@ type Intermediate struct {
 	// Root signed Certificate; it ends the chains that are handed out.
 	Root *x509.Certificate
 
-	trustDomain string
-	key         crypto.Signer
+	trustDomain   string
+	key           crypto.Signer
+	workloadLimit time.Duration
 }
 
 // ReplicaRequest asks for the certificate of a replica of the signing region.
@@ -136,11 +138,11 @@ func (i *Intermediate) signLeaf(template *x509.Certificate, id ID, pub crypto.Pu
 		return nil, err
 	}
 	template.NotAfter = earlier(template.NotAfter, i.Certificate.NotAfter)
-	leaf, err := sign(template, i.Certificate, pub, i.key)
+	leaf, err := x509.CreateCertificate(rand.Reader, template, i.Certificate, pub, i.key)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("sign the certificate of %s: %w", id, err)
 	}
-	return [][]byte{leaf.Raw, i.Certificate.Raw, i.Root.Raw}, nil
+	return [][]byte{leaf, i.Certificate.Raw, i.Root.Raw}, nil
 }
 
 func ttlOr(ttl, otherwise time.Duration) time.Duration {

@@ -115,8 +115,11 @@ func follow(known []KeyID, successions []Succession, barred []KeyID) map[KeyID]b
 		if !reached[SPKIKeyID(s.From)] || reached[s.To] || slices.Contains(barred, s.To) {
 			continue
 		}
-		from, err := x509.ParsePKIXPublicKey(s.From)
-		reached[s.To] = err == nil && verifyDomain(domainSuccession, s.To[:], s.Signature, from)
+		// The first forgery ends the walk, so that a stranger cannot have hundreds checked.
+		if !Statement(domainSuccession).SignedBy(s.To[:], s.Signature, s.From) {
+			break
+		}
+		reached[s.To] = true
 	}
 	return reached
 }

@@ -56,7 +56,7 @@ func TestABadListIsNotSigned(t *testing.T) {
 		"too many revocations": {func(l *List) { l.Revoked = make([]Revocation, maxRevoked+1) }, "expected at most"},
 		"too many bytes in all": {func(l *List) {
 			l.Revoked = slices.Repeat([]Revocation{{Serial: "1", Reason: strings.Repeat("x", 500)}}, maxRevoked)
-		}, "drop revocations"},
+		}, "expected at most 1048576"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

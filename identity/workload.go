@@ -26,8 +26,14 @@ type WorkloadRequest struct {
 	// TTL is MinWorkloadTTL to MaxWorkloadTTL, zero means WorkloadTTL; it is cut to
 	// what the intermediate has left.
 	TTL time.Duration
-	// Limit, if set, cuts the TTL further: that of a pod down to an hour at most.
-	Limit time.Duration
+}
+
+// LimitWorkloads returns the same CA, which cuts the lifetime of a workload's certificate to a limit:
+// that of a pod down to an hour at most.
+func (i *Intermediate) LimitWorkloads(limit time.Duration) *Intermediate {
+	limited := *i
+	limited.workloadLimit = limit
+	return &limited
 }
 
 // SignWorkload returns the chain leaf, intermediate, root in DER. The leaf names its
@@ -42,7 +48,7 @@ func (i *Intermediate) SignWorkload(r WorkloadRequest, now time.Time) ([][]byte,
 		return nil, fmt.Errorf("certificate of a workload: expected a lifetime of %s to %s, found %s", MinWorkloadTTL, MaxWorkloadTTL, ttl)
 	}
 	id := WorkloadID(i.trustDomain, r.Namespace, r.ServiceAccount)
-	return i.signLeaf(leafTemplate(id, nil, nil, now, min(ttl, ttlOr(r.Limit, ttl))), id, r.PublicKey, now)
+	return i.signLeaf(leafTemplate(id, nil, nil, now, min(ttl, ttlOr(i.workloadLimit, ttl))), id, r.PublicKey, now)
 }
 
 // Lifetimes of a certificate that a kubelet asks for. Each renewal is an object in the API
@@ -64,7 +70,7 @@ func (i *Intermediate) SignPod(r WorkloadRequest, now time.Time) ([][]byte, erro
 		return nil, fmt.Errorf("certificate of a pod: expected a lifetime of %s to %s, found %s", minPodTTL, PodTTL, r.TTL)
 	}
 	id := WorkloadID(i.trustDomain, r.Namespace, r.ServiceAccount)
-	template := leafTemplate(id, nil, nil, now, max(minPodTTL, min(r.TTL, ttlOr(r.Limit, r.TTL)))-podBackdate)
+	template := leafTemplate(id, nil, nil, now, max(minPodTTL, min(r.TTL, ttlOr(i.workloadLimit, r.TTL)))-podBackdate)
 	if template.NotBefore = now.Add(-podBackdate); i.Certificate.NotAfter.Sub(template.NotBefore) < minPodTTL {
 		return nil, fmt.Errorf("certificate of a pod: expected a CA with an hour left, found that the one of %s ends at %s", i.Region, stamp(i.Certificate.NotAfter))
 	}

@@ -85,11 +85,11 @@ func TestAnIssuerRefusesBadWorkloads(t *testing.T) {
 		"a life too short":   {"shop", "web", p256, time.Minute},
 		"a life of too long": {"shop", "web", p256, 25 * time.Hour},
 	} {
-		if _, err := w.west.SignWorkload(WorkloadRequest{tt.namespace, tt.account, tt.key, tt.ttl, 0}, start); err == nil {
+		if _, err := w.west.SignWorkload(WorkloadRequest{tt.namespace, tt.account, tt.key, tt.ttl}, start); err == nil {
 			t.Errorf("%s: signed", name)
 		}
 	}
-	must(w.west.SignWorkload(WorkloadRequest{"shop", strings.Repeat("a", 253), p256, MinWorkloadTTL, 0}, start))(t)
+	must(w.west.SignWorkload(WorkloadRequest{"shop", strings.Repeat("a", 253), p256, MinWorkloadTTL}, start))(t)
 }
 
 func TestARequestMayNameNoOtherIdentityThanItsWorkloads(t *testing.T) {

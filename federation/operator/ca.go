@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
@@ -18,8 +17,6 @@ type Rotations interface {
 	// CouldOpen reports whether a replica of the region may ever have held one of its CAs.
 	CouldOpen(catalog.Replica) bool
 
-	// WorkloadLimit is the longest that a workload's certificate may live.
-	WorkloadLimit() time.Duration
 	// These are told of each certificate before it leaves, so that rotations wait for its holder.
 	HandOutSVID(name string, chain [][]byte) (bundle [][]byte)
 	HandOutOperator(name string, chain [][]byte, follows bool)
@@ -31,7 +28,6 @@ type fixedKeys struct{ Trust }
 func (fixedKeys) Status() *pb.CAStatusResponse            { return &pb.CAStatusResponse{} }
 func (fixedKeys) Fault() error                            { return nil }
 func (fixedKeys) CouldOpen(catalog.Replica) bool          { return false }
-func (fixedKeys) WorkloadLimit() time.Duration            { return identity.MaxWorkloadTTL }
 func (f fixedKeys) HandOutSVID(string, [][]byte) [][]byte { return identity.DER(f.Roots()) }
 func (fixedKeys) HandOutOperator(string, [][]byte, bool)  {}
 

@@ -1,6 +1,8 @@
 package operator
 
 import (
+	"strings"
+
 	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/peering/pb"
 )
@@ -21,6 +23,9 @@ func (v *view) checkRotations() (out []problem) {
 	for _, w := range v.ca.GetProgress().GetAffected() {
 		p := problem{severity: warning, code: "tainted-in-use", subject: "region " + w.GetRegion(), expected: "certificates of a CA that is trusted", found: "of the tainted one: " + w.GetText(),
 			action: "once federator ca status shows a new CA as active, restart them (kubectl -n NAMESPACE rollout restart deployment), run svid issue again, and create the operators anew"}
+		if strings.HasPrefix(w.GetWho(), string(rotation.Operators)) { // they notice, and it may be shown for a month
+			p.severity = info
+		}
 		if rotation.Why(w.GetWhy()) == rotation.OldPin {
 			p.code, p.expected, p.found = "old-pin", "no pin of a tainted root", w.GetText()
 			p.action = "federator svid trust | kubectl -n NAMESPACE apply -f -, now and again when that root has gone; new pods fail with the old ConfigMap"

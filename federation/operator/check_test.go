@@ -261,7 +261,7 @@ func identityTroubles() []trouble {
 		},
 			"warning certificate-expiring certificate of us-west-0", "4h0m0s left"},
 		{"renewal fails", func(v *view) { v.renewal.Failures, v.renewal.LastError = 2, errors.New("refused") }, "warning renewal-failing certificate of us-west-0", "refused"},
-		{"the intermediate ends soon", func(v *view) { v.chain[1].NotAfter = noon.Add(time.Hour) }, "warning intermediate-expiring the intermediate certificate of region us-west", "1h0m0s left|nothing that it signed outlives it, and this release cannot renew it"},
+		{"the intermediate ends soon", func(v *view) { v.chain[1].NotAfter = noon.Add(time.Hour) }, "warning intermediate-expiring the intermediate certificate of region us-west", "1h0m0s left|see federator ca status"},
 		{"the root has ended", func(v *view) { v.chain[2].NotAfter = noon.Add(-time.Hour) }, "error root-expiring the root certificate of region us-west", "expired 1h0m0s ago"},
 		{"there is no trust list", func(v *view) { v.trust = identity.List{} }, "error trust-list trust list of us-west-0", "nobody can be trusted"},
 		{"the trust list is old", func(v *view) { v.trusted = 4 }, "warning trust-list trust list of us-west-0", "list 4"},

@@ -28,7 +28,7 @@ func (s *Server) SignSVID(ctx context.Context, r *pb.SignSVIDRequest) (*pb.SignS
 	if !ok {
 		return nil, s.notVoter()
 	}
-	chain, err := ca.SignWorkload(identity.WorkloadRequest{Namespace: request.ID.Namespace, ServiceAccount: request.ID.Name, PublicKey: request.PublicKey, TTL: ttl, Limit: s.Rotations.WorkloadLimit()}, s.Now())
+	chain, err := ca.SignWorkload(identity.WorkloadRequest{Namespace: request.ID.Namespace, ServiceAccount: request.ID.Name, PublicKey: request.PublicKey, TTL: ttl}, s.Now())
 	if err != nil {
 		return nil, refused(err)
 	}

@@ -21,15 +21,18 @@ type Servers struct {
 }
 
 // NewServers makes both; metrics may be nil.
-func NewServers(a *Access, r prometheus.Registerer) (*Servers, error) {
+func NewServers(a *Access, r prometheus.Registerer) (*Servers, error) { return NewServersWith(a, r) }
+
+// NewServersWith is [NewServers] with more options for both.
+func NewServersWith(a *Access, r prometheus.Registerer, more ...grpc.ServerOption) (*Servers, error) {
 	m, err := newMetrics(r)
 	if err != nil {
 		return nil, fmt.Errorf("register gRPC metrics: %w", err)
 	}
 	around := newSurround(a, m)
 	return &Servers{
-		Main:   newServer(around, mainLimits),
-		Enroll: newServer(around, enrollLimits),
+		Main:   newServer(around, mainLimits, more...),
+		Enroll: newServer(around, enrollLimits, more...),
 	}, nil
 }
 
@@ -53,8 +56,8 @@ var (
 	}}
 )
 
-func newServer(around *surround, l limits) *grpc.Server {
-	return grpc.NewServer(
+func newServer(around *surround, l limits, more ...grpc.ServerOption) *grpc.Server {
+	return grpc.NewServer(append([]grpc.ServerOption{
 		grpc.Creds(transport{}),
 		grpc.UnaryInterceptor(around.unary),
 		grpc.StreamInterceptor(around.stream),
@@ -62,11 +65,11 @@ func newServer(around *surround, l limits) *grpc.Server {
 		grpc.MaxRecvMsgSize(l.message),
 		grpc.MaxSendMsgSize(MaxMessage),
 		grpc.MaxConcurrentStreams(l.streams),
-		grpc.MaxHeaderListSize(16<<10),
-		grpc.ConnectionTimeout(5*time.Second),
+		grpc.MaxHeaderListSize(16 << 10),
+		grpc.ConnectionTimeout(5 * time.Second),
 		grpc.KeepaliveParams(l.keepalive),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
-	)
+	}, more...)...)
 }
 
 // Serve serves s on the listeners until ctx ends, then lets calls finish for up

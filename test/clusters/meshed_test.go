@@ -143,10 +143,14 @@ func (m *meshed) running(c *cluster, deployment string) (name, address string) {
 // grpcClient reads the log of the cluster's frontend.
 func (m *meshed) grpcClient(c *cluster) client {
 	pod, _ := m.running(c, "frontend")
+	return m.grpcPod(c, m.namespace, pod, "app")
+}
+
+func (m *meshed) grpcPod(c *cluster, namespace, pod, container string) client {
 	return client{"gRPC", c, func() (calls []string) {
 		var said string
 		m.until(c, "the log of "+pod, func(ctx context.Context) (err error) {
-			said, err = c.said(ctx, m.namespace, pod, "app", 100_000)
+			said, err = c.said(ctx, namespace, pod, container, 100_000)
 			return err
 		})
 		for line := range strings.Lines(said) {

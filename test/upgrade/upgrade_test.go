@@ -42,6 +42,7 @@ func TestUpgrades(t *testing.T) {
 		t.Run("a newer command waits for the last replica and then bars the way back, to "+r.name, b.newerCommand)
 		t.Run("objects of a kind that it does not know are carried by "+r.name, b.newerKinds)
 		t.Run("checks that it does not know are made as far as it knows by "+r.name, b.newerChecks)
+		t.Run("rotations wait for a region of "+r.name, b.rotation)
 	}
 }
 

@@ -128,7 +128,6 @@ func (a *Admission) SignsForPods() bool {
 func (a *Admission) SignPod(ctx context.Context, r identity.WorkloadRequest, pod, uid string) (chain [][]byte, err error) {
 	defer func() { a.Certs.HandOut(rotation.Pods, r.Namespace+"/"+r.ServiceAccount, chain) }()
 	if ca, ok := a.Certs.Signer(); ok {
-		r.Limit = a.Certs.Plan().Policy.WorkloadLimit()
 		return ca.SignPod(r, time.Now())
 	}
 	key, err := identity.MarshalPublic(r.PublicKey)
@@ -214,7 +213,7 @@ func (a *Admission) signOnWord(ca *identity.Intermediate, id identity.ID, req *p
 		key, _ := x509.ParsePKIXPublicKey(req.GetKubeletKey()) // nil on an error, and SignPod refuses that
 		chain, err := ca.SignPod(identity.WorkloadRequest{
 			Namespace: id.Namespace, ServiceAccount: id.Name, PublicKey: key,
-			TTL: time.Duration(req.GetLifetimeSeconds()) * time.Second, Limit: a.Certs.Plan().Policy.WorkloadLimit(),
+			TTL: time.Duration(req.GetLifetimeSeconds()) * time.Second,
 		}, time.Now())
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", enroll.ErrInvalid, err)

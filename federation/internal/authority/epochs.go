@@ -22,6 +22,9 @@ func (a *Authority) RenewEpoch(since time.Time) func(context.Context) error {
 		if !about.NeedsEpoch {
 			return nil
 		}
+		if a.isStranger() { // the others are not silent: they refuse it until its CA is certified anew
+			since = time.Now()
+		}
 		next := a.requestEpoch
 		if about.Authority {
 			next = func(ctx context.Context, about state.About) (uint64, error) { return a.issueEpoch(ctx, about, since) }

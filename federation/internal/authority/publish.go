@@ -22,15 +22,17 @@ func (a *Authority) PublishTrust(ctx context.Context) error {
 }
 
 // MaySign is false outside the authority region, and in one that was restored and has yet to ask
-// the others what is in force. If its CA has been replaced since the backup, they accept no question
-// before it has signed again. It then has their trust list already.
+// the others what is in force. If its CA or root was replaced since the backup, they accept no
+// question before it has signed again. It then has their trust list already.
 func (a *Authority) MaySign() bool {
 	about := a.Region.About()
-	if !about.NeedsEpoch {
-		return about.Authority
-	}
-	ca, ok := a.Keystore.Signer()
-	return about.Authority && ok && !a.Verifier.List().Lists(ca.KeyID())
+	return about.Authority && (!about.NeedsEpoch || a.isStranger())
+}
+
+// isStranger reports whether the newest trust list refuses this replica.
+func (a *Authority) isStranger() bool {
+	_, err := a.Verifier.VerifyTrust(a.Certs.Source.Chain())
+	return err != nil
 }
 
 // publishTrustNow publishes until the list says what the registry calls for.

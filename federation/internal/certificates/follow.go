@@ -23,7 +23,7 @@ func (c *Certificates) Signer() (*identity.Intermediate, bool) {
 		return nil, false
 	}
 	list := c.Verifier.List()
-	return ca, list.Lists(ca.KeyID()) || !list.ListsRegion(ca.Region, ca.Epoch)
+	return ca.LimitWorkloads(c.Plan().Policy.WorkloadLimit()), list.Lists(ca.KeyID()) || !list.ListsRegion(ca.Region, ca.Epoch)
 }
 
 // FollowPlan brings what this replica signs with, its certificate and its key up to the plan.

@@ -94,12 +94,12 @@ func (c *Certificates) SignEnrolled(csr []byte) ([][]byte, error) {
 // SignWorkload signs with the region's authority, for as long as operators have set, else as
 // this replica's configuration says.
 func (c *Certificates) SignWorkload(ca *identity.Intermediate, id identity.ID, req *identity.Request) ([][]byte, error) {
-	policy, ttl := c.Plan().Policy, c.WorkloadLifetime
-	if policy.Set.Workload != 0 {
-		ttl = identity.MaxWorkloadTTL
+	ttl := c.WorkloadLifetime
+	if c.Plan().Policy.Set.Workload != 0 {
+		ttl = identity.MaxWorkloadTTL // which the CA cuts to that
 	}
 	chain, err := ca.SignWorkload(identity.WorkloadRequest{
-		Namespace: id.Namespace, ServiceAccount: id.Name, PublicKey: req.PublicKey, TTL: ttl, Limit: policy.WorkloadLimit(),
+		Namespace: id.Namespace, ServiceAccount: id.Name, PublicKey: req.PublicKey, TTL: ttl,
 	}, time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", enroll.ErrUnavailable, err)

@@ -148,10 +148,7 @@ func (c *Certificates) IsRevoked() bool {
 }
 
 // AgreedTrust is the newest trust list that this replica knows.
-func (c *Certificates) AgreedTrust() (list []byte) {
-	c.Region.Read(func(s *state.State) { list, _ = s.Trust() })
-	if list == nil {
-		return c.Verifier.Signed()
-	}
-	return list
+func (c *Certificates) AgreedTrust() []byte {
+	c.LearnAgreed()
+	return c.Verifier.Signed()
 }

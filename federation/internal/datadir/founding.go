@@ -36,7 +36,7 @@ func (d Dir) Founding() (*Founding, error) {
 // Raft.
 type Founding struct {
 	Found state.Found `json:"found"`
-	// Restored: the region exists already; only its secrets are written anew.
+	// Restored: the region exists already; only its secrets are written anew, if there are any.
 	Restored bool              `json:"restored,omitempty"`
 	Secrets  *state.PutSecrets `json:"secrets"`
 	Trust    *state.PutTrust   `json:"trust,omitempty"`

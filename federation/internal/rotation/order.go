@@ -66,6 +66,9 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 		}
 	}
 	said = append(said, "A new key signs once everybody trusts it. The old one goes once nothing that it signed is in use.")
+	if o.Level == Root {
+		said = append(said, "Whether a program has read its new bundle is not proven: restart those that read it only once.")
+	}
 	if p.Policy.Paused {
 		said = append(said, "Rotations are paused: it waits for federator ca resume.")
 	}

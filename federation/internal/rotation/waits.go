@@ -85,7 +85,8 @@ func (w World) Relying(l *Line, k *Key) []Wait {
 			continue
 		}
 		waits = append(waits, m.Lagging(l, func(a Ack) bool {
-			return slices.ContainsFunc(a.Uses, func(c Chain) bool { return c.CA != active && c.Root != active })
+			// A taint is not over before each replica has the list with its revocations.
+			return k.Tainted && a.Sequence < w.Sequence || slices.ContainsFunc(a.Uses, func(c Chain) bool { return c.CA != active && c.Root != active })
 		})...)
 		waits = append(waits, m.holding(func(h Holder) bool {
 			givenUp := l.WithoutWorkloads || w.Plan.IsTainted(h.CA) || k.Tainted && l.Level == Intermediate

@@ -1,8 +1,10 @@
 package rotation
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -259,6 +261,10 @@ func (f *federation) live(days int, each func()) error {
 }
 
 func TestInTenYearsNobodyIsRefused(t *testing.T) {
+	if checks := flag.Lookup("rapid.checks").Value; os.Getenv("RAPID_CHECKS") == "" { // each has 7,000 steps
+		defer checks.Set(checks.String())
+		_ = checks.Set("12")
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		policy := Policy{Set: rapid.SampledFrom([]Lifetimes{{}, {Intermediate: 120 * brief.Day, Every: 60 * brief.Day}, {Root: 1000 * brief.Day, Every: 30 * brief.Day}}).Draw(t, "lifetimes")}
 		if rapid.Bool().Draw(t, "window") {

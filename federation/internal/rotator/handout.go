@@ -15,9 +15,6 @@ import (
 // longestOperator is how long the certificate of an operator can live.
 const longestOperator = 30 * brief.Day
 
-// WorkloadLimit is the longest that a workload's certificate may live.
-func (r *Rotator) WorkloadLimit() time.Duration { return r.Certs.Plan().Policy.WorkloadLimit() }
-
 // HandOutSVID notes the certificate of a workload, and returns the bundle that goes with it.
 func (r *Rotator) HandOutSVID(name string, chain [][]byte) (bundle [][]byte) {
 	r.Certs.HandOut(rotation.Workloads, name, chain)

@@ -2,11 +2,11 @@ package fleet
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 )
 
 // BinaryVariable names the environment variable that holds the path of a
@@ -19,9 +19,6 @@ func Binary(root, dir string) (string, error) {
 	if prebuilt := os.Getenv(BinaryVariable); prebuilt != "" {
 		return filepath.Abs(prebuilt)
 	}
-	if err := look(root); err != nil {
-		return "", err
-	}
 	binary := filepath.Join(dir, "federator")
 	cmd := exec.Command("go", "build", "-o", binary, "./cmd/federator")
 	cmd.Dir = root
@@ -31,13 +28,15 @@ func Binary(root, dir string) (string, error) {
 	return binary, nil
 }
 
-// look lists the source directories. The go command remembers what a test looked
-// at, and so does not answer with a cached result after the sources changed.
-func look(root string) error {
-	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && path != root && strings.HasPrefix(d.Name(), ".") {
-			return filepath.SkipDir
+// lookAtSources has the go command run a test again after federator has changed. It goes by the
+// files that a test has looked at while it ran, which leaves out TestMain and the compiler.
+var lookAtSources = sync.OnceFunc(func() {
+	const own = `{{if and .Module .Module.Main}}{{println .Module.GoMod}}{{println .Dir}}{{range .EmbedFiles}}{{$.Dir}}/{{println .}}{{end}}{{end}}`
+	// Without a go command there is none to remember a result.
+	paths, _ := exec.Command("go", "list", "-deps", "-f", own, "github.com/federator/federator/cmd/federator").Output()
+	for path := range strings.Lines(string(paths)) {
+		if f, err := os.Open(strings.TrimSpace(path)); err == nil {
+			_ = f.Close()
 		}
-		return err
-	})
-}
+	}
+})

@@ -62,6 +62,7 @@ func (f *Fleet) BeforeRemoval(do func()) { f.last = append(f.last, do) }
 // with the test.
 func New(t testing.TB, binary string) *Fleet {
 	t.Helper()
+	lookAtSources()
 	// Not t.TempDir: the path of a socket may have some 100 bytes, and the names of
 	// tests are sentences.
 	dir, err := os.MkdirTemp("", "fed-")

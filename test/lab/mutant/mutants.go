@@ -5,6 +5,7 @@ func All() []Mutant {
 	return []Mutant{
 		SkipsWrites(), AnswersFromMemory(), ForgetsAtRestart(), KeepsDeleted(), KeepsDeletedInSnapshots(), IgnoresFlips(),
 		NeverRenews(), DropsConnections(), LeaksGoroutines(), OverlooksSilence(), JudgesHastily(), JudgesLate(),
+		ActivatesUnacknowledged(), DropsRootEarly(), BundlesOneRoot(),
 	}
 }
 
@@ -127,5 +128,32 @@ func JudgesLate() Mutant {
 		Old: "\t\tSilence:  2 * time.Second,\n",
 		New: "\t\tSilence:  5 * time.Second,\n",
 		Why: "a region has to be silent for five seconds instead of two, so that lookups name a lost one three seconds longer",
+	}
+}
+
+// ActivatesUnacknowledged signs with a root as soon as it is published.
+func ActivatesUnacknowledged() Mutant {
+	return Mutant{
+		Name: "activates-unacknowledged", File: "federation/internal/rotation/next.go",
+		Old: "g.Unaware(l, k); len(waits) == 0 {", New: "g.Unaware(l, k); len(waits) == 0 || l.Level == Root {",
+		Why: "the first workload that renews is refused by those that lack the new root",
+	}
+}
+
+// DropsRootEarly removes the old root as soon as the new one is active.
+func DropsRootEarly() Mutant {
+	return Mutant{
+		Name: "drops-root-early", File: "federation/internal/rotation/next.go",
+		Old: "if len(relying) == 0 {", New: "if len(relying) == 0 || l.Level == Root {",
+		Why: "the first that hears of it refuses those that still have a certificate of the old root",
+	}
+}
+
+// BundlesOneRoot lets the roots of workloads never overlap.
+func BundlesOneRoot() Mutant {
+	return Mutant{
+		Name: "bundles-one-root", File: "federation/internal/rotator/handout.go",
+		Old: "return identity.DER(r.Certs.Verifier.Bundle())", New: "return chain[2:]",
+		Why: "a workload trusts only the root of its own certificate",
 	}
 }

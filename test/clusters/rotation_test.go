@@ -1,0 +1,73 @@
+//go:build linux
+
+package clusters
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/internal/wait"
+)
+
+func TestPodsCallWhileEveryKeyRotates(t *testing.T) {
+	if os.Getenv("FEDERATOR_E2E_ROTATION") == "" {
+		t.Skip("would wait an hour for the certificates that other tests leave; run it alone, with make e2e-rotation")
+	}
+	fetching := newShop(t, needWorld(t), "fetching")
+	west, eu := fetching.cluster("us-west"), fetching.cluster("eu-central")
+	status := func(pattern string) {
+		t.Helper()
+		eventually(t, 10*time.Minute, "ca status to say "+pattern, func(ctx context.Context) error {
+			if said := fetching.command(eu, "ca", "status"); !regexp.MustCompile(pattern).MatchString(said) {
+				wait.For(ctx, 3*time.Second)
+				return errors.New(said)
+			}
+			return nil
+		})
+	}
+	fetching.command(west, "ca", "set", "--workload", "2m", "--yes")
+	status("workload 2m")
+	m := newMeshed(t, "rotation")
+	// The pod of the manual calls with the files of "svid fetch --renew".
+	m.command(west, "mtls", "require", "rotation/checkout", "--allow", "rotation/frontend", "--allow", "fetching/checkout")
+	fetching.apply(eu, fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, metadata: {name: federator-xds}, data: {GRPC_XDS_BOOTSTRAP_CONFIG: %q}}`, m.command(eu, "xds", "bootstrap")))
+	fetching.startPod(eu, example("call", "xds:///checkout.rotation"))
+	fetching.certified(eu)
+	m.clients = append(m.clients, m.grpcPod(eu, fetching.namespace, "checkout", "call"))
+	m.reach(own())
+
+	m.losing(0, "new keys of replicas, regions and the root", func() {
+		for _, level := range []string{"leaf", "intermediate", "root"} {
+			m.command(west, "ca", "rotate", level, "--yes")
+		}
+		status(`root: kubelets`)
+		status(`(?m)^root +\w+ +old`)
+		fetching.certified(eu) // a new process, with the pins from before
+	})
+	// The pods of us-west get the new chain. The kubelets elsewhere renew in half an hour.
+	m.clients = slices.DeleteFunc(m.clients, func(c client) bool { return c.in == west })
+	m.kubectl(west, "delete", "pods", "--all")
+	m.clients = append(m.clients, m.grpcClient(west))
+	if slices.Contains(m.services, "web") {
+		m.clients = append(m.clients, m.envoyClient(west))
+	}
+	m.reach(own())
+	for _, serving := range []string{"asia-east", "us-west"} {
+		m.losing(0, "new connections of old and new pods to "+serving, func() {
+			for _, service := range m.services {
+				file := filepath.Join(t.TempDir(), "policy.yaml")
+				ok(t, os.WriteFile(file, fmt.Appendf(nil, "{kind: Policy, name: rotation/%s, spec: {failoverRegions: [%s], ramp: 1s}}", service, serving), 0o600))
+				m.command(west, "policy", "apply", "-f", file)
+			}
+			m.reach(map[string]string{"us-west": serving, "eu-central": serving, "asia-east": serving})
+		})
+	}
+	t.Log(m.command(eu, "ca", "status"))
+}
