@@ -44,10 +44,16 @@ func TestPodsCallWhileEveryKeyRotates(t *testing.T) {
 	m.reach(own())
 
 	m.losing(0, "new keys of replicas, regions and the root", func() {
-		for _, level := range []string{"leaf", "intermediate", "root"} {
+		for _, level := range []string{"leaf", "intermediate"} {
 			m.command(west, "ca", "rotate", level, "--yes")
 		}
+		m.whileCutOff("asia-east", func() {
+			m.command(west, "ca", "rotate", "root", "--yes")
+			status(`root: .*asia-east has not acknowledged, and does not answer`)
+			m.deleteLeader(west)
+		})
 		status(`root: kubelets`)
+		m.restartReplicas(m.clusters...)
 		status(`(?m)^root +\w+ +old`)
 		fetching.certified(eu) // a new process, with the pins from before
 	})

@@ -86,8 +86,7 @@ func TestPodsWithVolumesCallThroughEveryFault(t *testing.T) {
 	})
 	m.losing(0, "a replica's loss, and a rollout of all", func() {
 		ok(t, west.Core.CoreV1().Pods(namespace).Delete(t.Context(), firstPod, metav1.DeleteOptions{GracePeriodSeconds: new(int64(1))}))
-		m.kubectl(west, "-n", namespace, "rollout", "restart", "statefulset/"+statefulSet)
-		m.kubectl(west, "-n", namespace, "rollout", "status", "statefulset/"+statefulSet, "--timeout", "5m")
+		m.restartReplicas(west)
 	})
 	// Which reaches the clients only if they have found the new replicas.
 	m.losing(0, "an evacuation", func() {
@@ -105,12 +104,9 @@ func TestPodsWithVolumesCallThroughEveryFault(t *testing.T) {
 
 // vanish has asia-east, which serves the clients of us-west, lose all its packets.
 func (m *meshed) vanish() {
-	defer func() { ok(m.T, m.world.Heal()) }()
-	for _, c := range m.clusters[:2] {
-		ok(m.T, m.world.Cut(m.cluster("asia-east").real, c.real))
-	}
-	m.reach(map[string]string{"us-west": "eu-central", "eu-central": "eu-central", "asia-east": "asia-east"})
-	ok(m.T, m.world.Heal())
+	m.whileCutOff("asia-east", func() {
+		m.reach(map[string]string{"us-west": "eu-central", "eu-central": "eu-central", "asia-east": "asia-east"})
+	})
 	m.reach(withoutWest())
 }
 

@@ -1,0 +1,44 @@
+//go:build linux
+
+package clusters
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// whileCutOff has a cluster lose all packets to and from the others.
+func (m *meshed) whileCutOff(name string, do func()) {
+	defer func() { ok(m.T, m.world.Heal()) }()
+	for _, c := range m.clusters {
+		if c.name != name {
+			ok(m.T, m.world.Cut(m.cluster(name).real, c.real))
+		}
+	}
+	do()
+}
+
+func (m *meshed) deleteLeader(c *cluster) {
+	m.until(c, "a leader", func(ctx context.Context) error {
+		members, err := c.members(ctx, c.name)
+		for _, member := range members {
+			if name := member.GetReplica().GetName(); member.GetRole() == "leader" {
+				pod := statefulSet + name[strings.LastIndex(name, "-"):]
+				return c.Core.CoreV1().Pods(namespace).Delete(ctx, pod, metav1.DeleteOptions{GracePeriodSeconds: new(int64(1))})
+			}
+		}
+		return fmt.Errorf("found %v, %v", members, err)
+	})
+}
+
+func (m *meshed) restartReplicas(clusters ...*cluster) {
+	for _, c := range clusters {
+		m.kubectl(c, "-n", namespace, "rollout", "restart", "statefulset/"+statefulSet)
+	}
+	for _, c := range clusters {
+		m.kubectl(c, "-n", namespace, "rollout", "status", "statefulset/"+statefulSet, "--timeout", "5m")
+	}
+}
