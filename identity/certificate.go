@@ -49,7 +49,7 @@ func authorityTemplate(td string, subject pkix.Name, pathLen int, now time.Time,
 
 func leafTemplate(id ID, dnsNames []string, ips []net.IP, now time.Time, ttl time.Duration) *x509.Certificate {
 	return &x509.Certificate{
-		Subject:               pkix.Name{CommonName: "federator " + string(id.Kind)},
+		Subject:               pkix.Name{CommonName: leafName(id)},
 		URIs:                  []*url.URL{id.URL()},
 		DNSNames:              dnsNames,
 		IPAddresses:           ips,

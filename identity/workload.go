@@ -2,6 +2,7 @@ package identity
 
 import (
 	"crypto"
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"time"
@@ -75,6 +76,21 @@ func (i *Intermediate) SignPod(r WorkloadRequest, now time.Time) ([][]byte, erro
 		return nil, fmt.Errorf("certificate of a pod: expected a CA with an hour left, found that the one of %s ends at %s", i.Region, stamp(i.Certificate.NotAfter))
 	}
 	return i.signLeaf(template, id, r.PublicKey, now)
+}
+
+// leafName is the common name of a leaf. PostgreSQL and nginx cannot read a SPIFFE ID, so that of a
+// workload says the same: ACCOUNT.NAMESPACE. Clients compare it with host names; it has one dot
+// only, lest an account be named after somebody's host.
+func leafName(id ID) string {
+	const longest = 64 // RFC 5280, ub-common-name
+	if id.Kind != Workload {
+		return "federator " + string(id.Kind)
+	}
+	name := strings.ReplaceAll(id.Name, ".", "_") + "." + id.Namespace
+	if len(name) > longest {
+		return fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
+	}
+	return name
 }
 
 // CheckWorkload reports whether a request may become the certificate of a service

@@ -121,3 +121,17 @@ func TestARequestMayNameNoOtherIdentityThanItsWorkloads(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCommonNameTellsWorkloadsApart(t *testing.T) {
+	long := strings.Repeat("a", 59)
+	for account, want := range map[string]string{
+		"web":       "web.shop",
+		"www.other": "www_other.shop",
+		long:        long + ".shop",
+		long + "a":  "1f251494080588c4ef5b4e393e56bd08138797e20a7437c630c78a275464f1a2",
+	} {
+		if got := leafTemplate(WorkloadID("acme.example", "shop", account), nil, nil, start, time.Hour).Subject.CommonName; got != want {
+			t.Errorf("%s: expected %s, found %s", account, want, got)
+		}
+	}
+}
