@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build image dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-kind clusters controlplane envoy lab lab-controls lab-parts lab-table soak verdicts race lint generate fuzz bench ci
+.PHONY: help build image dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-servers e2e-kind clusters controlplane envoy lab lab-controls lab-parts lab-table soak verdicts race lint generate fuzz bench ci
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -39,6 +39,9 @@ e2e-controlplane:
 e2e-rotation: ## pods of three clusters call each other while every key rotates; root on Linux
 	go run ./test/controlplane/build
 	FEDERATOR_E2E_ROTATION=1 $(KUBERNETES) -count=1 -v -run EveryKeyRotates ./test/clusters
+
+e2e-servers: ## nginx, PostgreSQL and Java from the samples of docs/servers.md; root on Linux, with all three installed
+	FEDERATOR_SERVERS=1 go test $(AGAIN) ./test/servers
 
 e2e-kind: ## the tests on three clusters of kind; needs Docker and kind, see test/kind
 	go run ./test/kind

@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/kube/attest"
@@ -28,9 +27,9 @@ import (
 
 func (a *app) svidCmd() *cobra.Command {
 	cmd := parent("svid", "Identities of workloads: fetch one in a pod, or issue one on a machine")
-	fetch := a.svidFetchCmd()
-	fetch.Annotations = withLocal(fetch.Annotations)
-	cmd.AddCommand(fetch, a.svidIssueCmd(), a.svidTrustCmd())
+	fetch, check := a.svidFetchCmd(), a.svidCheckCmd()
+	fetch.Annotations, check.Annotations = withLocal(fetch.Annotations), withLocal(check.Annotations)
+	cmd.AddCommand(fetch, a.svidIssueCmd(), check, a.svidTrustCmd())
 	return cmd
 }
 
@@ -94,8 +93,7 @@ func (p *podTrust) ownToken(now time.Time) (string, identity.ID, error) {
 
 func (a *app) svidFetchCmd() *cobra.Command {
 	var trust podTrust
-	var dir string
-	var renew bool
+	var files svidFiles
 	cmd := &cobra.Command{
 		Use: "fetch", Short: "Fetch the certificate of a pod's service account into a directory", Args: usage(cobra.NoArgs),
 		Long: `Run this in a pod, as an init container, or with --renew as a sidecar. It makes a
@@ -106,6 +104,10 @@ nobody, and the token goes to no other cluster.`,
 		Example: `  federator svid fetch --out /run/svid
   federator svid fetch --out /run/svid --renew`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			keeper, err := a.svidKeeper(files)
+			if err != nil {
+				return err
+			}
 			pins, err := trust.check()
 			if err != nil {
 				return err
@@ -115,36 +117,14 @@ nobody, and the token goes to no other cluster.`,
 				return err
 			}
 			f := &fetcher{podTrust: trust, pins: pins, timeout: a.timeout}
-			return a.keepSVID(cmd.Context(), id, dir, renew, f.fetch)
+			keeper.ID, keeper.Fetch = id, f.fetch
+			return a.keepSVID(cmd.Context(), keeper, files.renew)
 		},
 	}
 	trust.flags(cmd.Flags(), a.env)
-	cmd.Flags().StringVar(&dir, "out", "", "the directory to write to, which the pod's containers share")
-	cmd.Flags().BoolVar(&renew, "renew", false, "stay, and renew half-way through the life of each certificate")
+	files.flags(cmd, "")
 	required(cmd, "out")
 	return cmd
-}
-
-// keepSVID puts a certificate into a directory, once or for good.
-func (a *app) keepSVID(ctx context.Context, id identity.ID, dir string, renew bool, fetch func(context.Context, crypto.Signer) (svid.Fetched, error)) error {
-	keeper := &svid.Keeper{Dir: dir, ID: id, Fetch: fetch, Now: time.Now, Jitter: rand.Float64, Log: a.logger(federation.Log{Level: "info", Format: "text"})}
-	if renew {
-		return keeper.Run(ctx)
-	}
-	got, err := keeper.Once(ctx)
-	if err != nil {
-		return err
-	}
-	return a.printFetched(id, dir, got)
-}
-
-func (a *app) printFetched(id identity.ID, dir string, got svid.Fetched) error {
-	until := got.Leaf.NotAfter.UTC().Format(time.RFC3339)
-	if a.output == "json" {
-		return a.printJSON(map[string]any{"id": id.String(), "notAfter": until, "directory": dir, "address": got.From})
-	}
-	_, err := fmt.Fprintf(a.out, "%s until %s, in %s\n", id, until, dir)
-	return err
 }
 
 // fetcher asks the replicas of the pod's cluster.

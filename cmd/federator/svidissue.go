@@ -18,27 +18,30 @@ import (
 )
 
 func (a *app) svidIssueCmd() *cobra.Command {
-	var dir string
+	var files svidFiles
 	var ttl time.Duration
-	var renew bool
 	cmd := &cobra.Command{
 		Use: "issue NAMESPACE/ACCOUNT", Short: "Give a workload on a machine its certificate", Args: usage(cobra.ExactArgs(1)),
 		Long: `Make a key here and have a voter certify it as spiffe://TRUST-DOMAIN/ns/NAMESPACE/sa/ACCOUNT.
 It writes the same files as "svid fetch". It takes the role admin, and is audited.`,
-		Example: `  federator svid issue shop/frontend --out /run/svid --renew`,
+		Example: `  federator svid issue shop/frontend --out /run/svid --renew
+  federator svid issue shop/db --renew --owner postgres --reload 'systemctl reload postgresql'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := a.workloadID(cmd.Context(), args[0])
+			keeper, err := a.svidKeeper(files)
 			if err != nil {
 				return err
 			}
-			return a.keepSVID(cmd.Context(), id, dir, renew, func(ctx context.Context, key crypto.Signer) (svid.Fetched, error) {
-				return a.signSVID(ctx, id, key, ttl)
-			})
+			if keeper.ID, err = a.workloadID(cmd.Context(), args[0]); err != nil {
+				return err
+			}
+			keeper.Fetch = func(ctx context.Context, key crypto.Signer) (svid.Fetched, error) {
+				return a.signSVID(ctx, keeper.ID, key, ttl)
+			}
+			return a.keepSVID(cmd.Context(), keeper, files.renew)
 		},
 	}
-	cmd.Flags().StringVar(&dir, "out", xds.DefaultSVID, "the directory to write to")
+	files.flags(cmd, xds.DefaultSVID)
 	cmd.Flags().DurationVar(&ttl, "ttl", identity.MaxWorkloadTTL, "how long the certificate lives")
-	cmd.Flags().BoolVar(&renew, "renew", false, "stay, and renew half-way through the life of each certificate")
 	within(cmd, "ttl", &ttl, identity.MinWorkloadTTL, identity.MaxWorkloadTTL)
 	return cmd
 }

@@ -12,5 +12,7 @@
 //	DIR/bundle.pem -> ..data/bundle.pem   every root of the trust domain
 //	DIR/..data     -> ..svid-123
 //
+// A [Format] adds files for the JVM, or gives the key to another user.
+//
 // Where a replica is asked, and how it proves itself first, is package enroll.
 package svid

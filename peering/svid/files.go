@@ -2,9 +2,7 @@ package svid
 
 import (
 	"crypto"
-	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,12 +19,17 @@ const (
 	CertificateFile = "svid.pem"
 	KeyFile         = "key.pem"
 	BundleFile      = "bundle.pem"
+
+	// With [Format.PKCS12].
+	KeyStoreFile   = "svid.p12"
+	TrustStoreFile = "bundle.p12"
 )
 
 const (
 	current  = "..data"     // links to the version in use
 	next     = "..data-new" // is renamed to it
 	versions = "..svid-"    // begins the name of a version
+	unloaded = "..reload"   // is in a version until the workload was told of it
 )
 
 // Bundle is what is written.
@@ -40,33 +43,34 @@ type Bundle struct {
 // Write replaces what is in dir, which it makes if need be (mode 0755). A crash
 // leaves either the old files or the new ones. Files of the same names that Write
 // did not make are left alone, which is an error.
-func Write(dir string, b Bundle) error {
+func Write(dir string, b Bundle) error { return write(dir, b, Format{}) }
+
+func write(dir string, b Bundle, format Format, more ...file) error {
+	files, err := format.encode(b)
+	if err != nil {
+		return err
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	for _, name := range []string{CertificateFile, KeyFile, BundleFile} {
+	for _, name := range format.names() {
 		if info, err := os.Lstat(filepath.Join(dir, name)); err == nil && info.Mode()&fs.ModeSymlink == 0 {
 			return fmt.Errorf("%s is not a file of \"federator svid\"; give a directory of its own", filepath.Join(dir, name))
 		}
 	}
-	version, err := writeVersion(dir, b)
+	version, err := writeVersion(dir, append(files, more...), format.Owner)
 	if err != nil {
 		return err
 	}
 	before, _ := os.Readlink(filepath.Join(dir, current)) // none at first
-	if err := link(dir, filepath.Base(version)); err != nil {
+	if err := link(dir, filepath.Base(version), format.names()); err != nil {
 		return errors.Join(err, os.RemoveAll(version))
 	}
 	return clean(dir, filepath.Base(version), before)
 }
 
 // writeVersion writes the files into a new directory below dir.
-func writeVersion(dir string, b Bundle) (_ string, err error) {
-	key, err := identity.MarshalKey(b.Key)
-	if err != nil {
-		return "", err
-	}
-	defer clear(key)
+func writeVersion(dir string, files []file, owner *Owner) (_ string, err error) {
 	version, err := os.MkdirTemp(dir, versions)
 	if err != nil {
 		return "", err
@@ -80,28 +84,23 @@ func writeVersion(dir string, b Bundle) (_ string, err error) {
 	if err := os.Chmod(version, 0o755); err != nil {
 		return version, err
 	}
-	for _, f := range []struct {
-		name string
-		text []byte
-		mode fs.FileMode
-	}{
-		{CertificateFile, identity.PEM(b.Chain[:min(2, len(b.Chain))]...), 0o644},
-		{KeyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600},
-		{BundleFile, identity.PEM(identity.DER(b.Roots)...), 0o644},
-	} {
-		if err := identity.WriteFile(filepath.Join(version, f.name), f.text, f.mode); err != nil {
+	for _, f := range files {
+		path := filepath.Join(version, f.name)
+		if err := identity.WriteFile(path, f.content, f.mode); err != nil {
 			return version, err
+		}
+		if owner != nil && f.mode == secret {
+			if err := os.Lchown(path, owner.UID, -1); err != nil {
+				return version, fmt.Errorf("give the key to user %d: %w; run this as root, or as that user", owner.UID, err)
+			}
 		}
 	}
 	return version, nil
 }
 
-// link makes a version the current one, in one step.
-func link(dir, version string) error {
-	if err := replaceLink(dir, version, next, current); err != nil {
-		return err
-	}
-	for _, name := range []string{CertificateFile, KeyFile, BundleFile} {
+// link makes a version the current one, in its last step: if it fails, the one before stays.
+func link(dir, version string, names []string) error {
+	for _, name := range names {
 		target := filepath.Join(current, name)
 		if old, err := os.Readlink(filepath.Join(dir, name)); err == nil && old == target {
 			continue
@@ -110,7 +109,7 @@ func link(dir, version string) error {
 			return err
 		}
 	}
-	return nil
+	return replaceLink(dir, version, next, current)
 }
 
 func replaceLink(dir, target, temporary, name string) error {
@@ -138,24 +137,4 @@ func clean(dir string, but ...string) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// Load returns the certificate in dir if it is for the identity and has its key;
-// nil if there is none.
-func Load(dir string, id identity.ID) (*x509.Certificate, error) {
-	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, CertificateFile), filepath.Join(dir, KeyFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the certificate in %s: %w", dir, err)
-	}
-	leaf, err := x509.ParseCertificate(pair.Certificate[0])
-	if err != nil {
-		return nil, err
-	}
-	if len(leaf.URIs) != 1 || leaf.URIs[0].String() != id.String() {
-		return nil, fmt.Errorf("the certificate in %s is of %v: expected %s", dir, leaf.URIs, id)
-	}
-	return leaf, nil
 }

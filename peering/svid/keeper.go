@@ -44,10 +44,24 @@ type Keeper struct {
 	// Jitter is in [0, 1), so that pods that started together do not renew together.
 	Jitter func() float64
 	Log    *slog.Logger
+	Format Format
+	// Reload, if set, tells the workload of new files. It bounds its own time.
+	Reload func(ctx context.Context) error
 }
 
-// Once fetches a certificate and writes it.
+// Once fetches a certificate, writes it, and tries once to reload.
 func (k *Keeper) Once(ctx context.Context) (Fetched, error) {
+	got, err := k.replace(ctx)
+	if err != nil {
+		return got, err
+	}
+	if err := k.reload(ctx, versionIn(k.Dir)); err != nil {
+		return got, fmt.Errorf("the new certificate is in %s, but the reload failed: %w", k.Dir, err)
+	}
+	return got, nil
+}
+
+func (k *Keeper) replace(ctx context.Context) (Fetched, error) {
 	key, err := identity.NewKey()
 	if err != nil {
 		return Fetched{}, err
@@ -56,7 +70,11 @@ func (k *Keeper) Once(ctx context.Context) (Fetched, error) {
 	if err != nil {
 		return Fetched{}, err
 	}
-	return got, Write(k.Dir, Bundle{Chain: got.Chain, Key: key, Roots: got.Roots})
+	var mark []file
+	if k.Reload != nil {
+		mark = []file{{name: unloaded, mode: public}}
+	}
+	return got, write(k.Dir, Bundle{Chain: got.Chain, Key: key, Roots: got.Roots}, k.Format, mark...)
 }
 
 // Run keeps the certificate valid until ctx ends. One that is in the directory
@@ -68,9 +86,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 	if err != nil {
 		k.Log.Warn("the certificate that is there is replaced", "error", err)
 	}
-	kept := leaf != nil && k.Now().Before(leaf.NotAfter)
+	kept := leaf != nil && k.Now().Before(leaf.NotAfter) && k.Format.isIn(k.Dir)
 	if !kept {
-		got, err := k.Once(ctx)
+		got, err := k.replace(ctx)
 		if err != nil {
 			return ending(ctx, err)
 		}
@@ -81,8 +99,10 @@ func (k *Keeper) Run(ctx context.Context) error {
 	if kept {
 		k.Log.Info("the certificate that is there is kept", "id", k.ID.String(), "dir", k.Dir, "until", leaf.NotAfter.Format(time.RFC3339), "due", due.Format(time.RFC3339))
 	}
-	for k.until(ctx, due) {
-		got, ok := k.renew(ctx, leaf)
+	for {
+		stopReloading := k.keepReloading(ctx)
+		got, ok := k.renew(ctx, leaf, due)
+		stopReloading()
 		if !ok {
 			return nil
 		}
@@ -94,14 +114,16 @@ func (k *Keeper) Run(ctx context.Context) error {
 			due = earliest
 		}
 	}
-	return nil
 }
 
-// renew tries until it succeeds; false if ctx ended.
-func (k *Keeper) renew(ctx context.Context, old *x509.Certificate) (Fetched, bool) {
+// renew waits until it is due, and tries until it succeeds; false if ctx ended.
+func (k *Keeper) renew(ctx context.Context, old *x509.Certificate, due time.Time) (Fetched, bool) {
+	if !k.until(ctx, due) {
+		return Fetched{}, false
+	}
 	pause := firstPause
 	for {
-		got, err := k.Once(ctx)
+		got, err := k.replace(ctx)
 		if err == nil {
 			return got, true
 		}

@@ -81,6 +81,7 @@ internal/follow: locality
 internal/mesh: internal/podsigner internal/xds kube/exports kube/laptop
 internal/pages:
 internal/podsigner: peering/svid
+internal/reload:
 internal/systemd:
 internal/xds: internal/follow locality peering/svid
 internal/xds/relay: peering/svid

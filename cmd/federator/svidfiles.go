@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/user"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/federation"
+	"github.com/federator/federator/internal/reload"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/peering/svid"
+)
+
+// svidFiles are the flags that say where a certificate goes, and who is told of it.
+type svidFiles struct {
+	dir, owner, reload, pidFile string
+	renew, pkcs12               bool
+}
+
+func (s *svidFiles) flags(cmd *cobra.Command, dir string) {
+	f := cmd.Flags()
+	f.StringVar(&s.dir, "out", dir, "the directory to write to")
+	f.BoolVar(&s.renew, "renew", false, "stay, and renew half-way through the life of each certificate")
+	f.BoolVar(&s.pkcs12, "pkcs12", false, "also write svid.p12 and bundle.p12 for the JVM, with the password "+svid.StorePassword)
+	f.StringVar(&s.owner, "owner", "", "give the key to this user, by name or number; needs root")
+	f.StringVar(&s.reload, "reload", "", "run this in the shell after each new certificate")
+	f.StringVar(&s.pidFile, "reload-pid-file", "", "send SIGHUP to the process in this file after each new certificate")
+}
+
+// svidKeeper returns a keeper that has yet to be told whose certificate it keeps, and how to get it.
+func (a *app) svidKeeper(s svidFiles) (*svid.Keeper, error) {
+	owner, err := keyOwner(s.owner)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	k := &svid.Keeper{
+		Dir: s.dir, Format: svid.Format{PKCS12: s.pkcs12, Owner: owner},
+		Now: time.Now, Jitter: rand.Float64, Log: a.logger(federation.Log{Level: "info", Format: "text"}),
+	}
+	switch {
+	case s.reload != "" && s.pidFile != "":
+		return nil, usageError{errors.New("expected --reload or --reload-pid-file, found both")}
+	case s.reload != "":
+		if _, err := os.Stat(reload.Shell); err != nil {
+			return nil, usageError{fmt.Errorf("--reload needs a shell: %w; in federator's own image use --reload-pid-file", err)}
+		}
+		k.Reload = func(ctx context.Context) error { return reload.Run(ctx, s.reload, a.err) }
+	case s.pidFile != "":
+		k.Reload = func(context.Context) error { return reload.HangUp(s.pidFile) }
+	}
+	return k, nil
+}
+
+func keyOwner(name string) (*svid.Owner, error) {
+	if name == "" {
+		return nil, nil
+	}
+	if found, err := user.Lookup(name); err == nil {
+		name = found.Uid
+	}
+	uid, err := strconv.ParseUint(name, 10, 31)
+	if err != nil {
+		return nil, fmt.Errorf("--owner %.80q: expected a user of /etc/passwd without a group, or the number that \"id -u USER\" prints", name)
+	}
+	return &svid.Owner{UID: int(uid)}, nil
+}
+
+// keepSVID puts a certificate into a directory, once or for good.
+func (a *app) keepSVID(ctx context.Context, k *svid.Keeper, renew bool) error {
+	if renew {
+		return k.Run(ctx)
+	}
+	got, err := k.Once(ctx)
+	if err != nil {
+		return err
+	}
+	return a.printSVID(k.ID.String(), k.Dir, got)
+}
+
+func (a *app) printSVID(id, dir string, got svid.Fetched) error {
+	until := got.Leaf.NotAfter.UTC().Format(time.RFC3339)
+	if a.output == "json" {
+		fields := map[string]any{"id": id, "commonName": got.Leaf.Subject.CommonName, "notAfter": until, "directory": dir}
+		if got.From != "" {
+			fields["address"] = got.From
+		}
+		return a.printJSON(fields)
+	}
+	_, err := fmt.Fprintf(a.out, "%s until %s, in %s\n", id, until, dir)
+	return err
+}
+
+func (a *app) svidCheckCmd() *cobra.Command {
+	var dir string
+	cmd := &cobra.Command{
+		Use: "check", Short: "Fail unless a directory holds a certificate that a workload can use", Args: usage(cobra.NoArgs),
+		Long: `For a readiness probe or a monitor: fail if the certificate is missing, lacks its key or has
+ended, or if its reload has not succeeded within a minute. It asks no agent.`,
+		Example: `  federator svid check --svid /run/svid`,
+		RunE: func(*cobra.Command, []string) error {
+			leaf, err := svid.Check(dir, time.Now())
+			if err != nil {
+				return err
+			}
+			return a.printSVID(leaf.URIs[0].String(), dir, svid.Fetched{Leaf: leaf})
+		},
+	}
+	cmd.Flags().StringVar(&dir, "svid", xds.DefaultSVID, "the directory of the workload's certificate")
+	return cmd
+}

@@ -1,0 +1,78 @@
+// Package reload has a server read its files anew, by a command or by a signal.
+package reload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	// Shell runs commands.
+	Shell = "/bin/sh"
+	// timeout bounds a command.
+	timeout = time.Minute
+	// maxLine bounds what is read of a PID file.
+	maxLine = 64
+)
+
+// Run runs a command line in the shell. If it takes too long, it is killed with its children.
+func Run(ctx context.Context, line string, output io.Writer) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("expected it to end within %s", timeout))
+	defer cancel()
+	cmd := exec.CommandContext(ctx, Shell, "-c", line)
+	cmd.Stdout, cmd.Stderr = output, output
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	// A server that the command starts keeps the output open.
+	cmd.WaitDelay = time.Second
+	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return fmt.Errorf("command %q: %w", line, cmp.Or(context.Cause(ctx), err))
+	}
+	return nil
+}
+
+// HangUp sends SIGHUP to the process whose id is the first line of a file. A missing file is an
+// error: a server that does not run yet cannot be told from a wrong path.
+func HangUp(path string) error {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // which a named pipe would block
+	if err != nil {
+		return fmt.Errorf("%w; that is harmless until the server has started, else see where it writes its process id", err)
+	}
+	defer f.Close()
+	start := make([]byte, maxLine)
+	n, err := f.ReadAt(start, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w; expected a file with a process id", err)
+	}
+	pid, err := processID(string(start[:n]))
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
+		return fmt.Errorf("signal process %d of %s: %w; the server has to run, as the same user unless this is root, and in a pod with shareProcessNamespace", pid, path, err)
+	}
+	return nil
+}
+
+// processID refuses what would signal others: 0 and less are groups, and 1 is init, or this program
+// in a container that shares no processes.
+func processID(text string) (int, error) {
+	line, _, _ := strings.Cut(strings.TrimPrefix(text, "\ufeff"), "\n")
+	pid, err := strconv.ParseInt(strings.TrimSpace(line), 10, 32)
+	if err != nil {
+		return 0, fmt.Errorf("expected a process id in the first line, found %.12q", line)
+	}
+	if pid <= 1 || int(pid) == os.Getpid() {
+		return 0, fmt.Errorf("expected the id of another process than init and this one, found %d; in a pod, set shareProcessNamespace", pid)
+	}
+	return int(pid), nil
+}

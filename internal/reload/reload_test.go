@@ -1,0 +1,71 @@
+package reload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestOnlyAnotherProcessIsNamed(t *testing.T) {
+	for text, want := range map[string]int{
+		"5000000": 5000000, "\ufeff 5000000 \r\n": 5000000, "5000000\n/var/lib/postgresql\n5432\n": 5000000,
+		"": 0, "0": 0, "1": 0, "-1": 0, "4294967295": 0, "nginx": 0, fmt.Sprint(os.Getpid()): 0,
+	} {
+		if got, err := processID(text); got != want || (err == nil) != (want > 0) {
+			t.Errorf("%q: expected %d, found %d, %v", text, want, got, err)
+		}
+	}
+}
+
+func TestHangUpReachesTheProcessOfTheFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "pid")
+	if err := HangUp(path); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("expected a missing file to be told, found %v", err)
+	}
+	// Under nohup a child would inherit that the signal is ignored.
+	_, stop := signal.NotifyContext(t.Context(), syscall.SIGHUP)
+	defer stop()
+	server := exec.CommandContext(t.Context(), "sleep", "60")
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(os.WriteFile(path, fmt.Appendln(nil, server.Process.Pid), 0o600), HangUp(path)); err != nil {
+		t.Fatal(err)
+	}
+	if err := server.Wait(); fmt.Sprint(err) != "signal: hangup" {
+		t.Errorf("expected a hangup, found %v", err)
+	}
+}
+
+func TestACommandThatFailsIsHeard(t *testing.T) {
+	var said strings.Builder
+	if err := Run(t.Context(), "echo no such unit >&2; exit 3", &said); !strings.Contains(fmt.Sprint(err), "exit status 3") || said.String() != "no such unit\n" {
+		t.Errorf("expected its status and its words, found %v and %q", err, &said)
+	}
+}
+
+func TestACommandEndsWithItsChildren(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		defer w.Close()
+		fmt.Fprint(w, errors.Unwrap(Run(ctx, "(echo; sleep 60; echo survived) & wait", w)))
+	}()
+	_, _ = r.Read(make([]byte, 1)) // the child runs
+	cancel()
+	if rest, err := io.ReadAll(r); string(rest) != context.Canceled.Error() {
+		t.Errorf("expected nothing but its end, found %q, %v", rest, err)
+	}
+}

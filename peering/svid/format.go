@@ -1,0 +1,94 @@
+package svid
+
+import (
+	"crypto/sha256"
+	"encoding/pem"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/federator/federator/identity"
+)
+
+// StorePassword opens the PKCS #12 files. The JVM wants one; what guards the key is the file's
+// mode, as with the PEM file beside it.
+const StorePassword = "changeit"
+
+// Format says which files are written, and for whom. The zero value is PEM, for the user who writes.
+type Format struct {
+	// PKCS12 adds a key store and a trust store for the JVM.
+	PKCS12 bool
+	Owner  *Owner
+}
+
+// Owner is who alone may read the key.
+type Owner struct{ UID int }
+
+type file struct {
+	name    string
+	content []byte
+	mode    fs.FileMode
+}
+
+// PostgreSQL and its clients refuse a key that a group may read.
+const public, secret fs.FileMode = 0o644, 0o600
+
+func (f Format) names() []string {
+	names := []string{CertificateFile, KeyFile, BundleFile}
+	if f.PKCS12 {
+		names = append(names, KeyStoreFile, TrustStoreFile)
+	}
+	return names
+}
+
+func (f Format) encode(b Bundle) ([]file, error) {
+	key, err := identity.MarshalKey(b.Key)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(key)
+	b.Chain = b.Chain[:min(2, len(b.Chain))]
+	files := []file{
+		{CertificateFile, identity.PEM(b.Chain...), public},
+		{KeyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), secret},
+		{BundleFile, identity.PEM(identity.DER(b.Roots)...), public},
+	}
+	if !f.PKCS12 {
+		return files, nil
+	}
+	stores, err := javaStores(b)
+	return append(files, stores...), err
+}
+
+func javaStores(b Bundle) ([]file, error) {
+	chain, err := identity.ParseCertificates(b.Chain)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := pkcs12.Modern2023.Encode(b.Key, chain[0], chain[1:], StorePassword)
+	if err != nil {
+		return nil, err
+	}
+	// The JVM keeps one entry of a name, and roots may share a subject.
+	var entries []pkcs12.TrustStoreEntry
+	for _, root := range b.Roots {
+		entries = append(entries, pkcs12.TrustStoreEntry{Cert: root, FriendlyName: fmt.Sprintf("federator-%.8x", sha256.Sum256(root.Raw))})
+	}
+	roots, err := pkcs12.Modern2023.EncodeTrustStoreEntries(entries, StorePassword)
+	return []file{{KeyStoreFile, keys, secret}, {TrustStoreFile, roots, public}}, err
+}
+
+// isIn reports whether dir has all files, and for the right user.
+func (f Format) isIn(dir string) bool {
+	for _, name := range f.names() {
+		info, err := os.Stat(filepath.Join(dir, name))
+		if err != nil || name == KeyFile && f.Owner != nil && int(info.Sys().(*syscall.Stat_t).Uid) != f.Owner.UID {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,44 @@
+package svid
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"software.sslmate.com/src/go-pkcs12"
+)
+
+func TestANewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
+	dir, owner := t.TempDir(), &Owner{UID: os.Getuid()}
+	formats := []Format{{}, {PKCS12: true}}
+	if owner.UID == 0 {
+		owner.UID, formats = 65534, append(formats, Format{PKCS12: true, Owner: owner})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		a := newAuthority(t)
+		k := a.keeper(dir)
+		for _, k.Format = range formats {
+			runFor(t, k, time.Minute)
+			if runFor(t, k, time.Minute); a.made.Swap(0) != 1 {
+				t.Errorf("%+v: expected one certificate in two runs", k.Format)
+			}
+		}
+	})
+	for _, name := range []string{KeyFile, KeyStoreFile} {
+		info, err := os.Stat(filepath.Join(dir, name))
+		must(t, err)
+		if uid := int(info.Sys().(*syscall.Stat_t).Uid); info.Mode() != 0o600 || uid != owner.UID {
+			t.Errorf("%s: expected it for user %d alone, found %s of %d", name, owner.UID, info.Mode(), uid)
+		}
+	}
+	store, err := os.ReadFile(filepath.Join(dir, KeyStoreFile))
+	must(t, err)
+	_, stored, above, err := pkcs12.DecodeChain(store, StorePassword)
+	must(t, err)
+	if leaf, err := Load(dir, web()); !stored.Equal(leaf) || len(above) != 1 {
+		t.Errorf("expected the chain of %s in the key store, found %s below %d; %v", CertificateFile, stored.Subject, len(above), err)
+	}
+}

@@ -1,0 +1,46 @@
+package svid
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/federator/federator/internal/wait"
+)
+
+// reload tells the workload of a version, unless that was done. The mark is on disk, so a restart
+// neither loses a reload nor repeats one.
+func (k *Keeper) reload(ctx context.Context, version string) error {
+	mark := filepath.Join(version, unloaded)
+	if _, err := os.Stat(mark); k.Reload == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := k.Reload(ctx); err != nil {
+		return err
+	}
+	return os.Remove(mark)
+}
+
+// keepReloading tries to reload until that succeeds. It runs beside the renewals, which must not
+// wait for a workload that hangs.
+func (k *Keeper) keepReloading(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	version := versionIn(k.Dir)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for pause := firstPause; ; pause = min(2*pause, maxPause) {
+			err := k.reload(ctx, version)
+			if err == nil || ctx.Err() != nil {
+				return
+			}
+			k.Log.Warn("could not reload; trying again", "dir", k.Dir, "pause", pause, "error", err)
+			if !wait.For(ctx, pause) {
+				return
+			}
+		}
+	})
+	return func() { cancel(); running.Wait() }
+}

@@ -1,0 +1,82 @@
+package svid
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// runFor runs a keeper for a while of virtual time.
+func runFor(t *testing.T, k *Keeper, while time.Duration) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), while)
+	defer cancel()
+	must(t, k.Run(ctx))
+}
+
+func TestEachCertificateIsReloadedOnce(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		k, failures, reloads := newAuthority(t).keeper(dir), 0, 0
+		k.Reload = func(context.Context) error {
+			if failures--; failures >= 0 {
+				return errAway
+			}
+			reloads++
+			return nil
+		}
+		for _, start := range []struct {
+			what           string
+			failures, want int
+			while          time.Duration
+		}{
+			{"while the workload is away", 1000, 0, time.Minute},
+			{"with a reload that is owed, and fails at first", 3, 1, time.Minute},
+			{"with nothing new", 0, 0, time.Minute},
+			{"through three renewals", 0, 3, 100 * time.Minute},
+		} {
+			failures, reloads = start.failures, 0
+			if runFor(t, k, start.while); reloads != start.want {
+				t.Errorf("a run %s: expected %d reloads, found %d", start.what, start.want, reloads)
+			}
+		}
+	})
+}
+
+func TestAReloadThatHangsDelaysNoRenewal(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		a := newAuthority(t)
+		k := a.keeper(dir)
+		k.Reload = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+		if runFor(t, k, 100*time.Minute); a.made.Load() != 4 {
+			t.Errorf("expected 4 certificates, found %d", a.made.Load())
+		}
+	})
+}
+
+func TestCheckSaysWhyAWorkloadCannotDo(t *testing.T) {
+	k := newAuthority(t).keeper(t.TempDir())
+	says := func(after time.Duration, want string) {
+		t.Helper()
+		if _, err := Check(k.Dir, time.Now().Add(after)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("after %s: expected %q, found %v", after, want, err)
+		}
+	}
+	says(0, "no such file")
+	k.Reload = func(context.Context) error { return errAway }
+	if _, err := k.Once(t.Context()); !errors.Is(err, errAway) {
+		t.Fatalf("expected the error of the reload, found %v", err)
+	}
+	says(0, "<nil>")
+	says(2*time.Minute, "no reload has succeeded")
+	k.Reload = func(context.Context) error { return nil }
+	_, err := k.Once(t.Context())
+	must(t, err)
+	says(2*time.Minute, "<nil>")
+	says(2*time.Hour, "ended at")
+}

@@ -1,0 +1,115 @@
+package servers
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/internal/child"
+	"github.com/federator/federator/test/e2e/fleet"
+)
+
+const (
+	root     = "../.."
+	patience = 3 * time.Minute
+	// nobody is the user of all servers and clients.
+	nobody = 65534
+)
+
+// machine has an agent, and a folder that belongs to the user nobody.
+type machine struct {
+	*testing.T
+	fleet         *fleet.Fleet
+	agent         *fleet.Replica
+	home, address string
+}
+
+func newMachine(t *testing.T) *machine {
+	if os.Getenv("FEDERATOR_SERVERS") == "" {
+		t.Skip("needs root, nginx, PostgreSQL and a JDK; run make e2e-servers")
+	}
+	m := &machine{T: t}
+	binary, err := fleet.Binary(root, t.TempDir())
+	m.ok(err)
+	m.home, err = os.MkdirTemp("/tmp", "federator-servers") // others cannot enter t.TempDir, nor every TMPDIR
+	m.ok(err)
+	t.Cleanup(func() { m.ok(os.RemoveAll(m.home)) })
+	m.ok(os.Chown(m.home, nobody, nobody))
+	m.fleet = fleet.New(t, binary)
+	m.fleet.Grow(1, "west")
+	m.agent, m.address = m.fleet.Replicas("west")[0], m.fleet.Address()
+	return m
+}
+
+func (m *machine) ok(err error) {
+	m.Helper()
+	if err != nil {
+		m.Fatal(err)
+	}
+}
+
+// says waits until a command succeeds and prints something.
+func (m *machine) says(want string, args ...string) {
+	m.Helper()
+	m.fleet.Until(patience, fmt.Sprintf("%v to say %q", args, want), func() error {
+		if said := m.agent.CLI(args...); said.Code != 0 || !strings.Contains(said.Out, want) {
+			return errors.New(said.Out + said.Err)
+		}
+		return nil
+	})
+}
+
+// keep keeps the certificate of an account of shop, and returns where.
+func (m *machine) keep(account string, flags ...string) (dir string) {
+	dir = filepath.Join(m.home, account)
+	args := []string{"svid", "issue", "shop/" + account, "--socket", m.agent.Sock, "--out", dir, "--renew", "--owner", "nobody"}
+	m.start("svid-"+account, m.fleet.Command(append(args, flags...)...))
+	m.fleet.Until(patience, "the files of "+account, func() error { return m.fleet.Command("svid", "check", "--svid", dir).Run() })
+	return dir
+}
+
+func (m *machine) start(name string, cmd *exec.Cmd) {
+	log := filepath.Join(m.home, name+".log")
+	process, err := child.Launch(m.fleet.Start, log, cmd)
+	m.ok(err)
+	m.Cleanup(func() {
+		if process.End(syscall.SIGTERM, 10*time.Second); m.Failed() {
+			m.Logf("%s:\n%s", name, child.Tail(log, 10))
+		}
+	})
+}
+
+func (m *machine) unprivileged(args ...string) *exec.Cmd {
+	id := fmt.Sprint(nobody)
+	cmd := exec.Command("setpriv", append([]string{"--reuid", id, "--regid", id, "--clear-groups", "--pdeathsig", "TERM"}, args...)...)
+	cmd.Dir, cmd.Env = m.home, []string{"HOME=" + m.home, "PATH=" + os.Getenv("PATH")}
+	return cmd
+}
+
+func (m *machine) read(path string) string {
+	text, err := os.ReadFile(path)
+	m.ok(err)
+	return string(text)
+}
+
+func (m *machine) write(name, text string) (path string) {
+	path = filepath.Join(m.home, name)
+	m.ok(errors.Join(os.WriteFile(path, []byte(text), 0o600), os.Chown(path, nobody, nobody)))
+	return path
+}
+
+// sample returns the block of the manual that begins so, for the files in dir.
+func (m *machine) sample(beginning, dir string) string {
+	_, rest, _ := strings.Cut(m.read(root+"/docs/servers.md"), "\n"+beginning)
+	block, _, found := strings.Cut(rest, "```")
+	if !found {
+		m.Fatalf("docs/servers.md has no sample that begins with %q", beginning)
+	}
+	return strings.NewReplacer("/run/svid", dir, "10.0.0.5", m.address, "listen ", "listen "+m.address+":").Replace(beginning + block)
+}
