@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build image dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-servers e2e-kind clusters controlplane envoy lab lab-controls lab-parts lab-table soak verdicts race lint generate fuzz bench ci
+.PHONY: help build image dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-servers e2e-java-spiffe e2e-kind clusters controlplane envoy lab lab-controls lab-parts lab-table soak verdicts race lint generate fuzz bench ci
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -40,8 +40,12 @@ e2e-rotation: ## pods of three clusters call each other while every key rotates;
 	go run ./test/controlplane/build
 	FEDERATOR_E2E_ROTATION=1 $(KUBERNETES) -count=1 -v -run EveryKeyRotates ./test/clusters
 
-e2e-servers: ## nginx, PostgreSQL and Java from the samples of docs/servers.md; root on Linux, with all three installed
-	FEDERATOR_SERVERS=1 go test $(AGAIN) ./test/servers
+e2e-servers: ## nginx, PostgreSQL, Java and Envoy from the samples of the manual; root on Linux, with those installed
+	FEDERATOR_SERVERS=1 go test -count=1 -v -parallel 3 ./test/servers
+
+e2e-java-spiffe: ## the test of the Workload API with java-spiffe too; needs Maven
+	mvn -q -B -f test/servers/testdata/pom.xml dependency:build-classpath -Dmdep.outputFile=$(CURDIR)/bin/java-spiffe
+	FEDERATOR_SERVERS=1 FEDERATOR_JAVA_SPIFFE=$$(cat bin/java-spiffe) go test -count=1 -v -run Socket ./test/servers
 
 e2e-kind: ## the tests on three clusters of kind; needs Docker and kind, see test/kind
 	go run ./test/kind

@@ -27,9 +27,11 @@ import (
 
 func (a *app) svidCmd() *cobra.Command {
 	cmd := parent("svid", "Identities of workloads: fetch one in a pod, or issue one on a machine")
-	fetch, check := a.svidFetchCmd(), a.svidCheckCmd()
-	fetch.Annotations, check.Annotations = withLocal(fetch.Annotations), withLocal(check.Annotations)
-	cmd.AddCommand(fetch, a.svidIssueCmd(), check, a.svidTrustCmd())
+	for _, here := range []*cobra.Command{a.svidFetchCmd(), a.svidServeCmd(), a.svidCheckCmd()} {
+		here.Annotations = withLocal(here.Annotations)
+		cmd.AddCommand(here)
+	}
+	cmd.AddCommand(a.svidIssueCmd(), a.svidTrustCmd())
 	return cmd
 }
 
@@ -108,15 +110,10 @@ nobody, and the token goes to no other cluster.`,
 			if err != nil {
 				return err
 			}
-			pins, err := trust.check()
+			f, id, err := trust.fetcher(a.timeout)
 			if err != nil {
 				return err
 			}
-			_, id, err := trust.ownToken(time.Now())
-			if err != nil {
-				return err
-			}
-			f := &fetcher{podTrust: trust, pins: pins, timeout: a.timeout}
 			keeper.ID, keeper.Fetch = id, f.fetch
 			return a.keepSVID(cmd.Context(), keeper, files.renew)
 		},
@@ -133,6 +130,16 @@ type fetcher struct {
 	// pins are those that the pod was given, learned those of the last answer.
 	pins, learned []identity.KeyID
 	timeout       time.Duration
+}
+
+// fetcher also returns whose certificates it will fetch.
+func (p *podTrust) fetcher(timeout time.Duration) (*fetcher, identity.ID, error) {
+	pins, err := p.check()
+	if err != nil {
+		return nil, identity.ID{}, err
+	}
+	_, id, err := p.ownToken(time.Now())
+	return &fetcher{podTrust: *p, pins: pins, timeout: timeout}, id, err
 }
 
 // atOneReplica bounds the attempt at one address, so that one that is silent leaves

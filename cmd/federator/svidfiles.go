@@ -4,15 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
-	"os/user"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/federation"
+	"github.com/federator/federator/internal/accounts"
 	"github.com/federator/federator/internal/reload"
 	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/peering/svid"
@@ -34,15 +34,21 @@ func (s *svidFiles) flags(cmd *cobra.Command, dir string) {
 	f.StringVar(&s.pidFile, "reload-pid-file", "", "send SIGHUP to the process in this file after each new certificate")
 }
 
+func (a *app) svidLog() *slog.Logger { return a.logger(federation.Log{Level: "info", Format: "text"}) }
+
+func newKeeper(log *slog.Logger) *svid.Keeper {
+	return &svid.Keeper{Now: time.Now, Jitter: rand.Float64, Log: log}
+}
+
 // svidKeeper returns a keeper that has yet to be told whose certificate it keeps, and how to get it.
 func (a *app) svidKeeper(s svidFiles) (*svid.Keeper, error) {
-	owner, err := keyOwner(s.owner)
-	if err != nil {
-		return nil, usageError{err}
-	}
-	k := &svid.Keeper{
-		Dir: s.dir, Format: svid.Format{PKCS12: s.pkcs12, Owner: owner},
-		Now: time.Now, Jitter: rand.Float64, Log: a.logger(federation.Log{Level: "info", Format: "text"}),
+	k := newKeeper(a.svidLog())
+	if k.Dir, k.Format.PKCS12 = s.dir, s.pkcs12; s.owner != "" {
+		uid, err := accounts.UID(s.owner)
+		if err != nil {
+			return nil, usageError{fmt.Errorf("--owner: %w", err)}
+		}
+		k.Format.Owner = &svid.Owner{UID: uid}
 	}
 	switch {
 	case s.reload != "" && s.pidFile != "":
@@ -56,20 +62,6 @@ func (a *app) svidKeeper(s svidFiles) (*svid.Keeper, error) {
 		k.Reload = func(context.Context) error { return reload.HangUp(s.pidFile) }
 	}
 	return k, nil
-}
-
-func keyOwner(name string) (*svid.Owner, error) {
-	if name == "" {
-		return nil, nil
-	}
-	if found, err := user.Lookup(name); err == nil {
-		name = found.Uid
-	}
-	uid, err := strconv.ParseUint(name, 10, 31)
-	if err != nil {
-		return nil, fmt.Errorf("--owner %.80q: expected a user of /etc/passwd without a group, or the number that \"id -u USER\" prints", name)
-	}
-	return &svid.Owner{UID: int(uid)}, nil
 }
 
 // keepSVID puts a certificate into a directory, once or for good.

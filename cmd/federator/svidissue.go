@@ -51,19 +51,23 @@ func (a *app) workloadID(ctx context.Context, written string) (id identity.ID, e
 	if err := catalog.ValidateIdentities(written); err != nil {
 		return id, usageError{err}
 	}
+	trust, err := a.getTrust(ctx)
+	if err != nil {
+		return id, err
+	}
+	long, own := catalog.SPIFFEID(trust.GetTrustDomain(), written)
+	if !own {
+		return id, usageError{fmt.Errorf("identity %s: expected one of the trust domain %s", written, trust.GetTrustDomain())}
+	}
+	return identity.ParseIDString(long)
+}
+
+func (a *app) getTrust(ctx context.Context) (trust *pb.GetTrustResponse, err error) {
 	err = a.call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
-		trust, err := agent.GetTrust(ctx, &pb.GetTrustRequest{})
-		if err != nil {
-			return err
-		}
-		long, own := catalog.SPIFFEID(trust.GetTrustDomain(), written)
-		if !own {
-			return usageError{fmt.Errorf("identity %s: expected one of the trust domain %s", written, trust.GetTrustDomain())}
-		}
-		id, err = identity.ParseIDString(long)
+		trust, err = agent.GetTrust(ctx, &pb.GetTrustRequest{})
 		return err
 	})
-	return id, err
+	return trust, err
 }
 
 func (a *app) signSVID(ctx context.Context, id identity.ID, key crypto.Signer, ttl time.Duration) (got svid.Fetched, err error) {

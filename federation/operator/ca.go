@@ -18,18 +18,21 @@ type Rotations interface {
 	CouldOpen(catalog.Replica) bool
 
 	// These are told of each certificate before it leaves, so that rotations wait for its holder.
-	HandOutSVID(name string, chain [][]byte) (bundle [][]byte)
+	HandOutSVID(name string, chain [][]byte)
 	HandOutOperator(name string, chain [][]byte, follows bool)
+	// Bundle is what workloads trust. The one that goes with a certificate is read after HandOutSVID.
+	Bundle() [][]byte
 }
 
 // fixedKeys stands in where nothing rotates.
 type fixedKeys struct{ Trust }
 
-func (fixedKeys) Status() *pb.CAStatusResponse            { return &pb.CAStatusResponse{} }
-func (fixedKeys) Fault() error                            { return nil }
-func (fixedKeys) CouldOpen(catalog.Replica) bool          { return false }
-func (f fixedKeys) HandOutSVID(string, [][]byte) [][]byte { return identity.DER(f.Roots()) }
-func (fixedKeys) HandOutOperator(string, [][]byte, bool)  {}
+func (fixedKeys) Status() *pb.CAStatusResponse           { return &pb.CAStatusResponse{} }
+func (fixedKeys) Fault() error                           { return nil }
+func (fixedKeys) CouldOpen(catalog.Replica) bool         { return false }
+func (fixedKeys) HandOutSVID(string, [][]byte)           {}
+func (f fixedKeys) Bundle() [][]byte                     { return identity.DER(f.Roots()) }
+func (fixedKeys) HandOutOperator(string, [][]byte, bool) {}
 
 func (fixedKeys) Change(context.Context, *pb.ChangeCARequest, string, string) (*pb.ChangeCAResponse, error) {
 	return nil, unmet("NO_ROTATION", "this server was made without rotations")

@@ -36,10 +36,10 @@ func (s *Server) SignSVID(ctx context.Context, r *pb.SignSVIDRequest) (*pb.SignS
 	if err != nil {
 		return nil, refused(err)
 	}
-	bundle := s.Rotations.HandOutSVID(request.ID.Namespace+"/"+request.ID.Name, chain)
+	s.Rotations.HandOutSVID(request.ID.Namespace+"/"+request.ID.Name, chain)
 	// The certificate leaves only when it is on record.
 	if _, err := s.note(ctx, "sign-svid", request.ID.String(), fmt.Sprintf("serial %s, until %s", identity.Serial(leaf), leaf.NotAfter.Format(time.RFC3339))); err != nil {
 		return nil, err
 	}
-	return &pb.SignSVIDResponse{Chain: chain, Roots: bundle}, nil
+	return &pb.SignSVIDResponse{Chain: chain, Roots: s.Rotations.Bundle()}, nil
 }

@@ -2,6 +2,9 @@ package operator
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/pb"
@@ -13,6 +16,9 @@ func (s *Server) GetTrust(context.Context, *pb.GetTrustRequest) (*pb.GetTrustRes
 	for _, root := range s.Trust.Roots() {
 		out.Roots = append(out.Roots, root.Raw)
 		out.Pins = append(out.Pins, identity.CertKeyID(root).String())
+	}
+	if ca, ok := s.Signer(); ok {
+		out.SigningVersion = fmt.Sprintf("%.16x", sha256.Sum256(slices.Concat(append(s.Rotations.Bundle(), ca.Certificate.Raw)...)))
 	}
 	return out, nil
 }

@@ -8136,9 +8136,11 @@ type GetTrustResponse struct {
 	// The SHA-256 of the public key of each root, in hex.
 	Pins []string `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`
 	// DER of the roots.
-	Roots         [][]byte `protobuf:"bytes,5,rep,name=roots,proto3" json:"roots,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Roots [][]byte `protobuf:"bytes,5,rep,name=roots,proto3" json:"roots,omitempty"`
+	// Changes whenever SignSVID would answer with another CA or another bundle.
+	SigningVersion string `protobuf:"bytes,6,opt,name=signing_version,json=signingVersion,proto3" json:"signing_version,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetTrustResponse) Reset() {
@@ -8204,6 +8206,13 @@ func (x *GetTrustResponse) GetRoots() [][]byte {
 		return x.Roots
 	}
 	return nil
+}
+
+func (x *GetTrustResponse) GetSigningVersion() string {
+	if x != nil {
+		return x.SigningVersion
+	}
+	return ""
 }
 
 // SignSVIDRequest has a certificate request in DER that names the workload.
@@ -9506,13 +9515,14 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\acreated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\"0\n" +
 	"\x14RotateKeyringRequest\x12\x18\n" +
 	"\awithout\x18\x01 \x03(\tR\awithout\"\x11\n" +
-	"\x0fGetTrustRequest\"\x91\x01\n" +
+	"\x0fGetTrustRequest\"\xba\x01\n" +
 	"\x10GetTrustResponse\x12!\n" +
 	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\tR\acluster\x12\x12\n" +
 	"\x04pins\x18\x04 \x03(\tR\x04pins\x12\x14\n" +
-	"\x05roots\x18\x05 \x03(\fR\x05roots\"P\n" +
+	"\x05roots\x18\x05 \x03(\fR\x05roots\x12'\n" +
+	"\x0fsigning_version\x18\x06 \x01(\tR\x0esigningVersion\"P\n" +
 	"\x0fSignSVIDRequest\x12\x10\n" +
 	"\x03csr\x18\x01 \x01(\fR\x03csr\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\">\n" +

@@ -16,7 +16,7 @@ const maxSocketPath = 103
 // process at the other end.
 type LocalConn struct {
 	net.Conn
-	UID, PID int
+	UID, PID, GID int
 }
 
 // localListener accepts [*LocalConn]s.
@@ -69,9 +69,9 @@ func (l localListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		uid, pid, err := peerCredentials(c)
+		uid, gid, pid, err := peerCredentials(c)
 		if err == nil {
-			return &LocalConn{Conn: c, UID: uid, PID: pid}, nil
+			return &LocalConn{Conn: c, UID: uid, PID: pid, GID: gid}, nil
 		}
 		_ = c.Close()
 	}

@@ -7,10 +7,10 @@ import (
 )
 
 // peerCredentials asks the kernel who connected (SO_PEERCRED, unix(7)).
-func peerCredentials(c *net.UnixConn) (uid, pid int, err error) {
+func peerCredentials(c *net.UnixConn) (uid, gid, pid int, err error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
-		return 0, 0, err
+		return 0, 0, 0, err
 	}
 	var cred *unix.Ucred
 	var failed error
@@ -18,10 +18,10 @@ func peerCredentials(c *net.UnixConn) (uid, pid int, err error) {
 		cred, failed = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 	})
 	if err != nil {
-		return 0, 0, err
+		return 0, 0, 0, err
 	}
 	if failed != nil {
-		return 0, 0, failed
+		return 0, 0, 0, failed
 	}
-	return int(cred.Uid), int(cred.Pid), nil
+	return int(cred.Uid), int(cred.Gid), int(cred.Pid), nil
 }

@@ -33,7 +33,7 @@ type Fetched struct {
 	From string
 }
 
-// Keeper keeps a certificate in a directory.
+// Keeper keeps a certificate valid, as a rule in a directory.
 type Keeper struct {
 	// Dir is where, ID whose.
 	Dir string
@@ -47,6 +47,10 @@ type Keeper struct {
 	Format Format
 	// Reload, if set, tells the workload of new files. It bounds its own time.
 	Reload func(ctx context.Context) error
+	// Take, if set, gets each certificate in place of the directory.
+	Take func(Bundle) error
+	// Outdated, if set, makes the certificate due at once.
+	Outdated <-chan struct{}
 }
 
 // Once fetches a certificate, writes it, and tries once to reload.
@@ -70,11 +74,15 @@ func (k *Keeper) replace(ctx context.Context) (Fetched, error) {
 	if err != nil {
 		return Fetched{}, err
 	}
+	b := Bundle{Chain: got.Chain, Key: key, Roots: got.Roots}
+	if k.Take != nil {
+		return got, k.Take(b)
+	}
 	var mark []file
 	if k.Reload != nil {
 		mark = []file{{name: unloaded, mode: public}}
 	}
-	return got, write(k.Dir, Bundle{Chain: got.Chain, Key: key, Roots: got.Roots}, k.Format, mark...)
+	return got, write(k.Dir, b, k.Format, mark...)
 }
 
 // Run keeps the certificate valid until ctx ends. One that is in the directory
@@ -82,11 +90,7 @@ func (k *Keeper) replace(ctx context.Context) (Fetched, error) {
 // first is fetched at once, and a failure ends Run; later ones are tried again until
 // one succeeds, while the old files stay.
 func (k *Keeper) Run(ctx context.Context) error {
-	leaf, err := Load(k.Dir, k.ID)
-	if err != nil {
-		k.Log.Warn("the certificate that is there is replaced", "error", err)
-	}
-	kept := leaf != nil && k.Now().Before(leaf.NotAfter) && k.Format.isIn(k.Dir)
+	leaf, kept := k.usable()
 	if !kept {
 		got, err := k.replace(ctx)
 		if err != nil {
@@ -114,6 +118,18 @@ func (k *Keeper) Run(ctx context.Context) error {
 			due = earliest
 		}
 	}
+}
+
+// usable returns the certificate in the directory, if it will do.
+func (k *Keeper) usable() (*x509.Certificate, bool) {
+	if k.Take != nil {
+		return nil, false
+	}
+	leaf, err := Load(k.Dir, k.ID)
+	if err != nil {
+		k.Log.Warn("the certificate that is there is replaced", "error", err)
+	}
+	return leaf, leaf != nil && k.Now().Before(leaf.NotAfter) && k.Format.isIn(k.Dir)
 }
 
 // renew waits until it is due, and tries until it succeeds; false if ctx ended.
@@ -156,10 +172,14 @@ func (k *Keeper) until(ctx context.Context, at time.Time) bool {
 			return ctx.Err() == nil
 		}
 		pause := min(left, look)
-		if !wait.For(ctx, pause) {
+		select {
+		case <-ctx.Done():
 			return false
+		case <-k.Outdated:
+			return true
+		case <-time.After(pause):
+			longest -= pause
 		}
-		longest -= pause
 	}
 }
 

@@ -38,8 +38,9 @@ func TestPodsCallWhileEveryKeyRotates(t *testing.T) {
 	// The pod of the manual calls with the files of "svid fetch --renew".
 	m.command(west, "mtls", "require", "rotation/checkout", "--allow", "rotation/frontend", "--allow", "fetching/checkout")
 	fetching.apply(eu, fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, metadata: {name: federator-xds}, data: {GRPC_XDS_BOOTSTRAP_CONFIG: %q}}`, m.command(eu, "xds", "bootstrap")))
-	fetching.startPod(eu, example("call", "xds:///checkout.rotation"))
+	fetching.startPod(eu, example("call", "xds:///checkout.rotation"), workloadAPI())
 	fetching.certified(eu)
+	oldRoot := fetching.rootAtSocket(eu, nil)
 	m.clients = append(m.clients, m.grpcPod(eu, fetching.namespace, "checkout", "call"))
 	m.reach(own())
 
@@ -75,5 +76,6 @@ func TestPodsCallWhileEveryKeyRotates(t *testing.T) {
 			m.reach(map[string]string{"us-west": serving, "eu-central": serving, "asia-east": serving})
 		})
 	}
+	fetching.rootAtSocket(eu, oldRoot)
 	t.Log(m.command(eu, "ca", "status"))
 }

@@ -81,6 +81,8 @@ internal/follow: locality
 internal/mesh: internal/podsigner internal/xds kube/exports kube/laptop
 internal/pages:
 internal/podsigner: peering/svid
+internal/accounts:
+internal/workloadapi: internal/accounts peering/port peering/svid
 internal/reload:
 internal/systemd:
 internal/xds: internal/follow locality peering/svid

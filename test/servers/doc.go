@@ -1,3 +1,4 @@
-// Package servers runs nginx, PostgreSQL and Java from the samples of docs/servers.md, none of them as
-// root, while their certificates are renewed and the root is replaced: make e2e-servers.
+// Package servers runs other people's programs from the samples of the manual while their certificates
+// are renewed and the root is replaced: nginx, PostgreSQL and Java with files, none of them as root;
+// go-spiffe, java-spiffe and Envoy at the socket of the Workload API. Run make e2e-servers.
 package servers

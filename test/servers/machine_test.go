@@ -18,6 +18,8 @@ import (
 const (
 	root     = "../.."
 	patience = 3 * time.Minute
+	// life is that of the certificates. Half of it has to do for a restart of the agent.
+	life = "24s"
 	// nobody is the user of all servers and clients.
 	nobody = 65534
 )
@@ -37,6 +39,7 @@ func newMachine(t *testing.T) *machine {
 	m := &machine{T: t}
 	binary, err := fleet.Binary(root, t.TempDir())
 	m.ok(err)
+	t.Parallel() // after the build, which would starve the others
 	m.home, err = os.MkdirTemp("/tmp", "federator-servers") // others cannot enter t.TempDir, nor every TMPDIR
 	m.ok(err)
 	t.Cleanup(func() { m.ok(os.RemoveAll(m.home)) })
@@ -74,7 +77,7 @@ func (m *machine) keep(account string, flags ...string) (dir string) {
 	return dir
 }
 
-func (m *machine) start(name string, cmd *exec.Cmd) {
+func (m *machine) start(name string, cmd *exec.Cmd) *child.Process {
 	log := filepath.Join(m.home, name+".log")
 	process, err := child.Launch(m.fleet.Start, log, cmd)
 	m.ok(err)
@@ -83,6 +86,7 @@ func (m *machine) start(name string, cmd *exec.Cmd) {
 			m.Logf("%s:\n%s", name, child.Tail(log, 10))
 		}
 	})
+	return process
 }
 
 func (m *machine) unprivileged(args ...string) *exec.Cmd {
@@ -106,10 +110,13 @@ func (m *machine) write(name, text string) (path string) {
 
 // sample returns the block of the manual that begins so, for the files in dir.
 func (m *machine) sample(beginning, dir string) string {
-	_, rest, _ := strings.Cut(m.read(root+"/docs/servers.md"), "\n"+beginning)
+	_, rest, _ := strings.Cut(m.read(root+"/docs/servers.md")+m.read(root+"/docs/workload-api.md"), "\n"+beginning)
 	block, _, found := strings.Cut(rest, "```")
 	if !found {
-		m.Fatalf("docs/servers.md has no sample that begins with %q", beginning)
+		m.Fatalf("the manual has no sample that begins with %q", beginning)
 	}
-	return strings.NewReplacer("/run/svid", dir, "10.0.0.5", m.address, "listen ", "listen "+m.address+":").Replace(beginning + block)
+	return strings.NewReplacer(
+		"/run/svid", dir, "/run/spiffe", dir, "acme.example", fleet.TrustDomain,
+		"10.0.0.5", m.address, "127.0.0.1", m.address, "listen ", "listen "+m.address+":",
+	).Replace(beginning + block)
 }

@@ -24,8 +24,8 @@ type server struct {
 func TestServersRunThroughRenewalsAndANewRoot(t *testing.T) {
 	const renewals = 3
 	m := newMachine(t)
-	m.says("", "ca", "set", "--workload", "12s", "--yes")
-	m.says("workload 12s", "ca", "status")
+	m.says("", "ca", "set", "--workload", life, "--yes")
+	m.says("workload "+life, "ca", "status")
 	frontend, stranger := m.keep("frontend"), m.keep("stranger")
 	servers := []server{m.java(), m.nginx(), m.postgres()}
 	for _, s := range servers {

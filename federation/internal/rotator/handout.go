@@ -15,11 +15,13 @@ import (
 // longestOperator is how long the certificate of an operator can live.
 const longestOperator = 30 * brief.Day
 
-// HandOutSVID notes the certificate of a workload, and returns the bundle that goes with it.
-func (r *Rotator) HandOutSVID(name string, chain [][]byte) (bundle [][]byte) {
+// HandOutSVID notes the certificate of a workload.
+func (r *Rotator) HandOutSVID(name string, chain [][]byte) {
 	r.Certs.HandOut(rotation.Workloads, name, chain)
-	return identity.DER(r.Certs.Verifier.Bundle())
 }
+
+// Bundle returns what workloads trust.
+func (r *Rotator) Bundle() [][]byte { return identity.DER(r.Certs.Verifier.Bundle()) }
 
 // HandOutOperator notes the certificate of an operator.
 func (r *Rotator) HandOutOperator(name string, chain [][]byte, follows bool) {

@@ -1,0 +1,33 @@
+// Package accounts reads the users and groups of this machine as people write them: by name or by number.
+package accounts
+
+import (
+	"fmt"
+	"os/user"
+	"strconv"
+)
+
+// UID returns the number of a user.
+func UID(name string) (int, error) {
+	if found, err := user.Lookup(name); err == nil {
+		name = found.Uid
+	}
+	return number("user", "passwd", name)
+}
+
+// GID returns the number of a group.
+func GID(name string) (int, error) {
+	if found, err := user.LookupGroup(name); err == nil {
+		name = found.Gid
+	}
+	return number("group", "group", name)
+}
+
+// A static program sees no directory service, so the error says how to do without.
+func number(kind, database, text string) (int, error) {
+	n, err := strconv.ParseUint(text, 10, 31)
+	if err != nil {
+		return 0, fmt.Errorf("%s %.80q: expected a name in /etc/%s, or a number as \"getent %[3]s NAME\" shows it", kind, text, database)
+	}
+	return int(n), nil
+}

@@ -1,0 +1,112 @@
+package workloadapi
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/spiffe/go-spiffe/v2/proto/spiffe/workload"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/test/leaks"
+)
+
+func TestMain(m *testing.M) { leaks.Main(m) }
+
+const trustDomain = "acme.example"
+
+func ok(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func mine(account string) Entry {
+	return Entry{Namespace: "shop", Account: account, UIDs: []int{os.Geteuid()}, GIDs: []int{os.Getegid()}}
+}
+
+func anothers(account string) Entry {
+	return Entry{Namespace: "shop", Account: account, UIDs: []int{os.Geteuid() + 1}}
+}
+
+// served is a server at a socket, and a connection to it.
+type served struct {
+	*testing.T
+	server *Server
+	ca     *identity.Intermediate
+	path   string
+	conn   *grpc.ClientConn
+	// ctx has the header of the Workload API.
+	ctx  context.Context
+	stop func()
+}
+
+func serve(t *testing.T, entries ...Entry) *served {
+	dir := must(os.MkdirTemp("", "w")) // that of the test is too long for a socket
+	s := &served{T: t, server: New(trustDomain, entries, slog.New(slog.DiscardHandler)), path: dir + "/new/s"}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- s.server.Serve(ctx, s.path) }()
+	s.stop = sync.OnceFunc(func() { cancel(); ok(t, <-done) })
+	s.newRoot()
+	for _, e := range entries {
+		s.issue(e.Account, time.Now())
+	}
+	s.conn = must(grpc.NewClient("unix:"+s.path, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true))))
+	s.ctx = metadata.AppendToOutgoingContext(t.Context(), header, "true")
+	t.Cleanup(func() { s.stop(); ok(t, errors.Join(s.conn.Close(), os.RemoveAll(dir))) })
+	return s
+}
+
+func (s *served) newRoot() {
+	founded := time.Now().Add(-24 * time.Hour)
+	root, key := must(identity.NewRoot(trustDomain, founded)), must(identity.NewKey())
+	s.ca = must(identity.OpenIntermediate(must(root.SignIntermediate("west", 1, key.Public(), founded)).Raw, root.Certificate.Raw, must(identity.MarshalKey(key))))
+}
+
+// issue returns leaf and intermediate.
+func (s *served) issue(account string, at time.Time) [][]byte {
+	key := must(identity.NewKey())
+	chain := must(s.ca.SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: account, PublicKey: key.Public()}, at))
+	ok(s.T, s.server.Put(identity.WorkloadID(trustDomain, "shop", account), svid.Bundle{Chain: chain, Key: key, Roots: []*x509.Certificate{s.ca.Root}}))
+	return chain[:2]
+}
+
+func (s *served) svids(ctx context.Context) workload.SpiffeWorkloadAPI_FetchX509SVIDClient {
+	return must(workload.NewSpiffeWorkloadAPIClient(s.conn).FetchX509SVID(ctx, &workload.X509SVIDRequest{}))
+}
+
+func (s *served) bundles(ctx context.Context) workload.SpiffeWorkloadAPI_FetchX509BundlesClient {
+	return must(workload.NewSpiffeWorkloadAPIClient(s.conn).FetchX509Bundles(ctx, &workload.X509BundlesRequest{}))
+}
+
+// ends returns a check of what a Recv returns.
+func (s *served) ends(code codes.Code, words string) func(any, error) {
+	return func(_ any, err error) {
+		s.Helper()
+		if status.Code(err) != code || !strings.Contains(fmt.Sprint(err), words) {
+			s.Errorf("expected %s and %q, found %v", code, words, err)
+		}
+	}
+}

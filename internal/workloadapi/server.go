@@ -1,0 +1,157 @@
+package workloadapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	secretv3 "github.com/envoyproxy/go-control-plane/envoy/service/secret/v3"
+	"github.com/spiffe/go-spiffe/v2/proto/spiffe/workload"
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/reflection"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/port"
+	"github.com/federator/federator/peering/svid"
+)
+
+const (
+	// maxRequest has room for Envoy, which lists all its extensions.
+	maxRequest = 256 << 10
+	maxStreams = 2 * MaxEntries
+	// header keeps a program that is made to fetch a URL from fetching keys (Workload Endpoint, section 3).
+	header = "workload.spiffe.io"
+)
+
+// errStopping ends a stream. Clients give up for good on Canceled.
+var errStopping = status.Error(codes.Unavailable, "the stream has ended")
+
+// Server answers on one socket.
+type Server struct {
+	trustDomain string
+	entries     []Entry
+	log         *slog.Logger
+
+	mu      sync.Mutex
+	held    map[identity.ID]*certificate
+	changed chan struct{} // is closed by the next Put
+}
+
+// certificate is an SVID with what goes with it, in DER. It never changes.
+type certificate struct {
+	id           identity.ID
+	chain, roots [][]byte
+	key          []byte
+	notAfter     time.Time
+}
+
+// New returns a server that has no certificate yet.
+func New(trustDomain string, entries []Entry, log *slog.Logger) *Server {
+	return &Server{trustDomain: trustDomain, entries: entries, log: log, held: map[identity.ID]*certificate{}, changed: make(chan struct{})}
+}
+
+// Put replaces the certificate of an identity.
+func (s *Server) Put(id identity.ID, b svid.Bundle) error {
+	key, keyErr := identity.MarshalKey(b.Key)
+	leaf, err := identity.ParseCertificate(b.Chain[0])
+	if err := errors.Join(keyErr, err); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held[id] = &certificate{id, b.Chain[:min(2, len(b.Chain))], identity.DER(b.Roots), key, leaf.NotAfter}
+	close(s.changed)
+	s.changed = make(chan struct{})
+	return nil
+}
+
+// Serve opens the socket once each entry has a certificate, and answers until ctx ends.
+func (s *Server) Serve(ctx context.Context, path string) error {
+	if !s.awaitAll(ctx) {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return fmt.Errorf("the directory of the socket: %w", err)
+	}
+	socket, err := port.ListenLocal(path)
+	if err != nil {
+		return err
+	}
+	server := grpc.NewServer(
+		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(16<<10),
+		grpc.ConnectionTimeout(5*time.Second), grpc.WaitForHandlers(true), grpc.InTapHandle(admit),
+	)
+	workload.RegisterSpiffeWorkloadAPIServer(server, x509Service{server: s})
+	secretv3.RegisterSecretDiscoveryServiceServer(server, secretService{server: s})
+	reflection.Register(server)
+	defer server.Stop()
+	defer context.AfterFunc(ctx, server.Stop)()
+	s.log.Info("serving the Workload API", "SPIFFE_ENDPOINT_SOCKET", "unix://"+path, "identities", len(s.entries))
+	err = server.Serve(&listener{Listener: socket, server: s, warn: rate.Sometimes{Interval: time.Minute}, open: map[int]int{}})
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+func (s *Server) awaitAll(ctx context.Context) bool {
+	for {
+		s.mu.Lock()
+		held, changed := len(s.held), s.changed
+		s.mu.Unlock()
+		if held == len(s.entries) {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// admit judges a call by its headers, before its request is read. Envoy's configurations for SDS do not set the header.
+func admit(ctx context.Context, call *tap.Info) (context.Context, error) {
+	isSDS := call.FullMethodName == secretv3.SecretDiscoveryService_StreamSecrets_FullMethodName
+	if !isSDS && !slices.Equal(call.Header.Get(header), []string{"true"}) {
+		return nil, status.Errorf(codes.InvalidArgument, "expected the metadata %s: true", header)
+	}
+	if from := callerOf(ctx); len(from.identities) == 0 {
+		return nil, status.Errorf(codes.PermissionDenied, "no identity for %s; add an entry to the file of \"federator svid serve\", and restart that", from)
+	}
+	return ctx, nil
+}
+
+func callerOf(ctx context.Context) caller {
+	p, _ := peer.FromContext(ctx) // gRPC sets it for every call
+	return p.Addr.(caller)
+}
+
+// certificatesOf returns all that a caller may have, and a channel that closes when that may have changed.
+// It leaves none out: the first is the caller's default, and another must not take its place.
+func (s *Server) certificatesOf(c caller) (all []*certificate, changed <-chan struct{}, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, id := range c.identities {
+		held := s.held[id]
+		if time.Now().After(held.notAfter) {
+			return nil, nil, status.Errorf(codes.Unavailable, "the certificate of %s ended at %s; the log of \"federator svid serve\" says why it is not renewed", id, held.notAfter.Format(time.RFC3339))
+		}
+		all = append(all, held)
+	}
+	return all, s.changed, nil
+}
+
+// domainID is the SPIFFE ID of the trust domain.
+func (s *Server) domainID() string { return "spiffe://" + s.trustDomain }
