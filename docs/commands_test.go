@@ -35,7 +35,7 @@ func (p program) help(t *testing.T, command ...string) string {
 var (
 	group      = regexp.MustCompile(`^(\S.*):$`)
 	subcommand = regexp.MustCompile(`^  ([a-z][a-z-]*) +\S`)
-	flag       = regexp.MustCompile(`^ +(?:-\w, )?--([a-z][a-z-]*)`)
+	flag       = regexp.MustCompile(`^ +(?:-\w, )?--([a-z][a-z0-9-]*)`)
 )
 
 // walk returns the flags of every command below the given one, by command, from
