@@ -74,3 +74,17 @@ func TestATokenThatIsNotForFederatorIsNotSent(t *testing.T) {
 		t.Errorf("no token: %d, %s", code, errOut)
 	}
 }
+
+func TestWrongFlagsOfSVIDsAreRefusedBeforeAnybodyIsAsked(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for args, want := range map[string]string{
+		"serve": "expected --file",
+		"serve -f none --listen tcp://127.0.0.1:1":           "Unix socket",
+		"issue shop/web --owner app:app":                     "/etc/passwd",
+		"issue shop/web --reload true --reload-pid-file pid": "found both",
+	} {
+		if _, errOut, code := cli(t, "", strings.Fields("svid "+args+" --socket none")...); code != exitUsage || !strings.Contains(errOut, want) {
+			t.Errorf("%s: expected %q, found %d, %s", args, want, code, errOut)
+		}
+	}
+}

@@ -45,8 +45,8 @@ container that mounts the socket's directory has the pod's identity.`,
   federator svid serve --listen /run/spiffe/workload.sock`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			path, err := filepath.Abs(strings.TrimPrefix(listen, "unix:"))
-			if err != nil {
-				return err
+			if err != nil || listen == "" || strings.Contains(path, ":") {
+				return usageError{fmt.Errorf("--listen %q: expected the path of a Unix socket, without a colon; over TCP nobody could tell who calls", listen)}
 			}
 			var from supplier
 			if file == "" {

@@ -71,6 +71,9 @@ func (s selectors) entry(name string) (e Entry, mistakes []error) {
 	if len(s.Users)+len(s.Groups) == 0 {
 		mistakes = append(mistakes, errors.New("expected users or groups, found neither; a path alone proves nothing, because anybody may run a program"))
 	}
+	if slices.ContainsFunc([][]string{s.Users, s.Groups, s.Paths}, func(list []string) bool { return list != nil && len(list) == 0 }) {
+		mistakes = append(mistakes, errors.New("expected something in each list, found an empty one; leave it out if it is to match everybody"))
+	}
 	for _, name := range s.Users {
 		id, err := accounts.UID(name)
 		e.UIDs, mistakes = append(e.UIDs, id), append(mistakes, err)

@@ -42,6 +42,8 @@ func TestAMistakeInAnEntryIsNamed(t *testing.T) {
 		"name: shop/web, spec: {users: ['']}":             "line 1",
 		"name: shop/web, spec: {users: [0], paths: [sh]}": "begins with /",
 		"name: shop/web, spec: {users: [0], path: /a}":    "paths",
+		"name: shop/web, spec: {users: [], groups: [0]}":  "an empty one",
+		"name: shop/web, spec: {users: , groups: [0]}":    "line 1",
 		"name: shop/*, spec: {users: [0]}":                "NAMESPACE/ACCOUNT",
 	} {
 		if _, err := ParseEntries([]byte("{kind: Workload, " + document + "}")); !strings.Contains(fmt.Sprint(err), want) {

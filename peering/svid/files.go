@@ -46,6 +46,10 @@ type Bundle struct {
 func Write(dir string, b Bundle) error { return write(dir, b, Format{}) }
 
 func write(dir string, b Bundle, format Format, more ...file) error {
+	// A run without the flag must not take the stores from a JVM that reads them.
+	if target, _ := os.Readlink(filepath.Join(dir, KeyStoreFile)); target == filepath.Join(current, KeyStoreFile) {
+		format.PKCS12 = true
+	}
 	files, err := format.encode(b)
 	if err != nil {
 		return err

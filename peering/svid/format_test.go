@@ -26,6 +26,8 @@ func TestANewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
 				t.Errorf("%+v: expected one certificate in two runs", k.Format)
 			}
 		}
+		k.Format.PKCS12 = false // the stores stay, and are renewed
+		runFor(t, k, time.Hour)
 	})
 	for _, name := range []string{KeyFile, KeyStoreFile} {
 		info, err := os.Stat(filepath.Join(dir, name))
