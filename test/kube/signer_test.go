@@ -10,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -99,16 +100,22 @@ func (s signer) answers(request, want string) {
 	})
 }
 
-// bundle waits until it holds the pinned root and nothing else.
-func (s signer) bundle(pinned string) (found *unstructured.Unstructured) {
+// bundle waits until it holds the pinned root, the spare and nothing else.
+func (s signer) bundle() (found *unstructured.Unstructured) {
 	s.t.Helper()
 	s.fleet.Until(late, "the root in the bundle", func() (err error) {
 		if found, err = s.Dynamic.Resource(s.api.Bundles).Get(s.t.Context(), podsigner.BundleName, metav1.GetOptions{}); err != nil {
 			return err
 		}
 		text, _, _ := unstructured.NestedString(found.Object, "spec", "trustBundle")
-		block, rest := pem.Decode([]byte(text))
-		if root, err := identity.ParseCertificate(block.Bytes); err != nil || len(rest) > 0 || !strings.Contains(pinned, identity.CertKeyID(root).String()) {
+		var held []string
+		for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+			root, err := identity.ParseCertificate(block.Bytes)
+			must(s.t, err)
+			held = append(held, identity.CertKeyID(root).String())
+		}
+		pinned := slices.Sorted(strings.SplitSeq(s.trust()["FEDERATOR_PINS"], ","))
+		if slices.Sort(held); len(held) != 2 || !slices.Equal(held, pinned) {
 			return errors.New(text)
 		}
 		return nil
@@ -117,16 +124,16 @@ func (s signer) bundle(pinned string) (found *unstructured.Unstructured) {
 }
 
 func (s signer) keepsTheBundle() {
-	pinned, bundles := fmt.Sprint(s.trust()), s.Dynamic.Resource(s.api.Bundles)
+	bundles := s.Dynamic.Resource(s.api.Bundles)
 	other, err := identity.NewRoot(fleet.TrustDomain, time.Now())
 	must(s.t, err)
-	changed := s.bundle(pinned)
+	changed := s.bundle()
 	changed.Object["spec"].(map[string]any)["trustBundle"] = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.Certificate.Raw}))
 	_, err = bundles.Update(s.t.Context(), changed, metav1.UpdateOptions{})
 	must(s.t, err)
-	s.bundle(pinned)
+	s.bundle()
 	must(s.t, bundles.Delete(s.t.Context(), podsigner.BundleName, metav1.DeleteOptions{}))
-	s.bundle(pinned)
+	s.bundle()
 }
 
 // namesMissingRights takes the signer's rights away, and gives them back in the order in which it

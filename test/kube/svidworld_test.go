@@ -174,7 +174,7 @@ func (s *site) ask(trust map[string]string, token string) error {
 	s.t.Helper()
 	key, err := identity.NewKey()
 	must(s.t, err)
-	pin, err := identity.ParseKeyID(trust["FEDERATOR_PINS"])
+	pin, err := identity.ParseKeyID(strings.Split(trust["FEDERATOR_PINS"], ",")[0]) // the spare root follows
 	must(s.t, err)
 	_, err = (&enroll.Joiner{Now: time.Now}).FetchSVID(s.t.Context(), enroll.SVIDRequest{
 		ID: identity.WorkloadID(fleet.TrustDomain, "shop", "web"), Region: s.replica.Region, Cluster: s.replica.Cluster,
