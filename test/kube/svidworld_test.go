@@ -174,11 +174,15 @@ func (s *site) ask(trust map[string]string, token string) error {
 	s.t.Helper()
 	key, err := identity.NewKey()
 	must(s.t, err)
-	pin, err := identity.ParseKeyID(strings.Split(trust["FEDERATOR_PINS"], ",")[0]) // the spare root follows
-	must(s.t, err)
+	var pins []identity.KeyID
+	for text := range strings.SplitSeq(trust["FEDERATOR_PINS"], ",") {
+		pin, err := identity.ParseKeyID(text)
+		must(s.t, err)
+		pins = append(pins, pin)
+	}
 	_, err = (&enroll.Joiner{Now: time.Now}).FetchSVID(s.t.Context(), enroll.SVIDRequest{
 		ID: identity.WorkloadID(fleet.TrustDomain, "shop", "web"), Region: s.replica.Region, Cluster: s.replica.Cluster,
-		Pins: []identity.KeyID{pin}, Addresses: []string{s.replica.Peer}, Token: token, Key: key,
+		Pins: pins, Addresses: []string{s.replica.Peer}, Token: token, Key: key,
 	})
 	return err
 }
