@@ -152,8 +152,8 @@ func DropsRootEarly() Mutant {
 // BundlesOneRoot lets the roots of workloads never overlap.
 func BundlesOneRoot() Mutant {
 	return Mutant{
-		Name: "bundles-one-root", File: "federation/internal/rotator/handout.go",
-		Old: "return identity.DER(r.Certs.Verifier.Bundle())", New: "return chain[2:]",
+		Name: "bundles-one-root", File: "federation/operator/svid.go",
+		Old: "Roots: s.Rotations.Bundle()", New: "Roots: chain[2:]",
 		Why: "a workload trusts only the root of its own certificate",
 	}
 }
