@@ -39,7 +39,7 @@ func newMachine(t *testing.T) *machine {
 	m := &machine{T: t}
 	binary, err := fleet.Binary(root, t.TempDir())
 	m.ok(err)
-	t.Parallel() // after the build, which would starve the others
+	t.Parallel()                                            // after the build, which would starve the others
 	m.home, err = os.MkdirTemp("/tmp", "federator-servers") // others cannot enter t.TempDir, nor every TMPDIR
 	m.ok(err)
 	t.Cleanup(func() { m.ok(os.RemoveAll(m.home)) })
