@@ -333,6 +333,11 @@ func TestARemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	eventually(t, patience, "gossip hears eu-central", func() bool {
+		silent, _ := west.gossip.Reach()
+		is, known := silent["eu-central"]
+		return known && !is
+	})
 	if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", false); err == nil {
 		t.Fatal("a region whose replicas answer must not be removed without force")
 	}
