@@ -27,7 +27,7 @@ KUBERNETES = FEDERATOR_CONTROLPLANE=1 FEDERATOR_E2E_SLOW=$(SLOW) go test -timeou
 e2e: ## real Kubernetes: three clusters with federator in pods, and what needs no pods; root on Linux; SLOW=1: the long forms, and all of test/e2e
 	go run ./test/controlplane/build
 	@$(MAKE) --no-print-directory -j2 --output-sync e2e-pods e2e-controlplane
-	$(KUBERNETES) -count=1 -p 1 ./test/kube $(if $(SLOW),./test/e2e)
+	$(KUBERNETES) $(AGAIN) -p 1 ./test/kube $(if $(SLOW),./test/e2e)
 # These two wait more than they compute. What of federator's own packages needs a control
 # plane is in files named *_real_test.go.
 e2e-pods:

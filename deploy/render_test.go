@@ -52,7 +52,7 @@ func rendered(t *testing.T, v Values) map[string]object {
 // kustomize returns what kustomize builds of a folder.
 func kustomize(t *testing.T, dir string) map[string]object {
 	t.Helper()
-	cmd := exec.Command("go", "tool", "-modfile=../tools/go.mod", "kustomize", "build", dir)
+	cmd := exec.Command("go", "run", "-modfile=../tools/go.mod", "sigs.k8s.io/kustomize/kustomize/v5", "build", dir)
 	var out, errOut bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errOut
 	if err := cmd.Run(); err != nil {

@@ -38,7 +38,7 @@ func (c *cluster) install(ctx context.Context) error {
 
 // kustomize returns what it builds of a folder.
 func kustomize(ctx context.Context, dir string) ([]*unstructured.Unstructured, error) {
-	cmd := exec.CommandContext(ctx, "go", "tool", "-modfile="+root+"/tools/go.mod", "kustomize", "build", dir)
+	cmd := exec.CommandContext(ctx, "go", "run", "-modfile="+root+"/tools/go.mod", "sigs.k8s.io/kustomize/kustomize/v5", "build", dir)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -38,15 +38,8 @@ type Image struct {
 
 // BuildStatic builds the Go command in dir as a static program.
 func BuildStatic(ctx context.Context, dir, program string) error {
-	// go test remembers that a test passed until a file changes that the test itself read.
-	sources, err := filepath.Glob(filepath.Join(dir, "*.go"))
-	if err != nil {
+	if err := lookAt(dir); err != nil {
 		return err
-	}
-	for _, source := range sources {
-		if _, err := os.Stat(source); err != nil {
-			return err
-		}
 	}
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", program, ".")
 	cmd.Dir = dir
@@ -57,9 +50,23 @@ func BuildStatic(ctx context.Context, dir, program string) error {
 	return nil
 }
 
+// lookAt has go test run a test again when a file in one of the directories changes. It goes by what
+// the test itself has read, not a compiler that the test started.
+func lookAt(dirs ...string) error {
+	for _, dir := range dirs {
+		if _, err := os.ReadDir(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // BuildFederator builds the image of federator as make image does, for this machine
 // only, as a tar that [Cluster.Load] takes. checkout is the root of the sources.
 func BuildFederator(ctx context.Context, checkout, tar string) error {
+	if err := lookAt(filepath.Join(checkout, "tools"), filepath.Join(checkout, "tools", "image")); err != nil {
+		return err
+	}
 	cmd := exec.CommandContext(ctx, "go", "run", "-C", filepath.Join(checkout, "tools"), "./image", "-arch", runtime.GOARCH, "-out", tar)
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the image of federator from the checkout %s: %w\n%s", checkout, err, text)

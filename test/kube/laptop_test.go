@@ -141,11 +141,7 @@ func TestAnOperatorInstallsAndAsksAClusterThroughItsAPIServer(t *testing.T) {
 	world := need(t, controlplane.Options{Clusters: []string{"us-west", "eu-central"}, Nodes: true, DNS: true})
 	cluster, dir := world.Cluster("us-west"), t.TempDir()
 	image := filepath.Join(dir, "image.tar")
-	build := exec.Command("go", "run", "./image", "-arch", "amd64", "-out", image)
-	build.Dir = "../../tools"
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the image: %v\n%s", err, out)
-	}
+	must(t, controlplane.BuildFederator(t.Context(), "../..", image))
 	for _, each := range world.Clusters {
 		must(t, each.Load(t.Context(), image))
 	}
