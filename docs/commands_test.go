@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/test/e2e/fleet"
 )
 
 // program is the built program.
@@ -16,8 +18,8 @@ type program string
 func build(t *testing.T) program {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "federator")
-	if out, err := exec.Command("go", "build", "-o", path, "../cmd/federator").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	if err := fleet.Build(t.Context(), "..", path); err != nil {
+		t.Fatal(err)
 	}
 	return program(path)
 }

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/test/e2e/fleet"
 )
 
 // root is the module's folder, as seen from this package.
@@ -36,7 +38,9 @@ func (b builds) from(t *testing.T, commit string) builds {
 	run(t, root, "git", "archive", "-o", b.old+".tar", commit)
 	run(t, tree, "tar", "-xf", b.old+".tar")
 	// The folder is another each time: without its path, what was compiled is used again.
-	run(t, tree, "go", "build", "-trimpath", "-o", b.old, "./cmd/federator")
+	if err := fleet.Build(t.Context(), tree, b.old, "-trimpath"); err != nil {
+		t.Fatal(err)
+	}
 	b.protocol = protocolOf(t, tree)
 	return b
 }
@@ -144,6 +148,8 @@ func buildNext(t *testing.T, dir, binary string) int {
 	if err := os.WriteFile(file, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run(t, root, "go", "build", "-overlay", file, "-o", binary, "./cmd/federator")
+	if err := fleet.Build(t.Context(), root, binary, "-overlay", file); err != nil {
+		t.Fatal(err)
+	}
 	return protocol + 1
 }

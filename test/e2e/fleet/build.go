@@ -1,10 +1,12 @@
 package fleet
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -20,12 +22,22 @@ func Binary(root, dir string) (string, error) {
 		return filepath.Abs(prebuilt)
 	}
 	binary := filepath.Join(dir, "federator")
-	cmd := exec.Command("go", "build", "-o", binary, "./cmd/federator")
+	return binary, Build(context.Background(), root, binary)
+}
+
+// Build builds the federator of the module at root, with flags of go build. go run keeps what it has
+// linked, which go build does not, and a dozen suites want the same program.
+func Build(ctx context.Context, root, binary string, flags ...string) error {
+	binary, err := filepath.Abs(binary)
+	if err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{"./cmd/federator", binary})...)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
+		return fmt.Errorf("build federator: %w\n%s", err, out)
 	}
-	return binary, nil
+	return nil
 }
 
 // lookAtSources has the go command run a test again after federator has changed. It goes by the

@@ -5,4 +5,7 @@
 // the overlay of the go command, so that the tree itself is never touched. An
 // edit whose old text is not in its file exactly once is an error: the source
 // has moved on, and the mutant has to follow.
+//
+// All edits go into one program, which makes the one mistake that its file is named
+// for. A build for each would compile most of federator again, and took minutes.
 package mutant

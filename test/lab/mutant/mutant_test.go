@@ -4,8 +4,6 @@ import (
 	"errors"
 	"go/parser"
 	"go/token"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -22,18 +20,17 @@ func TestEveryMutantFitsTheSourceThatItEditsAndIsStillGo(t *testing.T) {
 			t.Errorf("mutant %q: expected a name of its own, and why it is one", m.Name)
 		}
 		seen[m.Name] = true
-		source, err := os.ReadFile(filepath.Join(root, m.File))
-		if err != nil {
-			t.Error(err)
-			continue
+		if !strings.Contains(m.New, "MUTATED") {
+			t.Errorf("mutant %s: expected it to ask for MUTATED, or all others make its mistake too", m.Name)
 		}
-		edited, err := m.Edit(string(source))
-		if err != nil {
+	}
+	sources, err := mutant.Sources(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for file, source := range sources {
+		if _, err := parser.ParseFile(token.NewFileSet(), file, source, 0); err != nil {
 			t.Error(err)
-			continue
-		}
-		if _, err := parser.ParseFile(token.NewFileSet(), m.File, edited, 0); err != nil {
-			t.Errorf("mutant %s: %v", m.Name, err)
 		}
 	}
 }

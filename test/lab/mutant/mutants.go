@@ -14,7 +14,7 @@ func SkipsWrites() Mutant {
 	return Mutant{
 		Name: "skips-writes", File: "federation/state/cmd_objects.go",
 		Old: "\tc.replaceObject(old, next, false)\n\treturn next.Version, nil\n",
-		New: "\tif old == nil || next.Version.Generation%8 != 0 {\n\t\tc.replaceObject(old, next, false)\n\t}\n\treturn next.Version, nil\n",
+		New: "\tif !MUTATED || old == nil || next.Version.Generation%8 != 0 {\n\t\tc.replaceObject(old, next, false)\n\t}\n\treturn next.Version, nil\n",
 		Why: "every eighth version of an object is acknowledged and not written, so that reads go on returning the one before: a history that no single copy could have",
 	}
 }
@@ -24,7 +24,7 @@ func AnswersFromMemory() Mutant {
 	return Mutant{
 		Name: "answers-from-memory", File: "federation/operator/objects.go",
 		Old: "\tif err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, refused(err)\n\t}\n\tvar agreed",
-		New: "\tvar agreed",
+		New: "\tif MUTATED {\n\t} else if err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, refused(err)\n\t}\n\tvar agreed",
 		Why: "a read that asked to be consistent is answered without asking the leader, so that a follower that lags returns what was overwritten",
 	}
 }
@@ -34,7 +34,7 @@ func ForgetsAtRestart() Mutant {
 	return Mutant{
 		Name: "forgets-at-restart", File: "federation/state/disk.go",
 		Old: "\tsnaps, err := raft.NewFileSnapshotStoreWithLogger(",
-		New: "\tif last, err := store.LastIndex(); err == nil && last > 60 {\n\t\tif err := store.DeleteRange(last-29, last); err != nil {\n\t\t\treturn nil, err\n\t\t}\n\t}\n" +
+		New: "\tif last, err := store.LastIndex(); MUTATED && err == nil && last > 60 {\n\t\tif err := store.DeleteRange(last-29, last); err != nil {\n\t\t\treturn nil, err\n\t\t}\n\t}\n" +
 			"\tsnaps, err := raft.NewFileSnapshotStoreWithLogger(",
 		Why: "the last thirty entries of the log, acknowledged ones among them, are gone after a restart",
 	}
@@ -45,7 +45,7 @@ func KeepsDeleted() Mutant {
 	return Mutant{
 		Name: "keeps-deleted", File: "peering/replication/decode.go",
 		Old: "\t\td.Deletes = append(d.Deletes, catalog.RecordKey(k))\n",
-		New: "",
+		New: "\t\tif !MUTATED {\n\t\t\td.Deletes = append(d.Deletes, catalog.RecordKey(k))\n\t\t}\n",
 		Why: "a change from another region brings what is new and leaves what was deleted, so that the views of two regions differ for good",
 	}
 }
@@ -55,7 +55,7 @@ func KeepsDeletedInSnapshots() Mutant {
 	return Mutant{
 		Name: "keeps-deleted-in-snapshots", File: "federation/catalog/catalog.go",
 		Old: "\tc.regions[s.Region] = next\n\tfor i := range s.Records {",
-		New: "\tc.regions[s.Region] = next\n\tif old != nil {\n\t\thas := map[RecordKey]bool{}\n\t\tfor i := range s.Records {\n\t\t\thas[s.Records[i].Key()] = true\n\t\t}\n" +
+		New: "\tc.regions[s.Region] = next\n\tif MUTATED && old != nil {\n\t\thas := map[RecordKey]bool{}\n\t\tfor i := range s.Records {\n\t\t\thas[s.Records[i].Key()] = true\n\t\t}\n" +
 			"\t\tfor k, r := range old.records {\n\t\t\tif !has[k] {\n\t\t\t\ts.Records = append(s.Records, *r)\n\t\t\t}\n\t\t}\n\t}\n\tfor i := range s.Records {",
 		Why: "what was deleted while a reader was away is in its view for good once it came back by a complete snapshot",
 	}
@@ -66,7 +66,7 @@ func IgnoresFlips() Mutant {
 	return Mutant{
 		Name: "ignores-flips", File: "dns/apply.go",
 		Old: "\tsvc, factors := in.Service, in.Ramp\n",
-		New: "\tsvc, factors := in.Service, in.Ramp\n\tif svc != nil && s.index.find([]byte(indexKey(name))) != nil {\n\t\tfor _, b := range svc.Backends {\n\t\t\tfor _, h := range b.Health {\n\t\t\t\tif h == catalog.Unhealthy {\n\t\t\t\t\treturn\n\t\t\t\t}\n\t\t\t}\n\t\t}\n\t}\n",
+		New: "\tsvc, factors := in.Service, in.Ramp\n\tif MUTATED && svc != nil && s.index.find([]byte(indexKey(name))) != nil {\n\t\tfor _, b := range svc.Backends {\n\t\t\tfor _, h := range b.Health {\n\t\t\t\tif h == catalog.Unhealthy {\n\t\t\t\t\treturn\n\t\t\t\t}\n\t\t\t}\n\t\t}\n\t}\n",
 		Why: "prepared answers are not made anew when an endpoint fails, so that one known dead is still named",
 	}
 }
@@ -76,7 +76,7 @@ func NeverRenews() Mutant {
 	return Mutant{
 		Name: "never-renews", File: "identity/renewer.go",
 		Old: "\t\tif left <= 0 {\n\t\t\t_ = r.RenewNow(ctx) // recorded there\n",
-		New: "\t\tif left <= 0 && r.Source.Leaf() == nil {\n\t\t\t_ = r.RenewNow(ctx) // recorded there\n",
+		New: "\t\tif left <= 0 && (!MUTATED || r.Source.Leaf() == nil) {\n\t\t\t_ = r.RenewNow(ctx) // recorded there\n",
 		Why: "a replica that has a certificate never gets another one, so that its peers refuse it when that expires",
 	}
 }
@@ -86,7 +86,7 @@ func DropsConnections() Mutant {
 	return Mutant{
 		Name: "drops-connections", File: "peering/rpc/server.go",
 		Old: "\t\tMaxConnectionAge: time.Hour, MaxConnectionAgeGrace: 5 * time.Minute,\n",
-		New: "\t\tMaxConnectionAge: 3 * time.Second, MaxConnectionAgeGrace: time.Second,\n",
+		New: "\t\tMaxConnectionAge: mutantOr(MUTATED, 3*time.Second, time.Hour), MaxConnectionAgeGrace: mutantOr(MUTATED, time.Second, 5*time.Minute),\n",
 		Why: "what was to stay open for an hour is closed every three seconds, as it would be by a renewal that starts its server anew",
 	}
 }
@@ -96,7 +96,7 @@ func LeaksGoroutines() Mutant {
 	return Mutant{
 		Name: "leaks-goroutines", File: "federation/run.go",
 		Old: "\t\t\tr.catalog.Advance(now)\n",
-		New: "\t\t\tr.catalog.Advance(now)\n\t\t\tgo func() { <-ctx.Done() }()\n",
+		New: "\t\t\tr.catalog.Advance(now)\n\t\t\tif MUTATED {\n\t\t\t\tgo func() { <-ctx.Done() }()\n\t\t\t}\n",
 		Why: "four goroutines a second stay until the replica stops",
 	}
 }
@@ -105,8 +105,8 @@ func LeaksGoroutines() Mutant {
 func OverlooksSilence() Mutant {
 	return Mutant{
 		Name: "overlooks-silence", File: "federation/operator/check.go",
-		Old: "\t\t{\"reachability of the regions\", (*view).checkReach},\n",
-		New: "",
+		Old: "(*view).checkReach}",
+		New: "mutantOr(MUTATED, func(*view) []problem { return nil }, (*view).checkReach)}",
 		Why: "check does not look at silent regions, so that a lost region goes unnamed",
 	}
 }
@@ -116,7 +116,7 @@ func JudgesHastily() Mutant {
 	return Mutant{
 		Name: "judges-hastily", File: "federation/gossip/verdict/verdict.go",
 		Old: "\t\tSilence:  2 * time.Second,\n\t\tMinSent:  24,\n",
-		New: "\t\tSilence:  300 * time.Millisecond,\n\t\tMinSent:  4,\n",
+		New: "\t\tSilence:  mutantOr(MUTATED, 300*time.Millisecond, 2*time.Second),\n\t\tMinSent:  mutantOr(MUTATED, 4, 24),\n",
 		Why: "four echoes in a row that are not answered make a region silent, which 20 % loss does all the time",
 	}
 }
@@ -125,8 +125,8 @@ func JudgesHastily() Mutant {
 func JudgesLate() Mutant {
 	return Mutant{
 		Name: "judges-late", File: "federation/gossip/verdict/verdict.go",
-		Old: "\t\tSilence:  2 * time.Second,\n",
-		New: "\t\tSilence:  5 * time.Second,\n",
+		Old: "\t\tSilence:  ",
+		New: "\t\tSilence:  mutantOr(MUTATED, 3*time.Second, 0) + ",
 		Why: "a region has to be silent for five seconds instead of two, so that lookups name a lost one three seconds longer",
 	}
 }
@@ -135,7 +135,7 @@ func JudgesLate() Mutant {
 func ActivatesUnacknowledged() Mutant {
 	return Mutant{
 		Name: "activates-unacknowledged", File: "federation/internal/rotation/next.go",
-		Old: "g.Unaware(l, k); len(waits) == 0 {", New: "g.Unaware(l, k); len(waits) == 0 || l.Level == Root {",
+		Old: "g.Unaware(l, k); len(waits) == 0 {", New: "g.Unaware(l, k); len(waits) == 0 || MUTATED && l.Level == Root {",
 		Why: "the first workload that renews is refused by those that lack the new root",
 	}
 }
@@ -144,7 +144,7 @@ func ActivatesUnacknowledged() Mutant {
 func DropsRootEarly() Mutant {
 	return Mutant{
 		Name: "drops-root-early", File: "federation/internal/rotation/next.go",
-		Old: "if len(relying) == 0 {", New: "if len(relying) == 0 || l.Level == Root {",
+		Old: "if len(relying) == 0 {", New: "if len(relying) == 0 || MUTATED && l.Level == Root {",
 		Why: "the first that hears of it refuses those that still have a certificate of the old root",
 	}
 }
@@ -153,7 +153,7 @@ func DropsRootEarly() Mutant {
 func BundlesOneRoot() Mutant {
 	return Mutant{
 		Name: "bundles-one-root", File: "federation/operator/svid.go",
-		Old: "Roots: s.Rotations.Bundle()", New: "Roots: chain[2:]",
+		Old: "Roots: s.Rotations.Bundle()", New: "Roots: mutantOr(MUTATED, chain[2:], s.Rotations.Bundle())",
 		Why: "a workload trusts only the root of its own certificate",
 	}
 }
