@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"github.com/federator/federator/internal/pemfile"
 )
 
 // Load returns the token that an operator's argument means: the token itself,
@@ -37,11 +39,11 @@ func notAFile(err error) error {
 	return fmt.Errorf("%w (nor is there a file of that name)", ErrGarbage)
 }
 
-// Read reads one token from r, which may hold white space besides.
+// Read reads one token from r, which may hold white space besides, and be as Windows saves text.
 func Read(r io.Reader) (Token, error) {
-	b, err := io.ReadAll(io.LimitReader(r, 2*MaxLength))
+	b, err := io.ReadAll(io.LimitReader(r, 4*MaxLength))
 	if err != nil {
 		return Token{}, fmt.Errorf("read the token: %w", err)
 	}
-	return Parse(string(b))
+	return Parse(string(pemfile.Text(b)))
 }

@@ -1,0 +1,111 @@
+// Package pemfile reads certificates and requests from files as people save them.
+package pemfile
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/asn1"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+)
+
+// block is more lenient than encoding/pem, which skips a block that is indented, follows a byte order
+// mark, or begins on the line where another ends: all of that is what cat and mail make of them.
+var block = regexp.MustCompile(`-----BEGIN ([A-Z0-9 #]+)-----([^-]*)(-----END )?`)
+
+// Text returns the content of a file as UTF-8 without a byte order mark. PowerShell writes UTF-16.
+func Text(file []byte) []byte {
+	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
+		if rest, ok := bytes.CutPrefix(file, []byte(mark)); ok {
+			units := make([]uint16, len(rest)/2)
+			for i := range units {
+				units[i] = order.Uint16(rest[2*i:])
+			}
+			return []byte(string(utf16.Decode(units)))
+		}
+	}
+	return bytes.TrimPrefix(file, []byte("\ufeff"))
+}
+
+// blocks returns the DER of each block of a file, which must all be of the kinds. A file of DER is one block.
+func blocks(file []byte, kinds ...string) (ders [][]byte, err error) {
+	if rest, err := asn1.Unmarshal(file, &asn1.RawValue{}); err == nil && len(rest) == 0 {
+		return [][]byte{file}, nil
+	}
+	for i, m := range block.FindAllSubmatch(Text(file), -1) {
+		if !slices.Contains(kinds, string(m[1])) {
+			return nil, fmt.Errorf("block %d: expected %s, found %.40s", i+1, kinds[0], m[1])
+		}
+		der, err := base64.StdEncoding.DecodeString(strings.Map(withoutSpace, string(m[2])))
+		if err != nil || m[3] == nil {
+			return nil, fmt.Errorf("block %d is cut short or damaged; copy it again", i+1)
+		}
+		ders = append(ders, der)
+	}
+	if len(ders) == 0 {
+		return nil, fmt.Errorf("expected a line -----BEGIN %s-----, found none", kinds[0])
+	}
+	return ders, nil
+}
+
+func withoutSpace(r rune) rune {
+	if unicode.IsSpace(r) || r == '>' {
+		return -1
+	}
+	return r
+}
+
+// Certificates reads PEM, DER, or the PKCS #7 in which company CAs hand out a chain.
+func Certificates(file []byte) (all []*x509.Certificate, err error) {
+	ders, err := blocks(file, "CERTIFICATE", "PKCS7")
+	for i := 0; err == nil && i < len(ders); i++ {
+		var some []*x509.Certificate
+		if some, err = x509.ParseCertificates(unwrap(ders[i])); err != nil {
+			return nil, fmt.Errorf("block %d: expected a certificate: %w", i+1, err)
+		}
+		all = append(all, some...)
+	}
+	if err == nil && len(all) == 0 {
+		err = errors.New("expected a certificate, found none")
+	}
+	return all, err
+}
+
+// unwrap returns the certificates of a SignedData (RFC 5652, 5.1), and anything else as it is.
+func unwrap(der []byte) []byte {
+	var info struct {
+		Type   asn1.ObjectIdentifier
+		Signed struct {
+			Version             int
+			Algorithms, Content asn1.RawValue
+			Certificates        asn1.RawValue `asn1:"tag:0"`
+		} `asn1:"explicit,tag:0"`
+	}
+	if _, err := asn1.Unmarshal(der, &info); err != nil {
+		return der
+	}
+	return info.Signed.Certificates.Bytes
+}
+
+// Request reads one certificate request, and checks its signature.
+func Request(file []byte) (*x509.CertificateRequest, error) {
+	ders, err := blocks(file, "CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST")
+	if err != nil {
+		return nil, err
+	}
+	if len(ders) > 1 {
+		return nil, fmt.Errorf("expected one request, found %d", len(ders))
+	}
+	request, err := x509.ParseCertificateRequest(ders[0])
+	if err != nil {
+		return nil, fmt.Errorf("expected a certificate request: %w", err)
+	}
+	return request, request.CheckSignature()
+}
