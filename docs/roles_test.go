@@ -22,12 +22,14 @@ var commandsOfCalls = map[string][]string{
 	"ListSchedules": {"drill schedule list", "drill schedule get"}, "ApplySchedule": {"drill schedule apply"},
 	"RunSchedule": {"drill schedule run"}, "DeleteSchedule": {"drill schedule delete"},
 	"ApplyServices": {"services apply"}, "DeleteService": {"services delete"},
-	"CAStatus": {"ca status"}, "ChangeCA": {"ca rotate", "ca taint", "ca takeover", "ca set", "ca pause", "ca resume"},
+	"CAStatus": {"ca status"}, "ChangeCA": {"ca rotate", "ca taint", "ca takeover", "ca set", "ca pause", "ca resume", "ca csr", "ca import", "ca detach"},
 	"KeyringStatus": {"keyring status"}, "RotateKeyring": {"keyring rotate"},
 	"ListTokens": {"token list"}, "CreateToken": {"token create"}, "RevokeToken": {"token revoke"},
 	"ListOperators": {"operator list"}, "CreateOperator": {"operator create"}, "DeleteOperator": {"operator delete"},
 	"SignSVID": {"svid issue"}, "RequireMTLS": {"mtls require"}, "ListMTLS": {"mtls list"}, "DeleteMTLS": {"mtls delete"},
 	"ListXDSServers": {"xds bootstrap"}, "ListXDSClients": {"xds clients"}, "GetXDSConfig": {"xds config"},
+	"IssueJWT": {"svid serve"}, "CreateMachineToken": {"svid token create"}, "ListMachineTokens": {"svid token list"}, "RevokeMachineToken": {"svid token revoke"},
+	"GetBundles": {"trust-domain bundle"}, "PutTrustDomain": {"trust-domain add"}, "ListTrustDomains": {"trust-domain list"}, "DeleteTrustDomain": {"trust-domain delete"},
 	"Leave": {"leave"}, "RemoveRegion": {"region remove"}, "Backup": {"backup"},
 }
 

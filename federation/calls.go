@@ -282,6 +282,14 @@ func (s *siblingsServer) SignWorkload(ctx context.Context, req *pb.SignWorkloadR
 	return wired(s.r.admission.SignFor(id, req))
 }
 
+// SignJWT signs the token that a workload asked of a sibling.
+func (s *siblingsServer) SignJWT(ctx context.Context, req *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error) {
+	if _, err := s.member(ctx); err != nil {
+		return nil, err
+	}
+	return wired(s.r.workloads.SignJWT(req))
+}
+
 // passOn has the leader answer a call that takes what only a voter holds.
 func passOn[Q, A any](ctx context.Context, region *consensus.Region, method func(pb.FederationClient, context.Context, Q, ...grpc.CallOption) (A, error), req Q) (A, error) {
 	return consensus.OnLeader(ctx, region, func(ctx context.Context, c *grpc.ClientConn) (A, error) {

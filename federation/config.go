@@ -38,6 +38,11 @@ type Config struct {
 	Listen    Listen    `json:"listen,omitempty"`
 	DNS       DNS       `json:"dns,omitempty"`
 	Raft      Raft      `json:"raft,omitempty"`
+	// BundleEndpoint serves the bundle to other trust domains, and the JWT keys to clouds.
+	BundleEndpoint BundleEndpoint `json:"bundleEndpoint,omitzero"`
+	// Signer is the socket of federator-pkcs11, whose CA then certifies each root. It counts in the
+	// authority region. Default: none.
+	Signer string `json:"signer,omitempty"`
 	// LeafLifetime is how long a replica's certificate lives; it renews at half of
 	// it. 1 minute to 720h, default 24h.
 	LeafLifetime catalog.Duration `json:"leafLifetime,omitempty"`
@@ -120,6 +125,26 @@ type Listen struct {
 	XDSPort *int `json:"xdsPort,omitempty"`
 	// Socket is the operator's unix socket. Default DATADIR/federator.sock.
 	Socket string `json:"socket,omitempty"`
+}
+
+// BundleEndpoint is HTTPS for anybody.
+type BundleEndpoint struct {
+	// Listen is host:port. Default: none.
+	Listen string `json:"listen,omitempty"`
+	// Certificate and Key are PEM files, read again when they change. Without them the
+	// endpoint proves itself by an SVID.
+	Certificate string `json:"certificate,omitempty"`
+	Key         string `json:"key,omitempty"`
+}
+
+func (b BundleEndpoint) validate() error {
+	switch {
+	case b == BundleEndpoint{}:
+		return nil
+	case (b.Certificate == "") != (b.Key == ""):
+		return errors.New("bundleEndpoint: expected both certificate and key, or neither")
+	}
+	return whereabouts.ValidateHostPort("bundleEndpoint.listen", b.Listen)
 }
 
 // DNS configures the answers.
@@ -225,7 +250,7 @@ func (c Config) Validate() error {
 			errs = append(errs, whereabouts.ValidateHostPort(name, addr))
 		}
 	}
-	errs = append(errs, c.Advertise.validate())
+	errs = append(errs, c.Advertise.validate(), c.BundleEndpoint.validate())
 	if c.Listen.HTTP != "off" {
 		errs = append(errs, whereabouts.ValidateHostPort("listen.http", c.Listen.HTTP))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/objects"
+	"github.com/federator/federator/federation/internal/partners"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/rotator"
 	"github.com/federator/federator/federation/state"
@@ -20,6 +21,7 @@ const (
 	leaseEvery   = 200 * time.Millisecond
 	dutyEvery    = time.Second
 	keyringEvery = 5 * time.Second
+	signerEvery  = 5 * time.Second
 	dutyTimeout  = 10 * time.Second
 )
 
@@ -69,6 +71,8 @@ func (r *Replica) runDuties(ctx context.Context, changed <-chan struct{}) {
 	duties.Go(func() { r.every(ctx, keyringEvery, "keep the gossip keys", r.rotator.KeepKeyring) })
 	duties.Go(func() { r.every(ctx, rotator.Tick, "rotate the certificate authorities", r.rotator.Lead()) })
 	duties.Go(func() { r.every(ctx, askTrustEvery, "find the authority region", r.rotator.FindAuthority) })
+	foreign := &partners.Fetcher{Members: r.members, Region: r.region, Certs: r.certs, Log: r.log}
+	duties.Go(func() { r.every(ctx, dutyEvery, "refresh the bundles of other trust domains", foreign.Refresh) })
 	duties.Go(func() { r.drills.Lead(ctx) })
 	duties.Go(func() { r.every(ctx, drillrun.ScheduleEvery, "begin scheduled drills", r.drills.KeepSchedules) })
 	duties.Go(func() { r.every(ctx, drillrun.ScheduleEvery, "collect the samples of drills", r.drills.CollectSamples) })

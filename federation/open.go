@@ -206,7 +206,7 @@ func (r *Replica) openServers() (err error) {
 	pb.RegisterFederationServer(r.servers.Main, &federationServer{r: r})
 	pb.RegisterOperatorServer(r.servers.Main, r.operatorServer())
 	strangers := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
-	strangers.Reports = r.rotator.Reported
+	strangers.Reports, strangers.Workloads = r.rotator.Reported, r.workloads
 	pb.RegisterEnrollmentServer(r.servers.Enroll, strangers)
 	return nil
 }

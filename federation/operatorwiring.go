@@ -17,12 +17,12 @@ func (r *Replica) operatorServer() pb.OperatorServer {
 		Self: r.card.Replica, TrustDomain: r.card.TrustDomain, Authority: r.card.Authority,
 		Zone: r.cfg.Zone, DNS: len(r.cfg.Listen.DNS) > 0 || r.card.Replica.DNSAddress != "", Started: r.started,
 
-		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier, XDS: r.xds, Rotations: r.rotator,
+		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier, XDS: r.xds, Rotations: r.rotator, Workloads: r.workloads,
 
 		Links: r.importer.Status, ReachSince: r.observer.Since, WaitingFor: r.ready.WaitingFor,
 		CacheError: r.cache.Err, Unreached: r.unreached,
 		Renewal: r.certs.Renewer.State, Chain: r.keys.Source.Chain, Signer: r.certs.Signer, LockedOut: r.keystore.Locked,
-		Attesting: r.admission.Attesting(),
+		Attesting: r.admission.Attesting(), Upstream: r.verifier.Upstream,
 
 		BackupHead: r.backupHead, RemoveRegion: r.authority.Remove, Revoke: r.authority.Revoke, Keyring: r.rotator.KeyringStatus, RotateKeyring: r.rotator.RotateKeyring,
 		MarkLeft: r.markLeft, Left: r.left,
@@ -37,6 +37,9 @@ func (r *Replica) operatorServer() pb.OperatorServer {
 	if r.kube != nil {
 		c.VIPs, c.Signing = r.kube.VIPs.Lookup, r.kube.Signer.Fault
 		c.Imports = func() operator.Imports { return operator.Imports(r.kube.Writer.Status()) }
+	}
+	if r.endpoint != nil {
+		c.EndpointFault = r.endpoint.Fault
 	}
 	if r.pod != nil {
 		c.Pods = operator.Pods{Namespace: r.pod.Namespace, StatefulSet: r.pod.StatefulSet}

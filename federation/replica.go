@@ -28,11 +28,13 @@ import (
 	"github.com/federator/federator/federation/internal/keystore"
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/internal/partners"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
 	"github.com/federator/federator/federation/internal/readiness"
 	"github.com/federator/federator/federation/internal/rotator"
 	"github.com/federator/federator/federation/internal/whereabouts"
+	"github.com/federator/federator/federation/internal/workloads"
 	"github.com/federator/federator/federation/internal/xdsport"
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
@@ -66,6 +68,8 @@ type Replica struct {
 	refusals  *admission.Refusals
 	authority *authority.Authority
 	admission *admission.Admission
+	workloads *workloads.Workloads
+	endpoint  *partners.Endpoint // nil without one
 
 	catalog   *catalog.Catalog
 	members   *membership.Members
@@ -255,6 +259,10 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	}
 	r.rotator = &rotator.Rotator{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Certs: r.certs, Authority: r.authority, Seal: r.keys.Seal, Founded: r.founded, Log: r.log,
+	}
+	r.workloads = &workloads.Workloads{Members: r.members, Region: r.region, Peers: r.peers, Certs: r.certs, Log: r.log}
+	if b := r.cfg.BundleEndpoint; b.Listen != "" {
+		r.endpoint = &partners.Endpoint{Address: b.Listen, CertFile: b.Certificate, KeyFile: b.Key, Certs: r.certs, Log: r.log}
 	}
 	r.refusals = admission.NewRefusals(r.region)
 	r.certs.Open(r.metrics)

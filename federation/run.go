@@ -39,6 +39,15 @@ func (r *Replica) run(ctx context.Context) error {
 	if r.cfg.Listen.HTTP != "off" {
 		g.Go(func() error { return r.ready.Run(ctx, r.http, r.cfg.Listen.HTTP, r.metrics) })
 	}
+	if r.endpoint != nil {
+		g.Go(func() error { return r.endpoint.Run(ctx) })
+	}
+	if r.cfg.Signer != "" {
+		g.Go(func() error {
+			r.every(ctx, signerEvery, "have the next root certified", func(ctx context.Context) error { return r.rotator.AskSigner(ctx, r.cfg.Signer) })
+			return nil
+		})
+	}
 	<-ctx.Done()
 	r.stepDown()
 	err := g.Wait()

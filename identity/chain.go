@@ -38,10 +38,14 @@ func parseChain(raw [][]byte) (*chain, error) {
 }
 
 func checkChainLength(n int) error {
-	if n < 2 || n > 3 {
-		return fmt.Errorf("certificate chain of %d: expected leaf and intermediate, and perhaps the root", n)
+	if n < 2 || n > 2+MaxUpstream {
+		return errChainLength(n)
 	}
 	return nil
+}
+
+func errChainLength(n int) error {
+	return fmt.Errorf("certificate chain of %d: expected leaf and intermediate, and perhaps the root", n)
 }
 
 // newChain applies every rule that needs no trust: who the leaf claims to be,
@@ -57,6 +61,10 @@ func newChain(certs []*x509.Certificate) (*chain, error) {
 	var err error
 	if c.id, err = checkLeaf(c.leaf); err != nil {
 		return nil, err
+	}
+	// What follows a workload's intermediate is for those who know another root, and is not read.
+	if len(certs) > 3 && c.id.Kind != Workload {
+		return nil, errChainLength(len(certs))
 	}
 	td, err := authorityOf(c.intermediate)
 	if err != nil {

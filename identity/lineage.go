@@ -30,6 +30,8 @@ type Lineage struct {
 	// Bridges are the untouched CAs of a withdrawn root, certified by the active one. In a bundle
 	// they keep the leaves valid that were handed out before.
 	Bridges [][]byte `json:"bridges,omitempty"`
+	// Upstreams are the second certificates of roots, from a company's CA or an offline root.
+	Upstreams []Upstream `json:"upstreams,omitempty"`
 	// Plan has the phases of all keys. Only replicas read it.
 	Plan json.RawMessage `json:"plan,omitempty"`
 }

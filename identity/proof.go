@@ -18,7 +18,7 @@ const (
 	domainSuccession = "federator succession v1\x00"
 )
 
-// Statement is a kind of message that a replica or a region's CA signs.
+// Statement is a kind of message that is signed with a key of the trust domain.
 type Statement string
 
 const (
@@ -26,6 +26,10 @@ const (
 	NextKey Statement = "federator next key v1\x00"
 	// RegionReport is what a region acknowledges of the rotations.
 	RegionReport Statement = "federator region report v1\x00"
+	// WorkloadCall is what a workload asks for, signed with the key of its certificate.
+	WorkloadCall Statement = "federator workload call v1\x00"
+	// MachineRequest is a machine's request for a certificate, signed with its key on record.
+	MachineRequest Statement = "federator machine request v1\x00"
 )
 
 // Sign signs a message of this kind.

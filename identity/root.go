@@ -3,7 +3,6 @@ package identity
 import (
 	"crypto"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"fmt"
 	"time"
 )
@@ -31,9 +30,7 @@ func NewRootFor(trustDomain string, ttl time.Duration, now time.Time) (*Root, er
 	if err != nil {
 		return nil, fmt.Errorf("make root key: %w", err)
 	}
-	subject := pkix.Name{CommonName: commonName("federator root "+trustDomain, key.Public())}
-	template := authorityTemplate(trustDomain, subject, 1, now, ttl)
-	cert, err := sign(template, nil, key.Public(), key)
+	cert, err := sign(rootTemplate(trustDomain, key.Public(), now, ttl), nil, key.Public(), key)
 	if err != nil {
 		return nil, err
 	}
@@ -119,15 +116,24 @@ func (r *Root) sameAuthority(old *x509.Certificate, ttl time.Duration, now time.
 
 // Test has the root certify a CA that is thrown away, and tests that one.
 func (r *Root) Test(now time.Time) error {
-	key, err := NewKey()
+	ca, err := r.TestCA(now)
 	if err != nil {
 		return err
+	}
+	return ca.Test(now)
+}
+
+// TestCA makes a CA that lives for a minute, and is in no trust list.
+func (r *Root) TestCA(now time.Time) (*Intermediate, error) {
+	key, err := NewKey()
+	if err != nil {
+		return nil, err
 	}
 	cert, err := r.SignIntermediateFor("test", 1, key.Public(), time.Minute, now)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return (&Intermediate{Region: "test", Certificate: cert, Root: r.Certificate, trustDomain: r.trustDomain, key: key}).Test(now)
+	return &Intermediate{Region: "test", Certificate: cert, Root: r.Certificate, trustDomain: r.trustDomain, key: key}, nil
 }
 
 // parseRoot parses a certificate and checks that it is a self-signed authority.

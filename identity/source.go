@@ -116,7 +116,7 @@ func makeKey(path string) (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600)
+	return key, WriteFile(path, KeyPEM(der), 0o600)
 }
 
 func loadChain(path string) ([][]byte, error) {

@@ -23,6 +23,7 @@ func (a *app) caCmd() *cobra.Command {
 	cmd.AddCommand(a.caStatusCmd(), a.caRotateCmd(), a.caTaintCmd(), a.caTakeoverCmd(), a.caSetCmd(),
 		a.caSwitchCmd("pause", "Let rotations rest, unless a key is tainted or would run out", "rotations are paused, except those of a key that is tainted or in the last third of its life"),
 		a.caSwitchCmd("resume", "Let rotations go on", "rotations go on"))
+	cmd.AddCommand(a.upstreamCommands()...)
 	return cmd
 }
 
@@ -99,13 +100,9 @@ func openSpare(sealed []byte, keyFile string) ([]byte, error) {
 	if keyFile == "" {
 		return nil, usageError{errors.New("this takes the recovery key that init printed; give its file with --key-file")}
 	}
-	text, err := readKey(keyFile)
+	recovery, err := readSealKey(keyFile)
 	if err != nil {
 		return nil, err
-	}
-	recovery, err := identity.ParseSealKey(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", keyFile, err)
 	}
 	key, err := identity.Unseal(sealed, recovery)
 	if errors.Is(err, identity.ErrNotRecipient) {
@@ -114,12 +111,24 @@ func openSpare(sealed []byte, keyFile string) ([]byte, error) {
 	return key, err
 }
 
+func readSealKey(file string) (*identity.SealKey, error) {
+	text, err := readKey(file)
+	if err != nil {
+		return nil, err
+	}
+	key, err := identity.ParseSealKey(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return key, nil
+}
+
 func (a *app) caRotateCmd() *cobra.Command {
-	c := a.caChange("rotate root|intermediate|leaf", "Replace keys now, or let a rotation go on without somebody", "root", "intermediate", "leaf")
-	c.Long = `Replace the root, the regions' CAs (intermediate) or the replicas' own keys (leaf) ahead of
-their time. Each step waits until every region has acknowledged it, so no connection fails.`
+	c := a.caChange("rotate root|intermediate|leaf|jwt", "Replace keys now, or let a rotation go on without somebody", "root", "intermediate", "leaf", "jwt")
+	c.Long = `Replace the root, the regions' CAs (intermediate), the replicas' own keys (leaf) or the JWT keys
+ahead of their time. Each step waits until every region has acknowledged it, so no connection fails.`
 	c.Example = "  federator ca rotate intermediate --region us-west\n  federator ca rotate root --without asia-east"
-	c.Flags().StringVar(&c.request.Region, "region", "", "only the CA or the replicas of this region (default: all)")
+	c.Flags().StringVar(&c.request.Region, "region", "", "only the keys of this region (default: all)")
 	c.withoutFlags()
 	return c.Command
 }
@@ -150,7 +159,7 @@ region of the agent the authority. The recovery key does not leave this machine.
 }
 
 func (a *app) caSetCmd() *cobra.Command {
-	c := a.caChange("set", "Set the lifetimes, and when scheduled rotations rest")
+	c := a.caChange("set", "Set the lifetimes, the issuer of JWT SVIDs, and when scheduled rotations rest")
 	c.Long = `Set lifetimes for the whole federation, such as 90d or 12h; 0 unsets one. What is not set
 follows from what is. A level lives at least six times as long as the next.`
 	c.Example = `  federator ca set --intermediate 30d --blocked "fri,sat,sun 00:00-00:00"`
@@ -161,6 +170,8 @@ follows from what is. A level lives at least six times as long as the next.`
 	c.Flags().Var(lifetime{&s.Every}, "every", "how often regions' CAs, replicas' keys and the gossip key are replaced (usually 14d)")
 	c.Flags().Var(lifetime{&s.Leaf}, "leaf", "of a replica's certificate, in place of leafLifetime")
 	c.Flags().Var(lifetime{&s.Workload}, "workload", "of a workload's certificate, in place of svidLifetime; also the most for any other")
+	c.Flags().Var(lifetime{&s.Refresh}, "refresh", "how often those who hold the bundle fetch it again (usually 5m)")
+	c.Flags().StringVar(&s.Issuer, "issuer", "", "the https URL that JWT SVIDs name as their issuer, or none")
 	c.Flags().StringArrayVar(&s.Blocked, "blocked", nil, `"[DAY,DAY ]HH:MM-HH:MM" in UTC, or FROM/TO in RFC 3339; repeatable, and none for no window`)
 	c.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if proto.Size(s) == 0 {
@@ -174,8 +185,14 @@ follows from what is. A level lives at least six times as long as the next.`
 // lifetime is a flag for a duration that may begin with days.
 type lifetime struct{ to **durationpb.Duration }
 
-func (l lifetime) Type() string   { return "lifetime" }
-func (l lifetime) String() string { return span(*l.to) }
+func (l lifetime) Type() string { return "lifetime" }
+
+func (l lifetime) String() string {
+	if *l.to == nil {
+		return ""
+	}
+	return brief.Span((*l.to).AsDuration())
+}
 
 func (l lifetime) Set(text string) error {
 	days, rest, ok := strings.Cut(text, "d")

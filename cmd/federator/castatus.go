@@ -38,6 +38,14 @@ func showCAs(p *printer, r *pb.CAStatusResponse, now time.Time) {
 	p.gap()
 	s, of := r.GetSettings(), func(d *durationpb.Duration) string { return brief.Span(d.AsDuration()) }
 	p.line("lifetimes: root %s, CA %s (replaced every %s), replica %s, workload %s", of(s.GetRoot()), of(s.GetIntermediate()), of(s.GetEvery()), of(s.GetLeaf()), of(s.GetWorkload()))
+	for _, k := range r.GetKeys() {
+		if k.GetUpstream() != "" {
+			p.line("root %.12s is certified by %s for %s more", k.GetId(), k.GetUpstream(), brief.Span(k.GetUpstreamNotAfter().AsTime().Sub(now)))
+		}
+	}
+	if s.GetIssuer() != "" {
+		p.line("issuer of JWT SVIDs: %s", s.GetIssuer())
+	}
 	if len(s.GetBlocked()) > 0 {
 		p.line("blocked: %s", strings.Join(s.GetBlocked(), "; "))
 	}
@@ -56,14 +64,18 @@ func issued(issuer, k *pb.CAKey) bool {
 }
 
 func showTree(p *printer, all []*pb.CAKey, k *pb.CAKey, branch, indent string, now time.Time) {
-	name, phase, next := or(map[string]string{"spare": "spare root", "intermediate": "CA of ", "leaf": "replica "}[k.GetLevel()], k.GetLevel())+k.GetOf(), k.GetPhase(), ""
+	name, phase, next := or(map[string]string{"spare": "spare root", "intermediate": "CA of ", "leaf": "replica ", "jwt": "JWT key of "}[k.GetLevel()], k.GetLevel())+k.GetOf(), k.GetPhase(), ""
 	if k.GetLevel() == "spare" && phase == "active" {
 		phase = "ready"
 	}
 	if k.GetReplaceAt() != nil {
 		next = brief.Span(k.GetReplaceAt().AsTime().Sub(now))
 	}
-	p.row(branch+name, fmt.Sprintf("%.12s", k.GetId()), phase, brief.Span(k.GetNotAfter().AsTime().Sub(now)), next)
+	ends := ""
+	if k.GetNotAfter() != nil {
+		ends = brief.Span(k.GetNotAfter().AsTime().Sub(now))
+	}
+	p.row(branch+name, fmt.Sprintf("%.12s", k.GetId()), phase, ends, next)
 	children := slices.DeleteFunc(slices.Clone(all), func(child *pb.CAKey) bool { return !issued(k, child) })
 	for i, child := range children {
 		if i == len(children)-1 {

@@ -97,7 +97,7 @@ could be reached.`,
 	}
 	add("make", a.makeCommands()...)
 	add("look", a.statusCmd(), a.checkCmd(), a.membersCmd(), a.servicesCmd(), a.endpointsCmd(), a.resolveCmd(), a.xdsCmd(), a.auditCmd(), a.versionCmd())
-	add("change", a.exportCmd(), a.meshCmd(), a.dnsCmd(), a.policyCmd(), a.mtlsCmd(), a.exportRuleCmd(), a.drillCmd(), a.evacuateCmd(), a.tokenCmd(), a.operatorCmd(), a.regionCmd(), a.caCmd(), a.keyringCmd(), a.leaveCmd(), a.backupCmd())
+	add("change", a.exportCmd(), a.meshCmd(), a.dnsCmd(), a.policyCmd(), a.mtlsCmd(), a.exportRuleCmd(), a.drillCmd(), a.evacuateCmd(), a.tokenCmd(), a.operatorCmd(), a.regionCmd(), a.caCmd(), a.trustDomainCmd(), a.keyringCmd(), a.leaveCmd(), a.backupCmd())
 	root.AddCommand(a.devEndpointsCmd(), a.dialStdioCmd())
 	suggestFor(root)
 	root.InitDefaultHelpCmd()

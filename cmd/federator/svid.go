@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,11 +28,11 @@ import (
 
 func (a *app) svidCmd() *cobra.Command {
 	cmd := parent("svid", "Identities of workloads: fetch one in a pod, or issue one on a machine")
-	for _, here := range []*cobra.Command{a.svidFetchCmd(), a.svidServeCmd(), a.svidCheckCmd()} {
+	for _, here := range []*cobra.Command{a.svidFetchCmd(), a.svidServeCmd(), a.svidJWTCmd(), a.svidCheckCmd()} {
 		here.Annotations = withLocal(here.Annotations)
 		cmd.AddCommand(here)
 	}
-	cmd.AddCommand(a.svidIssueCmd(), a.svidTrustCmd())
+	cmd.AddCommand(a.svidIssueCmd(), a.svidTokenCmd(), a.svidTrustCmd())
 	return cmd
 }
 
@@ -94,31 +95,34 @@ func (p *podTrust) ownToken(now time.Time) (string, identity.ID, error) {
 }
 
 func (a *app) svidFetchCmd() *cobra.Command {
-	var trust podTrust
+	var proof proofFlags
 	var files svidFiles
 	cmd := &cobra.Command{
-		Use: "fetch", Short: "Fetch the certificate of a pod's service account into a directory", Args: usage(cobra.NoArgs),
+		Use: "fetch", Short: "Fetch the certificate of a pod, or of a machine with a token, into a directory", Args: usage(cobra.NoArgs),
 		Long: `Run this in a pod, as an init container, or with --renew as a sidecar. It makes a
 key, proves the pod with its projected service account token to a replica of its own
 cluster, and writes svid.pem (certificate and intermediate), key.pem (mode 0600) and
 bundle.pem (the roots of the trust domain) in one step. The key leaves the pod with
-nobody, and the token goes to no other cluster.`,
+nobody, and the token goes to no other cluster.
+
+On a machine, --join and --state prove it with a token of "svid token create".`,
 		Example: `  federator svid fetch --out /run/svid
-  federator svid fetch --out /run/svid --renew`,
+  federator svid fetch --out /run/svid --renew
+  federator svid fetch --out /run/svid --renew --join token --state /var/lib/federator-db`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			keeper, err := a.svidKeeper(files)
 			if err != nil {
 				return err
 			}
-			f, id, err := trust.fetcher(a.timeout)
+			own, err := a.prove(cmd.Context(), proof)
 			if err != nil {
 				return err
 			}
-			keeper.ID, keeper.Fetch = id, f.fetch
+			keeper.ID, keeper.Fetch = own.id, own.fetch
 			return a.keepSVID(cmd.Context(), keeper, files.renew)
 		},
 	}
-	trust.flags(cmd.Flags(), a.env)
+	proof.flags(cmd, a.env)
 	files.flags(cmd, "")
 	required(cmd, "out")
 	return cmd
@@ -128,44 +132,43 @@ nobody, and the token goes to no other cluster.`,
 type fetcher struct {
 	podTrust
 	// pins are those that the pod was given, learned those of the last answer.
-	pins, learned []identity.KeyID
-	timeout       time.Duration
+	pins    []identity.KeyID
+	learned atomic.Pointer[[]identity.KeyID]
 }
 
 // fetcher also returns whose certificates it will fetch.
-func (p *podTrust) fetcher(timeout time.Duration) (*fetcher, identity.ID, error) {
+func (p *podTrust) fetcher() (*fetcher, identity.ID, error) {
 	pins, err := p.check()
 	if err != nil {
 		return nil, identity.ID{}, err
 	}
+	f := &fetcher{podTrust: *p, pins: pins}
+	f.learned.Store(&pins)
 	_, id, err := p.ownToken(time.Now())
-	return &fetcher{podTrust: *p, pins: pins, timeout: timeout}, id, err
+	return f, id, err
 }
 
-// atOneReplica bounds the attempt at one address, so that one that is silent leaves
-// time for the others.
-const atOneReplica = 8 * time.Second
+func (f *fetcher) replicas(ctx context.Context) (enroll.Replicas, error) {
+	addresses, err := svid.Agents(ctx, net.DefaultResolver.LookupHost, rand.Shuffle, f.agents)
+	return enroll.Replicas{TrustDomain: f.trustDomain, Region: f.region, Pins: *f.learned.Load(), Addresses: addresses}, err
+}
 
-func (f *fetcher) fetch(ctx context.Context, key crypto.Signer) (svid.Fetched, error) {
-	ctx, cancel := context.WithTimeout(ctx, f.timeout)
-	defer cancel()
+func (f *fetcher) certify(ctx context.Context, key crypto.Signer) (*enroll.SVID, error) {
 	token, id, err := f.ownToken(time.Now())
 	if err != nil {
-		return svid.Fetched{}, err
+		return nil, err
 	}
-	addresses, err := svid.Agents(ctx, net.DefaultResolver.LookupHost, rand.Shuffle, f.agents)
+	replicas, err := f.replicas(ctx)
 	if err != nil {
-		return svid.Fetched{}, err
+		return nil, err
 	}
-	joiner := &enroll.Joiner{Now: time.Now, Timeout: atOneReplica}
-	got, err := joiner.FetchSVID(ctx, enroll.SVIDRequest{
-		ID: id, Region: f.region, Cluster: f.cluster, Pins: f.pins, Learned: f.learned, Addresses: addresses, Token: token, Key: key,
+	got, err := newJoiner().FetchSVID(ctx, enroll.SVIDRequest{
+		ID: id, Region: f.region, Cluster: f.cluster, Pins: f.pins, Learned: replicas.Pins, Addresses: replicas.Addresses, Token: token, Key: key,
 	})
-	if err != nil {
-		return svid.Fetched{}, err
+	if err == nil {
+		f.learned.Store(&got.Pins)
 	}
-	f.learned = got.Pins
-	return svid.Fetched{Chain: got.Chain, Leaf: got.Leaf, Roots: got.Roots, From: got.Address}, nil
+	return got, err
 }
 
 func (a *app) svidTrustCmd() *cobra.Command {

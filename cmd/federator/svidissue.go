@@ -83,6 +83,7 @@ func (a *app) signSVID(ctx context.Context, id identity.ID, key crypto.Signer, t
 		if got.Chain, got.From = r.GetChain(), a.reach.String(); len(got.Chain) == 0 {
 			return errors.New("expected a certificate, found none: this is a mistake of the agent")
 		}
+		got.Upstream = r.GetUpstream()
 		if got.Leaf, err = identity.ParseCertificate(got.Chain[0]); err == nil {
 			got.Roots, err = identity.ParseCertificates(r.GetRoots())
 		}

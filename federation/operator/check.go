@@ -56,6 +56,7 @@ func examinations() []examination {
 		{"certificates of pods", (*view).checkPods},
 		{"rotation of keys", (*view).checkRotations},
 		{"the trust list", (*view).checkTrust},
+		{"other trust domains", (*view).checkTrustDomains},
 		{"sealed secrets", (*view).checkSecrets},
 		{"sources of services", (*view).checkSources},
 		{"services and their endpoints", (*view).checkServices},

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"strings"
+	"time"
 
 	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/peering/pb"
@@ -53,6 +54,12 @@ func (v *view) stalled(w *pb.RotationWait) (problem, bool) {
 		p.action = "upgrade it; nothing fails meanwhile"
 	case rotation.OldClient:
 		p.action = "give them this release of federator. Only to go on although they will fail: " + rotate + " --without-workloads" + there
+	case rotation.Unsigned:
+		p.code, p.subject, p.expected, p.found = "root-unsigned", "root", "a certificate for the next root from the CA above", "none, and the present root has none either"
+		if w.GetUntil() != nil {
+			p.found = "none; that of the present root ends at " + w.GetUntil().AsTime().Format(time.RFC3339)
+		}
+		p.action = "federator ca csr" + there + "; have that signed, and give the answer to federator ca import. With an HSM, read the log of the replica that has the signer"
 	default:
 		return p, false
 	}

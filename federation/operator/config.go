@@ -78,6 +78,12 @@ type Config struct {
 	Trust     Trust
 	XDS       XDS       // may be nil
 	Rotations Rotations // may be nil
+	Workloads Workloads // may be nil
+
+	// Upstream is [identity.Verifier.Upstream]; it may be nil.
+	Upstream func(chain [][]byte) [][]byte
+	// EndpointFault says why the bundle endpoint does not serve; nil without one.
+	EndpointFault func() error
 
 	// Links are the streams from the other regions.
 	Links func() []replication.LinkStatus

@@ -3,10 +3,12 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -41,5 +43,38 @@ func (s *Server) SignSVID(ctx context.Context, r *pb.SignSVIDRequest) (*pb.SignS
 	if _, err := s.note(ctx, "sign-svid", request.ID.String(), fmt.Sprintf("serial %s, until %s", identity.Serial(leaf), leaf.NotAfter.Format(time.RFC3339))); err != nil {
 		return nil, err
 	}
-	return &pb.SignSVIDResponse{Chain: chain, Roots: s.Rotations.Bundle()}, nil
+	answer := &pb.SignSVIDResponse{Chain: chain, Roots: s.Rotations.Bundle()}
+	if s.Upstream != nil {
+		answer.Upstream = s.Upstream(chain)
+	}
+	return answer, nil
+}
+
+// Workloads signs JWT SVIDs, and knows the bundles.
+type Workloads interface {
+	IssueJWT(context.Context, *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error)
+	Bundles(known string) (*pb.GetBundlesResponse, error)
+}
+
+// IssueJWT signs a token for the workload whose key has signed the request.
+func (s *Server) IssueJWT(ctx context.Context, r *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error) {
+	if s.Workloads == nil {
+		return s.UnimplementedOperatorServer.IssueJWT(ctx, r)
+	}
+	answer, err := s.Workloads.IssueJWT(ctx, r)
+	if wired, ok := enroll.ToStatus(err); ok && !errors.Is(err, enroll.ErrUnavailable) {
+		return nil, wired
+	} else if err != nil {
+		return nil, unmet("NO_JWT", "%v", err)
+	}
+	return answer, nil
+}
+
+// GetBundles tells the own bundle and the foreign ones.
+func (s *Server) GetBundles(ctx context.Context, r *pb.GetBundlesRequest) (*pb.GetBundlesResponse, error) {
+	if s.Workloads == nil {
+		return s.UnimplementedOperatorServer.GetBundles(ctx, r)
+	}
+	answer, err := s.Workloads.Bundles(r.GetKnown())
+	return answer, refused(err)
 }

@@ -30,21 +30,10 @@ func (s *Server) CreateToken(ctx context.Context, r *pb.CreateTokenRequest) (*pb
 	if err := s.checkPurpose(purpose); err != nil {
 		return nil, err
 	}
-	ttl := cmp.Or(r.GetTtl().AsDuration(), defaultTokenTTL)
-	if ttl < minTokenTTL || ttl > maxTokenTTL {
-		return nil, invalid("a token is good for %s to %s, found %s", minTokenTTL, maxTokenTTL, ttl)
-	}
 	now := s.Now()
-	t, err := token.New(s.Random, token.Token{
-		TrustDomain: s.TrustDomain, Pins: s.pins(), Region: s.Self.Region,
-		Addresses: s.addresses(token.MaxAddresses), Expires: now.Add(ttl),
-	})
+	t, text, err := s.newToken(r.GetTtl().AsDuration(), now)
 	if err != nil {
-		return nil, refused(err)
-	}
-	text, err := t.Encode()
-	if err != nil {
-		return nil, refused(err)
+		return nil, err
 	}
 	hash := t.Secret.Hash()
 	if _, err := s.propose(ctx, &state.CreateToken{ID: t.ID, Hash: hash[:], Purpose: purpose.String(), Expires: t.Expires}); err != nil {
@@ -52,6 +41,20 @@ func (s *Server) CreateToken(ctx context.Context, r *pb.CreateTokenRequest) (*pb
 	}
 	kept := state.Token{ID: t.ID, Purpose: purpose.String(), Expires: t.Expires, CreatedAt: now, CreatedBy: s.actor(ctx)}
 	return &pb.CreateTokenResponse{Token: text, Info: tokenInfo(kept, now)}, nil
+}
+
+func (s *Server) newToken(ttl time.Duration, now time.Time) (t token.Token, text string, err error) {
+	if ttl = cmp.Or(ttl, defaultTokenTTL); ttl < minTokenTTL || ttl > maxTokenTTL {
+		return t, "", invalid("a token is good for %s to %s, found %s", minTokenTTL, maxTokenTTL, ttl)
+	}
+	t, err = token.New(s.Random, token.Token{
+		TrustDomain: s.TrustDomain, Pins: s.pins(), Region: s.Self.Region,
+		Addresses: s.addresses(token.MaxAddresses), Expires: now.Add(ttl),
+	})
+	if err == nil {
+		text, err = t.Encode()
+	}
+	return t, text, refused(err)
 }
 
 // checkPurpose refuses a token that nobody could use.

@@ -55,7 +55,9 @@ type view struct {
 
 	ca      *pb.CAStatusResponse
 	caFault error
-	renewal identity.RenewerState
+	// endpointFault says why the bundle endpoint does not serve.
+	endpointFault error
+	renewal       identity.RenewerState
 	// These say why pods get no certificates for their tokens, or from their kubelets.
 	unattested, unsigned           error
 	unattestedSince, unsignedSince time.Time
@@ -117,6 +119,9 @@ func (s *Server) look() *view {
 		cond: s.Catalog.Conditions(), services: s.Catalog.Services(), refusals: s.Catalog.Refusals(), objects: s.objects(), policies: s.Catalog.ClusterPolicies(),
 		drills: s.Catalog.Drills(), gates: s.Catalog.Gates(), known: s.Known.Regions(),
 		renewal: s.Renewal(), trust: s.Trust.List(), ca: s.Rotations.Status(), caFault: s.Rotations.Fault(),
+	}
+	if s.EndpointFault != nil {
+		v.endpointFault = s.EndpointFault()
 	}
 	if s.Imports != nil {
 		v.imports = new(s.Imports())

@@ -77,11 +77,11 @@ func (d *denial) status(now time.Time) *certificatesv1.PodCertificateRequestStat
 }
 
 // issued is the answer with a certificate; jitter is in [0, 1).
-func issued(leaf *x509.Certificate, ca []byte, now time.Time, jitter float64) *certificatesv1.PodCertificateRequestStatus {
+func issued(leaf *x509.Certificate, above [][]byte, now time.Time, jitter float64) *certificatesv1.PodCertificateRequestStatus {
 	message := fmt.Sprintf("%s, serial %s, until %s", leaf.URIs[0], identity.Serial(leaf), leaf.NotAfter.Format(time.RFC3339))
 	return &certificatesv1.PodCertificateRequestStatus{
 		Conditions:       condition(certificatesv1.PodCertificateRequestConditionTypeIssued, "Signed", message, now),
-		CertificateChain: string(identity.PEM(leaf.Raw, ca)),
+		CertificateChain: string(identity.PEM(append([][]byte{leaf.Raw}, above...)...)),
 		NotBefore:        &metav1.Time{Time: leaf.NotBefore},
 		BeginRefreshAt:   &metav1.Time{Time: identity.RenewAt(leaf, jitter)},
 		NotAfter:         &metav1.Time{Time: leaf.NotAfter},

@@ -96,7 +96,7 @@ func TestTimesKeepTheRulesOfTheAPIServer(t *testing.T) {
 			t.Fatalf("%+v: found %v", tt, err)
 		}
 		for jitter := 0.0; err == nil && jitter < 1; jitter += 0.99 {
-			s := issued(must(identity.ParseCertificate(chain[0])), chain[1], tt.now, jitter)
+			s := issued(must(identity.ParseCertificate(chain[0])), chain[1:2], tt.now, jitter)
 			before, after := s.BeginRefreshAt.Sub(s.NotBefore.Time), s.NotAfter.Sub(s.BeginRefreshAt.Time)
 			if before+after != tt.lives || min(before, after) < 10*time.Minute || tt.now.Sub(s.NotBefore.Time) > 3*time.Minute {
 				t.Errorf("%+v: found from %v, %v until the renewal and %v after it", tt, s.NotBefore, before, after)

@@ -149,5 +149,5 @@ func (s *Signer) decide(ctx context.Context, r *request) (*certificatesv1.PodCer
 	if err != nil {
 		return nil, err
 	}
-	return issued(leaf, chain[1], time.Now(), rand.Float64()), nil
+	return issued(leaf, append(chain[1:2:2], s.Trust.Upstream(chain)...), time.Now(), rand.Float64()), nil
 }

@@ -53,10 +53,11 @@ func anothers(account string) Entry {
 // served is a server at a socket, and a connection to it.
 type served struct {
 	*testing.T
-	server *Server
-	ca     *identity.Intermediate
-	path   string
-	conn   *grpc.ClientConn
+	server   *Server
+	replicas *replicas
+	ca       *identity.Intermediate
+	path     string
+	conn     *grpc.ClientConn
 	// ctx has the header of the Workload API.
 	ctx  context.Context
 	stop func()
@@ -64,7 +65,8 @@ type served struct {
 
 func serve(t *testing.T, entries ...Entry) *served {
 	dir := must(os.MkdirTemp("", "w")) // that of the test is too long for a socket
-	s := &served{T: t, server: New(trustDomain, entries, slog.New(slog.DiscardHandler)), path: dir + "/new/s"}
+	s := &served{T: t, replicas: &replicas{}, path: dir + "/new/s"}
+	s.server = New(trustDomain, entries, s.replicas.agent(), slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.server.Serve(ctx, s.path) }()

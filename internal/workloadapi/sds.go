@@ -1,10 +1,10 @@
 package workloadapi
 
 import (
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/federator/federator/identity"
@@ -28,7 +29,16 @@ const (
 // secretService is Envoy's SDS, as state of the world.
 type secretService struct {
 	secretv3.UnimplementedSecretDiscoveryServiceServer
-	server *Server
+	server  *Server
+	unknown *rate.Sometimes
+	// nobody is a root that signs nothing.
+	nobody func() (*identity.Root, error)
+}
+
+func newSecretService(s *Server) secretService {
+	return secretService{server: s, unknown: &rate.Sometimes{Interval: time.Minute}, nobody: sync.OnceValues(func() (*identity.Root, error) {
+		return identity.NewRoot("nobody.invalid", time.Now())
+	})}
 }
 
 func (s secretService) StreamSecrets(stream secretv3.SecretDiscoveryService_StreamSecretsServer) error {
@@ -36,11 +46,15 @@ func (s secretService) StreamSecrets(stream secretv3.SecretDiscoveryService_Stre
 	go func() { ended <- receive(stream, requests) }()
 	warn := rate.Sometimes{Interval: time.Minute}
 	var names []string
-	var sent []*certificate
+	var sent []*tlsv3.Secret
 	for {
-		all, changed, err := s.server.certificatesOf(from)
-		if err == nil && len(names) > 0 && !slices.Equal(all, sent) {
-			sent, err = all, s.send(stream, names, all)
+		g, changed, err := s.server.grantOf(from)
+		secrets := make([]*tlsv3.Secret, len(names))
+		for i := 0; err == nil && i < len(names); i++ {
+			secrets[i], err = s.secret(names[i], g)
+		}
+		if err == nil && !slices.EqualFunc(secrets, sent, func(a, b *tlsv3.Secret) bool { return proto.Equal(a, b) }) {
+			sent, err = secrets, send(stream, secrets)
 		}
 		if err != nil {
 			return err
@@ -76,14 +90,10 @@ func receive(stream secretv3.SecretDiscoveryService_StreamSecretsServer, request
 	}
 }
 
-func (s secretService) send(stream secretv3.SecretDiscoveryService_StreamSecretsServer, names []string, all []*certificate) error {
+func send(stream secretv3.SecretDiscoveryService_StreamSecretsServer, secrets []*tlsv3.Secret) error {
 	version := time.Now().UTC().Format(time.RFC3339Nano)
 	response := &discoveryv3.DiscoveryResponse{TypeUrl: secretType, VersionInfo: version, Nonce: version}
-	for _, name := range names {
-		secret, err := s.secret(name, all)
-		if err != nil {
-			return err
-		}
+	for _, secret := range secrets {
 		resource, err := anypb.New(secret)
 		if err != nil {
 			return err
@@ -93,17 +103,32 @@ func (s secretService) send(stream secretv3.SecretDiscoveryService_StreamSecrets
 	return stream.Send(response)
 }
 
-func (s secretService) secret(name string, all []*certificate) (*tlsv3.Secret, error) {
+func (s secretService) secret(name string, g grant) (*tlsv3.Secret, error) {
+	trusts := func(roots ...[]byte) *tlsv3.Secret {
+		return &tlsv3.Secret{Name: name, Type: &tlsv3.Secret_ValidationContext{ValidationContext: &tlsv3.CertificateValidationContext{TrustedCa: inline(identity.PEM(roots...))}}}
+	}
 	if name == rootsSecret || name == s.server.domainID() {
-		return &tlsv3.Secret{Name: name, Type: &tlsv3.Secret_ValidationContext{ValidationContext: &tlsv3.CertificateValidationContext{
-			TrustedCa: inline(identity.PEM(all[0].roots...)),
-		}}}, nil
+		return trusts(g.certificates[0].roots...), nil
+	}
+	if roots := g.foreign()[name].Roots; len(roots) > 0 {
+		return trusts(identity.DER(roots)...), nil
+	}
+	if domain, ok := strings.CutPrefix(name, "spiffe://"); ok && identity.ValidateTrustDomain(domain) == nil {
+		// After an error Envoy would keep the roots of a trust domain that was deleted, and with none verify nothing.
+		s.unknown.Do(func() {
+			s.server.log.Warn("Envoy asks for a trust domain whose bundle it does not get, and trusts nobody of it; see federator trust-domain list", "trustDomain", domain)
+		})
+		nobody, err := s.nobody()
+		if err != nil {
+			return nil, err
+		}
+		return trusts(nobody.Certificate.Raw), nil
 	}
 	known := []string{defaultSecret, rootsSecret, s.server.domainID()}
-	for _, c := range all {
+	for _, c := range g.certificates {
 		if name == defaultSecret || name == c.id.String() {
 			return &tlsv3.Secret{Name: name, Type: &tlsv3.Secret_TlsCertificate{TlsCertificate: &tlsv3.TlsCertificate{
-				CertificateChain: inline(identity.PEM(c.chain...)), PrivateKey: inline(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: c.key})),
+				CertificateChain: inline(identity.PEM(c.chain...)), PrivateKey: inline(identity.KeyPEM(c.key)),
 			}}}, nil
 		}
 		known = append(known, c.id.String())

@@ -13,6 +13,7 @@ import (
 
 	secretv3 "github.com/envoyproxy/go-control-plane/envoy/service/secret/v3"
 	"github.com/spiffe/go-spiffe/v2/proto/spiffe/workload"
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -22,6 +23,8 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/jwtsvid"
+	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/svid"
 )
@@ -41,11 +44,24 @@ var errStopping = status.Error(codes.Unavailable, "the stream has ended")
 type Server struct {
 	trustDomain string
 	entries     []Entry
+	agent       Agent
 	log         *slog.Logger
+	tokens      tokens
+	refreshing  *semaphore.Weighted
+	onDemand    *rate.Limiter // of refreshes that callers cause
 
 	mu      sync.Mutex
 	held    map[identity.ID]*certificate
-	changed chan struct{} // is closed by the next Put
+	bundles *bundles
+	changed chan struct{} // is closed by the next change of either
+}
+
+// Agent is the way to the replicas. The errors of a release that lacks the calls wrap [errors.ErrUnsupported].
+type Agent struct {
+	IssueJWT   func(context.Context, *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error)
+	GetBundles func(context.Context, *pb.GetBundlesRequest) (*pb.GetBundlesResponse, error)
+	// Poll is how often it is asked for bundles; zero means by the own bundle's hint.
+	Poll time.Duration
 }
 
 // certificate is an SVID with what goes with it, in DER. It never changes.
@@ -54,11 +70,15 @@ type certificate struct {
 	chain, roots [][]byte
 	key          []byte
 	notAfter     time.Time
+	holder       jwtsvid.Holder
 }
 
 // New returns a server that has no certificate yet.
-func New(trustDomain string, entries []Entry, log *slog.Logger) *Server {
-	return &Server{trustDomain: trustDomain, entries: entries, log: log, held: map[identity.ID]*certificate{}, changed: make(chan struct{})}
+func New(trustDomain string, entries []Entry, agent Agent, log *slog.Logger) *Server {
+	return &Server{
+		trustDomain: trustDomain, entries: entries, agent: agent, log: log, refreshing: semaphore.NewWeighted(1), onDemand: rate.NewLimiter(rate.Every(5*time.Second), 3),
+		held: map[identity.ID]*certificate{}, bundles: &bundles{}, changed: make(chan struct{}),
+	}
 }
 
 // Put replaces the certificate of an identity.
@@ -70,10 +90,15 @@ func (s *Server) Put(id identity.ID, b svid.Bundle) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.held[id] = &certificate{id, b.Chain[:min(2, len(b.Chain))], identity.DER(b.Roots), key, leaf.NotAfter}
+	s.held[id] = &certificate{id, b.Sent(), identity.DER(b.Roots), key, leaf.NotAfter, jwtsvid.Holder{Chain: b.Chain, Key: b.Key}}
+	s.notify()
+	return nil
+}
+
+// notify wakes the streams. The caller holds the lock.
+func (s *Server) notify() {
 	close(s.changed)
 	s.changed = make(chan struct{})
-	return nil
 }
 
 // Serve opens the socket once each entry has a certificate, and answers until ctx ends.
@@ -81,6 +106,15 @@ func (s *Server) Serve(ctx context.Context, path string) error {
 	if !s.awaitAll(ctx) {
 		return nil
 	}
+	// A first message without the foreign bundles would take them from clients that reconnect.
+	if err := s.refresh(ctx); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("no bundles: %w", err)
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var following sync.WaitGroup
+	defer following.Wait()
+	defer stop()
+	following.Go(func() { s.followBundles(ctx) })
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("the directory of the socket: %w", err)
 	}
@@ -92,8 +126,8 @@ func (s *Server) Serve(ctx context.Context, path string) error {
 		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(16<<10),
 		grpc.ConnectionTimeout(5*time.Second), grpc.WaitForHandlers(true), grpc.InTapHandle(admit),
 	)
-	workload.RegisterSpiffeWorkloadAPIServer(server, x509Service{server: s})
-	secretv3.RegisterSecretDiscoveryServiceServer(server, secretService{server: s})
+	workload.RegisterSpiffeWorkloadAPIServer(server, service{server: s})
+	secretv3.RegisterSecretDiscoveryServiceServer(server, newSecretService(s))
 	reflection.Register(server)
 	defer server.Stop()
 	defer context.AfterFunc(ctx, server.Stop)()
@@ -138,19 +172,26 @@ func callerOf(ctx context.Context) caller {
 	return p.Addr.(caller)
 }
 
-// certificatesOf returns all that a caller may have, and a channel that closes when that may have changed.
-// It leaves none out: the first is the caller's default, and another must not take its place.
-func (s *Server) certificatesOf(c caller) (all []*certificate, changed <-chan struct{}, err error) {
+// grant is all that one caller may have.
+type grant struct {
+	certificates []*certificate
+	bundles      *bundles
+}
+
+// grantOf also returns a channel that closes when that may have changed. It leaves no certificate
+// out: the first is the caller's default, and another must not take its place.
+func (s *Server) grantOf(c caller) (g grant, changed <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, id := range c.identities {
 		held := s.held[id]
 		if time.Now().After(held.notAfter) {
-			return nil, nil, status.Errorf(codes.Unavailable, "the certificate of %s ended at %s; the log of \"federator svid serve\" says why it is not renewed", id, held.notAfter.Format(time.RFC3339))
+			return g, nil, status.Errorf(codes.Unavailable, "the certificate of %s ended at %s; the log of \"federator svid serve\" says why it is not renewed", id, held.notAfter.Format(time.RFC3339))
 		}
-		all = append(all, held)
+		g.certificates = append(g.certificates, held)
 	}
-	return all, s.changed, nil
+	g.bundles = s.bundles
+	return g, s.changed, nil
 }
 
 // domainID is the SPIFFE ID of the trust domain.

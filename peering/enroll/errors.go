@@ -48,6 +48,10 @@ var (
 	ErrUnknownReplica = errors.New("the region does not have this replica and key on record")
 	// ErrNotAttested: the token of a pod proves nothing here.
 	ErrNotAttested = errors.New("the pod could not be attested")
+	// ErrUnproven: a workload's certificate, or its signature, proves nothing here.
+	ErrUnproven = errors.New("the workload has not proven itself")
+	// ErrMachineToken: the token of a machine is unknown, revoked, used or expired.
+	ErrMachineToken = errors.New("the machine needs a new token, from `federator svid token create`")
 	// ErrNoCluster: the replica has no Kubernetes API server to ask about pods.
 	ErrNoCluster = errors.New("this replica does not attest pods; ask one in the pod's own cluster whose configuration says kubernetes.enabled")
 	// ErrInvalid: the request itself is wrong.
@@ -76,6 +80,8 @@ var wire = []struct {
 	{ErrRevoked, codes.PermissionDenied, "REVOKED"},
 	{ErrUnknownReplica, codes.NotFound, "UNKNOWN_REPLICA"},
 	{ErrNotAttested, codes.PermissionDenied, "NOT_ATTESTED"},
+	{ErrUnproven, codes.PermissionDenied, "UNPROVEN"},
+	{ErrMachineToken, codes.PermissionDenied, "MACHINE_TOKEN"},
 	{ErrNoCluster, codes.FailedPrecondition, "NO_CLUSTER"},
 	{ErrInvalid, codes.InvalidArgument, "INVALID"},
 	{ErrTooMany, codes.ResourceExhausted, "TOO_MANY"},

@@ -97,6 +97,8 @@ type Server struct {
 	pb.UnimplementedEnrollmentServer
 	// Reports answers the call Report; it may be nil.
 	Reports func(context.Context, *pb.ReportRequest) (*pb.ReportResponse, error)
+	// Workloads answers their calls; it may be nil.
+	Workloads Workloads
 
 	backend Backend
 	log     *slog.Logger

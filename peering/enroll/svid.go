@@ -38,6 +38,8 @@ type SVID struct {
 	Pins  []identity.KeyID
 	// Address is where it was given.
 	Address string
+	// Upstream is what [identity.Verifier.Upstream] has for the chain.
+	Upstream [][]byte
 }
 
 // FetchSVID asks the replicas of the pod's cluster, in turn, for its certificate.
@@ -99,5 +101,5 @@ func (p *prover) svid(resp *pb.IssueSVIDResponse, r SVIDRequest, address string)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
-	return &SVID{Chain: resp.GetSvidChain(), Leaf: leaf, Roots: v.Bundle(), Pins: identity.KeyIDs(v.Roots()), Address: address}, nil
+	return &SVID{Chain: resp.GetSvidChain(), Leaf: leaf, Roots: v.Bundle(), Pins: identity.KeyIDs(v.Roots()), Address: address, Upstream: v.Upstream(resp.GetSvidChain())}, nil
 }

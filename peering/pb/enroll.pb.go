@@ -710,7 +710,7 @@ var File_federator_v1_enroll_proto protoreflect.FileDescriptor
 
 const file_federator_v1_enroll_proto_rawDesc = "" +
 	"\n" +
-	"\x19federator/v1/enroll.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x1fgoogle/protobuf/timestamp.proto\">\n" +
+	"\x19federator/v1/enroll.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x1bfederator/v1/workload.proto\x1a\x1fgoogle/protobuf/timestamp.proto\">\n" +
 	"\fHelloRequest\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x18\n" +
 	"\afollows\x18\x02 \x01(\bR\afollows\"\xd5\x02\n" +
@@ -771,13 +771,16 @@ const file_federator_v1_enroll_proto_rawDesc = "" +
 	"svid_chain\x18\x01 \x03(\fR\tsvidChain\x12\x1d\n" +
 	"\n" +
 	"trust_list\x18\x02 \x01(\fR\ttrustList\x12.\n" +
-	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\xe8\x02\n" +
+	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\xda\x04\n" +
 	"\n" +
 	"Enrollment\x12@\n" +
 	"\x05Hello\x12\x1a.federator.v1.HelloRequest\x1a\x1b.federator.v1.HelloResponse\x12C\n" +
 	"\x06Enroll\x12\x1b.federator.v1.EnrollRequest\x1a\x1c.federator.v1.EnrollResponse\x12@\n" +
 	"\x05Renew\x12\x1a.federator.v1.RenewRequest\x1a\x1b.federator.v1.RenewResponse\x12L\n" +
-	"\tIssueSVID\x12\x1e.federator.v1.IssueSVIDRequest\x1a\x1f.federator.v1.IssueSVIDResponse\x12C\n" +
+	"\tIssueSVID\x12\x1e.federator.v1.IssueSVIDRequest\x1a\x1f.federator.v1.IssueSVIDResponse\x12R\n" +
+	"\vMachineSVID\x12 .federator.v1.MachineSVIDRequest\x1a!.federator.v1.MachineSVIDResponse\x12I\n" +
+	"\bFetchJWT\x12\x1d.federator.v1.IssueJWTRequest\x1a\x1e.federator.v1.IssueJWTResponse\x12Q\n" +
+	"\fFetchBundles\x12\x1f.federator.v1.GetBundlesRequest\x1a .federator.v1.GetBundlesResponse\x12C\n" +
 	"\x06Report\x12\x1b.federator.v1.ReportRequest\x1a\x1c.federator.v1.ReportResponseB.Z,github.com/federator/federator/peering/pb;pbb\x06proto3"
 
 var (
@@ -804,8 +807,14 @@ var file_federator_v1_enroll_proto_goTypes = []any{
 	(*IssueSVIDResponse)(nil),     // 7: federator.v1.IssueSVIDResponse
 	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
 	(*Replica)(nil),               // 9: federator.v1.Replica
-	(*ReportRequest)(nil),         // 10: federator.v1.ReportRequest
-	(*ReportResponse)(nil),        // 11: federator.v1.ReportResponse
+	(*MachineSVIDRequest)(nil),    // 10: federator.v1.MachineSVIDRequest
+	(*IssueJWTRequest)(nil),       // 11: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),     // 12: federator.v1.GetBundlesRequest
+	(*ReportRequest)(nil),         // 13: federator.v1.ReportRequest
+	(*MachineSVIDResponse)(nil),   // 14: federator.v1.MachineSVIDResponse
+	(*IssueJWTResponse)(nil),      // 15: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),    // 16: federator.v1.GetBundlesResponse
+	(*ReportResponse)(nil),        // 17: federator.v1.ReportResponse
 }
 var file_federator_v1_enroll_proto_depIdxs = []int32{
 	8,  // 0: federator.v1.HelloResponse.time:type_name -> google.protobuf.Timestamp
@@ -818,14 +827,20 @@ var file_federator_v1_enroll_proto_depIdxs = []int32{
 	2,  // 7: federator.v1.Enrollment.Enroll:input_type -> federator.v1.EnrollRequest
 	4,  // 8: federator.v1.Enrollment.Renew:input_type -> federator.v1.RenewRequest
 	6,  // 9: federator.v1.Enrollment.IssueSVID:input_type -> federator.v1.IssueSVIDRequest
-	10, // 10: federator.v1.Enrollment.Report:input_type -> federator.v1.ReportRequest
-	1,  // 11: federator.v1.Enrollment.Hello:output_type -> federator.v1.HelloResponse
-	3,  // 12: federator.v1.Enrollment.Enroll:output_type -> federator.v1.EnrollResponse
-	5,  // 13: federator.v1.Enrollment.Renew:output_type -> federator.v1.RenewResponse
-	7,  // 14: federator.v1.Enrollment.IssueSVID:output_type -> federator.v1.IssueSVIDResponse
-	11, // 15: federator.v1.Enrollment.Report:output_type -> federator.v1.ReportResponse
-	11, // [11:16] is the sub-list for method output_type
-	6,  // [6:11] is the sub-list for method input_type
+	10, // 10: federator.v1.Enrollment.MachineSVID:input_type -> federator.v1.MachineSVIDRequest
+	11, // 11: federator.v1.Enrollment.FetchJWT:input_type -> federator.v1.IssueJWTRequest
+	12, // 12: federator.v1.Enrollment.FetchBundles:input_type -> federator.v1.GetBundlesRequest
+	13, // 13: federator.v1.Enrollment.Report:input_type -> federator.v1.ReportRequest
+	1,  // 14: federator.v1.Enrollment.Hello:output_type -> federator.v1.HelloResponse
+	3,  // 15: federator.v1.Enrollment.Enroll:output_type -> federator.v1.EnrollResponse
+	5,  // 16: federator.v1.Enrollment.Renew:output_type -> federator.v1.RenewResponse
+	7,  // 17: federator.v1.Enrollment.IssueSVID:output_type -> federator.v1.IssueSVIDResponse
+	14, // 18: federator.v1.Enrollment.MachineSVID:output_type -> federator.v1.MachineSVIDResponse
+	15, // 19: federator.v1.Enrollment.FetchJWT:output_type -> federator.v1.IssueJWTResponse
+	16, // 20: federator.v1.Enrollment.FetchBundles:output_type -> federator.v1.GetBundlesResponse
+	17, // 21: federator.v1.Enrollment.Report:output_type -> federator.v1.ReportResponse
+	14, // [14:22] is the sub-list for method output_type
+	6,  // [6:14] is the sub-list for method input_type
 	6,  // [6:6] is the sub-list for extension type_name
 	6,  // [6:6] is the sub-list for extension extendee
 	0,  // [0:6] is the sub-list for field type_name
@@ -838,6 +853,7 @@ func file_federator_v1_enroll_proto_init() {
 	}
 	file_federator_v1_catalog_proto_init()
 	file_federator_v1_rotation_proto_init()
+	file_federator_v1_workload_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -19,11 +19,14 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Enrollment_Hello_FullMethodName     = "/federator.v1.Enrollment/Hello"
-	Enrollment_Enroll_FullMethodName    = "/federator.v1.Enrollment/Enroll"
-	Enrollment_Renew_FullMethodName     = "/federator.v1.Enrollment/Renew"
-	Enrollment_IssueSVID_FullMethodName = "/federator.v1.Enrollment/IssueSVID"
-	Enrollment_Report_FullMethodName    = "/federator.v1.Enrollment/Report"
+	Enrollment_Hello_FullMethodName        = "/federator.v1.Enrollment/Hello"
+	Enrollment_Enroll_FullMethodName       = "/federator.v1.Enrollment/Enroll"
+	Enrollment_Renew_FullMethodName        = "/federator.v1.Enrollment/Renew"
+	Enrollment_IssueSVID_FullMethodName    = "/federator.v1.Enrollment/IssueSVID"
+	Enrollment_MachineSVID_FullMethodName  = "/federator.v1.Enrollment/MachineSVID"
+	Enrollment_FetchJWT_FullMethodName     = "/federator.v1.Enrollment/FetchJWT"
+	Enrollment_FetchBundles_FullMethodName = "/federator.v1.Enrollment/FetchBundles"
+	Enrollment_Report_FullMethodName       = "/federator.v1.Enrollment/Report"
 )
 
 // EnrollmentClient is the client API for Enrollment service.
@@ -48,6 +51,11 @@ type EnrollmentClient interface {
 	// by a pin that it belongs to the trust domain and region, and has said in Hello
 	// that it is of the pod's cluster.
 	IssueSVID(ctx context.Context, in *IssueSVIDRequest, opts ...grpc.CallOption) (*IssueSVIDResponse, error)
+	// MachineSVID gives a machine the certificate of the one workload that its token names.
+	MachineSVID(ctx context.Context, in *MachineSVIDRequest, opts ...grpc.CallOption) (*MachineSVIDResponse, error)
+	// FetchJWT and FetchBundles are for workloads, which prove themselves by their X.509 SVID.
+	FetchJWT(ctx context.Context, in *IssueJWTRequest, opts ...grpc.CallOption) (*IssueJWTResponse, error)
+	FetchBundles(ctx context.Context, in *GetBundlesRequest, opts ...grpc.CallOption) (*GetBundlesResponse, error)
 	// Report is that of service Federation, for replicas that no longer accept each other's
 	// certificates.
 	Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*ReportResponse, error)
@@ -101,6 +109,36 @@ func (c *enrollmentClient) IssueSVID(ctx context.Context, in *IssueSVIDRequest, 
 	return out, nil
 }
 
+func (c *enrollmentClient) MachineSVID(ctx context.Context, in *MachineSVIDRequest, opts ...grpc.CallOption) (*MachineSVIDResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(MachineSVIDResponse)
+	err := c.cc.Invoke(ctx, Enrollment_MachineSVID_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *enrollmentClient) FetchJWT(ctx context.Context, in *IssueJWTRequest, opts ...grpc.CallOption) (*IssueJWTResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(IssueJWTResponse)
+	err := c.cc.Invoke(ctx, Enrollment_FetchJWT_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *enrollmentClient) FetchBundles(ctx context.Context, in *GetBundlesRequest, opts ...grpc.CallOption) (*GetBundlesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetBundlesResponse)
+	err := c.cc.Invoke(ctx, Enrollment_FetchBundles_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *enrollmentClient) Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*ReportResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReportResponse)
@@ -133,6 +171,11 @@ type EnrollmentServer interface {
 	// by a pin that it belongs to the trust domain and region, and has said in Hello
 	// that it is of the pod's cluster.
 	IssueSVID(context.Context, *IssueSVIDRequest) (*IssueSVIDResponse, error)
+	// MachineSVID gives a machine the certificate of the one workload that its token names.
+	MachineSVID(context.Context, *MachineSVIDRequest) (*MachineSVIDResponse, error)
+	// FetchJWT and FetchBundles are for workloads, which prove themselves by their X.509 SVID.
+	FetchJWT(context.Context, *IssueJWTRequest) (*IssueJWTResponse, error)
+	FetchBundles(context.Context, *GetBundlesRequest) (*GetBundlesResponse, error)
 	// Report is that of service Federation, for replicas that no longer accept each other's
 	// certificates.
 	Report(context.Context, *ReportRequest) (*ReportResponse, error)
@@ -157,6 +200,15 @@ func (UnimplementedEnrollmentServer) Renew(context.Context, *RenewRequest) (*Ren
 }
 func (UnimplementedEnrollmentServer) IssueSVID(context.Context, *IssueSVIDRequest) (*IssueSVIDResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method IssueSVID not implemented")
+}
+func (UnimplementedEnrollmentServer) MachineSVID(context.Context, *MachineSVIDRequest) (*MachineSVIDResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method MachineSVID not implemented")
+}
+func (UnimplementedEnrollmentServer) FetchJWT(context.Context, *IssueJWTRequest) (*IssueJWTResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FetchJWT not implemented")
+}
+func (UnimplementedEnrollmentServer) FetchBundles(context.Context, *GetBundlesRequest) (*GetBundlesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FetchBundles not implemented")
 }
 func (UnimplementedEnrollmentServer) Report(context.Context, *ReportRequest) (*ReportResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Report not implemented")
@@ -254,6 +306,60 @@ func _Enrollment_IssueSVID_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Enrollment_MachineSVID_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(MachineSVIDRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EnrollmentServer).MachineSVID(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Enrollment_MachineSVID_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EnrollmentServer).MachineSVID(ctx, req.(*MachineSVIDRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Enrollment_FetchJWT_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(IssueJWTRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EnrollmentServer).FetchJWT(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Enrollment_FetchJWT_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EnrollmentServer).FetchJWT(ctx, req.(*IssueJWTRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Enrollment_FetchBundles_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetBundlesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EnrollmentServer).FetchBundles(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Enrollment_FetchBundles_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EnrollmentServer).FetchBundles(ctx, req.(*GetBundlesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Enrollment_Report_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReportRequest)
 	if err := dec(in); err != nil {
@@ -294,6 +400,18 @@ var Enrollment_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "IssueSVID",
 			Handler:    _Enrollment_IssueSVID_Handler,
+		},
+		{
+			MethodName: "MachineSVID",
+			Handler:    _Enrollment_MachineSVID_Handler,
+		},
+		{
+			MethodName: "FetchJWT",
+			Handler:    _Enrollment_FetchJWT_Handler,
+		},
+		{
+			MethodName: "FetchBundles",
+			Handler:    _Enrollment_FetchBundles_Handler,
 		},
 		{
 			MethodName: "Report",

@@ -8273,8 +8273,10 @@ func (x *SignSVIDRequest) GetTtl() *durationpb.Duration {
 type SignSVIDResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Leaf, intermediate, root.
-	Chain         [][]byte `protobuf:"bytes,1,rep,name=chain,proto3" json:"chain,omitempty"`
-	Roots         [][]byte `protobuf:"bytes,2,rep,name=roots,proto3" json:"roots,omitempty"`
+	Chain [][]byte `protobuf:"bytes,1,rep,name=chain,proto3" json:"chain,omitempty"`
+	Roots [][]byte `protobuf:"bytes,2,rep,name=roots,proto3" json:"roots,omitempty"`
+	// What the workload sends after the intermediate, if another CA has certified the root.
+	Upstream      [][]byte `protobuf:"bytes,3,rep,name=upstream,proto3" json:"upstream,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8323,6 +8325,724 @@ func (x *SignSVIDResponse) GetRoots() [][]byte {
 	return nil
 }
 
+func (x *SignSVIDResponse) GetUpstream() [][]byte {
+	if x != nil {
+		return x.Upstream
+	}
+	return nil
+}
+
+// CreateMachineTokenRequest names the workload.
+type CreateMachineTokenRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// NAMESPACE/ACCOUNT.
+	Workload string `protobuf:"bytes,1,opt,name=workload,proto3" json:"workload,omitempty"`
+	// For how long it can be redeemed. 0 means 1 h; 1 min to 24 h.
+	Ttl           *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Description   string               `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateMachineTokenRequest) Reset() {
+	*x = CreateMachineTokenRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateMachineTokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateMachineTokenRequest) ProtoMessage() {}
+
+func (x *CreateMachineTokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateMachineTokenRequest.ProtoReflect.Descriptor instead.
+func (*CreateMachineTokenRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
+}
+
+func (x *CreateMachineTokenRequest) GetWorkload() string {
+	if x != nil {
+		return x.Workload
+	}
+	return ""
+}
+
+func (x *CreateMachineTokenRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+func (x *CreateMachineTokenRequest) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+// CreateMachineTokenResponse holds the token, which is shown once.
+type CreateMachineTokenResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	Info          *MachineTokenInfo      `protobuf:"bytes,2,opt,name=info,proto3" json:"info,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateMachineTokenResponse) Reset() {
+	*x = CreateMachineTokenResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateMachineTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateMachineTokenResponse) ProtoMessage() {}
+
+func (x *CreateMachineTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateMachineTokenResponse.ProtoReflect.Descriptor instead.
+func (*CreateMachineTokenResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
+}
+
+func (x *CreateMachineTokenResponse) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *CreateMachineTokenResponse) GetInfo() *MachineTokenInfo {
+	if x != nil {
+		return x.Info
+	}
+	return nil
+}
+
+// MachineTokenInfo is what is kept of the token of a machine: never its secret.
+type MachineTokenInfo struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Workload string                 `protobuf:"bytes,2,opt,name=workload,proto3" json:"workload,omitempty"`
+	// unused, used or expired.
+	State       string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	Expires     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expires,proto3" json:"expires,omitempty"`
+	Description string                 `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
+	// The address that it was redeemed from.
+	UsedFrom      string      `protobuf:"bytes,6,opt,name=used_from,json=usedFrom,proto3" json:"used_from,omitempty"`
+	Meta          *ObjectMeta `protobuf:"bytes,7,opt,name=meta,proto3" json:"meta,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MachineTokenInfo) Reset() {
+	*x = MachineTokenInfo{}
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MachineTokenInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MachineTokenInfo) ProtoMessage() {}
+
+func (x *MachineTokenInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MachineTokenInfo.ProtoReflect.Descriptor instead.
+func (*MachineTokenInfo) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
+}
+
+func (x *MachineTokenInfo) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *MachineTokenInfo) GetWorkload() string {
+	if x != nil {
+		return x.Workload
+	}
+	return ""
+}
+
+func (x *MachineTokenInfo) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *MachineTokenInfo) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
+}
+
+func (x *MachineTokenInfo) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *MachineTokenInfo) GetUsedFrom() string {
+	if x != nil {
+		return x.UsedFrom
+	}
+	return ""
+}
+
+func (x *MachineTokenInfo) GetMeta() *ObjectMeta {
+	if x != nil {
+		return x.Meta
+	}
+	return nil
+}
+
+// ListMachineTokensRequest asks for a part of the list.
+type ListMachineTokensRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ServicesRequest.
+	Page          *Page `protobuf:"bytes,1,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMachineTokensRequest) Reset() {
+	*x = ListMachineTokensRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMachineTokensRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMachineTokensRequest) ProtoMessage() {}
+
+func (x *ListMachineTokensRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMachineTokensRequest.ProtoReflect.Descriptor instead.
+func (*ListMachineTokensRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
+}
+
+func (x *ListMachineTokensRequest) GetPage() *Page {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+// ListMachineTokensResponse lists those of all regions, by id.
+type ListMachineTokensResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tokens []*MachineTokenInfo    `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	// As in ServicesResponse.
+	NextPage      string `protobuf:"bytes,2,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMachineTokensResponse) Reset() {
+	*x = ListMachineTokensResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMachineTokensResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMachineTokensResponse) ProtoMessage() {}
+
+func (x *ListMachineTokensResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMachineTokensResponse.ProtoReflect.Descriptor instead.
+func (*ListMachineTokensResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
+}
+
+func (x *ListMachineTokensResponse) GetTokens() []*MachineTokenInfo {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
+func (x *ListMachineTokensResponse) GetNextPage() string {
+	if x != nil {
+		return x.NextPage
+	}
+	return ""
+}
+
+// PutTrustDomainRequest says where the bundle of a foreign trust domain comes from.
+type PutTrustDomainRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Of its bundle endpoint; none: the bundle is never refreshed.
+	Url string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	// The SPIFFE ID of the endpoint, for the profile https_spiffe; none: https_web.
+	EndpointId string `protobuf:"bytes,3,opt,name=endpoint_id,json=endpointId,proto3" json:"endpoint_id,omitempty"`
+	// PEM of the CAs that prove an https_web endpoint; none: those of the system.
+	WebRoots []byte `protobuf:"bytes,4,opt,name=web_roots,json=webRoots,proto3" json:"web_roots,omitempty"`
+	// Its bundle of today, in SPIFFE's format or as PEM; none: the one that is known.
+	Bundle []byte `protobuf:"bytes,5,opt,name=bundle,proto3" json:"bundle,omitempty"`
+	// As in DomainBundle.
+	Workloads []string `protobuf:"bytes,6,rep,name=workloads,proto3" json:"workloads,omitempty"`
+	// Also if the endpoint does not answer now.
+	Force         bool `protobuf:"varint,7,opt,name=force,proto3" json:"force,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutTrustDomainRequest) Reset() {
+	*x = PutTrustDomainRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutTrustDomainRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutTrustDomainRequest) ProtoMessage() {}
+
+func (x *PutTrustDomainRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutTrustDomainRequest.ProtoReflect.Descriptor instead.
+func (*PutTrustDomainRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
+}
+
+func (x *PutTrustDomainRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PutTrustDomainRequest) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *PutTrustDomainRequest) GetEndpointId() string {
+	if x != nil {
+		return x.EndpointId
+	}
+	return ""
+}
+
+func (x *PutTrustDomainRequest) GetWebRoots() []byte {
+	if x != nil {
+		return x.WebRoots
+	}
+	return nil
+}
+
+func (x *PutTrustDomainRequest) GetBundle() []byte {
+	if x != nil {
+		return x.Bundle
+	}
+	return nil
+}
+
+func (x *PutTrustDomainRequest) GetWorkloads() []string {
+	if x != nil {
+		return x.Workloads
+	}
+	return nil
+}
+
+func (x *PutTrustDomainRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+// TrustDomainInfo is a foreign trust domain.
+type TrustDomainInfo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Url   string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	// https_web, https_spiffe or static.
+	Profile    string   `protobuf:"bytes,3,opt,name=profile,proto3" json:"profile,omitempty"`
+	EndpointId string   `protobuf:"bytes,4,opt,name=endpoint_id,json=endpointId,proto3" json:"endpoint_id,omitempty"`
+	Workloads  []string `protobuf:"bytes,5,rep,name=workloads,proto3" json:"workloads,omitempty"`
+	// Of the bundle that workloads get.
+	Sequence uint64 `protobuf:"varint,6,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Roots    uint32 `protobuf:"varint,7,opt,name=roots,proto3" json:"roots,omitempty"`
+	JwtKeys  uint32 `protobuf:"varint,8,opt,name=jwt_keys,json=jwtKeys,proto3" json:"jwt_keys,omitempty"`
+	// When the last of its roots ends.
+	NotAfter *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=not_after,json=notAfter,proto3" json:"not_after,omitempty"`
+	// Why no region can refresh it, and since when; empty while one can.
+	Error         string                 `protobuf:"bytes,10,opt,name=error,proto3" json:"error,omitempty"`
+	FailingSince  *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=failing_since,json=failingSince,proto3" json:"failing_since,omitempty"`
+	Meta          *ObjectMeta            `protobuf:"bytes,12,opt,name=meta,proto3" json:"meta,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrustDomainInfo) Reset() {
+	*x = TrustDomainInfo{}
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrustDomainInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrustDomainInfo) ProtoMessage() {}
+
+func (x *TrustDomainInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrustDomainInfo.ProtoReflect.Descriptor instead.
+func (*TrustDomainInfo) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
+}
+
+func (x *TrustDomainInfo) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TrustDomainInfo) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *TrustDomainInfo) GetProfile() string {
+	if x != nil {
+		return x.Profile
+	}
+	return ""
+}
+
+func (x *TrustDomainInfo) GetEndpointId() string {
+	if x != nil {
+		return x.EndpointId
+	}
+	return ""
+}
+
+func (x *TrustDomainInfo) GetWorkloads() []string {
+	if x != nil {
+		return x.Workloads
+	}
+	return nil
+}
+
+func (x *TrustDomainInfo) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *TrustDomainInfo) GetRoots() uint32 {
+	if x != nil {
+		return x.Roots
+	}
+	return 0
+}
+
+func (x *TrustDomainInfo) GetJwtKeys() uint32 {
+	if x != nil {
+		return x.JwtKeys
+	}
+	return 0
+}
+
+func (x *TrustDomainInfo) GetNotAfter() *timestamppb.Timestamp {
+	if x != nil {
+		return x.NotAfter
+	}
+	return nil
+}
+
+func (x *TrustDomainInfo) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *TrustDomainInfo) GetFailingSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FailingSince
+	}
+	return nil
+}
+
+func (x *TrustDomainInfo) GetMeta() *ObjectMeta {
+	if x != nil {
+		return x.Meta
+	}
+	return nil
+}
+
+// ListTrustDomainsRequest has no fields.
+type ListTrustDomainsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTrustDomainsRequest) Reset() {
+	*x = ListTrustDomainsRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTrustDomainsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTrustDomainsRequest) ProtoMessage() {}
+
+func (x *ListTrustDomainsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTrustDomainsRequest.ProtoReflect.Descriptor instead.
+func (*ListTrustDomainsRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
+}
+
+// ListTrustDomainsResponse lists them by name.
+type ListTrustDomainsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TrustDomains  []*TrustDomainInfo     `protobuf:"bytes,1,rep,name=trust_domains,json=trustDomains,proto3" json:"trust_domains,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTrustDomainsResponse) Reset() {
+	*x = ListTrustDomainsResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTrustDomainsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTrustDomainsResponse) ProtoMessage() {}
+
+func (x *ListTrustDomainsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTrustDomainsResponse.ProtoReflect.Descriptor instead.
+func (*ListTrustDomainsResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
+}
+
+func (x *ListTrustDomainsResponse) GetTrustDomains() []*TrustDomainInfo {
+	if x != nil {
+		return x.TrustDomains
+	}
+	return nil
+}
+
+// DeleteTrustDomainRequest names the trust domain.
+type DeleteTrustDomainRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteTrustDomainRequest) Reset() {
+	*x = DeleteTrustDomainRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteTrustDomainRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteTrustDomainRequest) ProtoMessage() {}
+
+func (x *DeleteTrustDomainRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteTrustDomainRequest.ProtoReflect.Descriptor instead.
+func (*DeleteTrustDomainRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
+}
+
+func (x *DeleteTrustDomainRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// DeleteTrustDomainResponse has no fields.
+type DeleteTrustDomainResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteTrustDomainResponse) Reset() {
+	*x = DeleteTrustDomainResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteTrustDomainResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteTrustDomainResponse) ProtoMessage() {}
+
+func (x *DeleteTrustDomainResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteTrustDomainResponse.ProtoReflect.Descriptor instead.
+func (*DeleteTrustDomainResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{131}
+}
+
 // RequireMTLSRequest names ports by name or number.
 type RequireMTLSRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -8341,7 +9061,7 @@ type RequireMTLSRequest struct {
 
 func (x *RequireMTLSRequest) Reset() {
 	*x = RequireMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8353,7 +9073,7 @@ func (x *RequireMTLSRequest) String() string {
 func (*RequireMTLSRequest) ProtoMessage() {}
 
 func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8366,7 +9086,7 @@ func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireMTLSRequest.ProtoReflect.Descriptor instead.
 func (*RequireMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *RequireMTLSRequest) GetService() string {
@@ -8420,7 +9140,7 @@ type MTLSInfo struct {
 
 func (x *MTLSInfo) Reset() {
 	*x = MTLSInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8432,7 +9152,7 @@ func (x *MTLSInfo) String() string {
 func (*MTLSInfo) ProtoMessage() {}
 
 func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8445,7 +9165,7 @@ func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MTLSInfo.ProtoReflect.Descriptor instead.
 func (*MTLSInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *MTLSInfo) GetService() string {
@@ -8501,7 +9221,7 @@ type ListMTLSRequest struct {
 
 func (x *ListMTLSRequest) Reset() {
 	*x = ListMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8513,7 +9233,7 @@ func (x *ListMTLSRequest) String() string {
 func (*ListMTLSRequest) ProtoMessage() {}
 
 func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8526,7 +9246,7 @@ func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSRequest.ProtoReflect.Descriptor instead.
 func (*ListMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListMTLSRequest) GetPage() *Page {
@@ -8548,7 +9268,7 @@ type ListMTLSResponse struct {
 
 func (x *ListMTLSResponse) Reset() {
 	*x = ListMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8560,7 +9280,7 @@ func (x *ListMTLSResponse) String() string {
 func (*ListMTLSResponse) ProtoMessage() {}
 
 func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8573,7 +9293,7 @@ func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSResponse.ProtoReflect.Descriptor instead.
 func (*ListMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListMTLSResponse) GetPolicies() []*MTLSInfo {
@@ -8600,7 +9320,7 @@ type DeleteMTLSRequest struct {
 
 func (x *DeleteMTLSRequest) Reset() {
 	*x = DeleteMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8612,7 +9332,7 @@ func (x *DeleteMTLSRequest) String() string {
 func (*DeleteMTLSRequest) ProtoMessage() {}
 
 func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8625,7 +9345,7 @@ func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DeleteMTLSRequest) GetService() string {
@@ -8644,7 +9364,7 @@ type DeleteMTLSResponse struct {
 
 func (x *DeleteMTLSResponse) Reset() {
 	*x = DeleteMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8656,7 +9376,7 @@ func (x *DeleteMTLSResponse) String() string {
 func (*DeleteMTLSResponse) ProtoMessage() {}
 
 func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8669,7 +9389,7 @@ func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSResponse.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
 }
 
 // ListXDSServersRequest has no fields.
@@ -8681,7 +9401,7 @@ type ListXDSServersRequest struct {
 
 func (x *ListXDSServersRequest) Reset() {
 	*x = ListXDSServersRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8693,7 +9413,7 @@ func (x *ListXDSServersRequest) String() string {
 func (*ListXDSServersRequest) ProtoMessage() {}
 
 func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8706,7 +9426,7 @@ func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSServersRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
 }
 
 // ListXDSServersResponse is what a bootstrap is made of.
@@ -8724,7 +9444,7 @@ type ListXDSServersResponse struct {
 
 func (x *ListXDSServersResponse) Reset() {
 	*x = ListXDSServersResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8736,7 +9456,7 @@ func (x *ListXDSServersResponse) String() string {
 func (*ListXDSServersResponse) ProtoMessage() {}
 
 func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8749,7 +9469,7 @@ func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSServersResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListXDSServersResponse) GetTrustDomain() string {
@@ -8791,7 +9511,7 @@ type ListXDSClientsRequest struct {
 
 func (x *ListXDSClientsRequest) Reset() {
 	*x = ListXDSClientsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8803,7 +9523,7 @@ func (x *ListXDSClientsRequest) String() string {
 func (*ListXDSClientsRequest) ProtoMessage() {}
 
 func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8816,7 +9536,7 @@ func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListXDSClientsRequest) GetPage() *Page {
@@ -8840,7 +9560,7 @@ type ListXDSClientsResponse struct {
 
 func (x *ListXDSClientsResponse) Reset() {
 	*x = ListXDSClientsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8852,7 +9572,7 @@ func (x *ListXDSClientsResponse) String() string {
 func (*ListXDSClientsResponse) ProtoMessage() {}
 
 func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8865,7 +9585,7 @@ func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListXDSClientsResponse) GetClients() []*XDSClient {
@@ -8893,7 +9613,7 @@ var File_federator_v1_operator_proto protoreflect.FileDescriptor
 
 const file_federator_v1_operator_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfederator/v1/operator.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1dfederator/v1/federation.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x16federator/v1/xds.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x10\n" +
+	"\x1bfederator/v1/operator.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1dfederator/v1/federation.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x1bfederator/v1/workload.proto\x1a\x16federator/v1/xds.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x10\n" +
 	"\x0eVersionRequest\"\xe0\x01\n" +
 	"\x0fVersionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
@@ -9525,10 +10245,61 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x0fsigning_version\x18\x06 \x01(\tR\x0esigningVersion\"P\n" +
 	"\x0fSignSVIDRequest\x12\x10\n" +
 	"\x03csr\x18\x01 \x01(\fR\x03csr\x12+\n" +
-	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\">\n" +
+	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"Z\n" +
 	"\x10SignSVIDResponse\x12\x14\n" +
 	"\x05chain\x18\x01 \x03(\fR\x05chain\x12\x14\n" +
-	"\x05roots\x18\x02 \x03(\fR\x05roots\"\xff\x01\n" +
+	"\x05roots\x18\x02 \x03(\fR\x05roots\x12\x1a\n" +
+	"\bupstream\x18\x03 \x03(\fR\bupstream\"\x86\x01\n" +
+	"\x19CreateMachineTokenRequest\x12\x1a\n" +
+	"\bworkload\x18\x01 \x01(\tR\bworkload\x12+\n" +
+	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12 \n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\"f\n" +
+	"\x1aCreateMachineTokenResponse\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\x122\n" +
+	"\x04info\x18\x02 \x01(\v2\x1e.federator.v1.MachineTokenInfoR\x04info\"\xf7\x01\n" +
+	"\x10MachineTokenInfo\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\bworkload\x18\x02 \x01(\tR\bworkload\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x124\n" +
+	"\aexpires\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12 \n" +
+	"\vdescription\x18\x05 \x01(\tR\vdescription\x12\x1b\n" +
+	"\tused_from\x18\x06 \x01(\tR\busedFrom\x12,\n" +
+	"\x04meta\x18\a \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\"B\n" +
+	"\x18ListMachineTokensRequest\x12&\n" +
+	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"p\n" +
+	"\x19ListMachineTokensResponse\x126\n" +
+	"\x06tokens\x18\x01 \x03(\v2\x1e.federator.v1.MachineTokenInfoR\x06tokens\x12\x1b\n" +
+	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"\xc7\x01\n" +
+	"\x15PutTrustDomainRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12\x1f\n" +
+	"\vendpoint_id\x18\x03 \x01(\tR\n" +
+	"endpointId\x12\x1b\n" +
+	"\tweb_roots\x18\x04 \x01(\fR\bwebRoots\x12\x16\n" +
+	"\x06bundle\x18\x05 \x01(\fR\x06bundle\x12\x1c\n" +
+	"\tworkloads\x18\x06 \x03(\tR\tworkloads\x12\x14\n" +
+	"\x05force\x18\a \x01(\bR\x05force\"\x9b\x03\n" +
+	"\x0fTrustDomainInfo\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12\x18\n" +
+	"\aprofile\x18\x03 \x01(\tR\aprofile\x12\x1f\n" +
+	"\vendpoint_id\x18\x04 \x01(\tR\n" +
+	"endpointId\x12\x1c\n" +
+	"\tworkloads\x18\x05 \x03(\tR\tworkloads\x12\x1a\n" +
+	"\bsequence\x18\x06 \x01(\x04R\bsequence\x12\x14\n" +
+	"\x05roots\x18\a \x01(\rR\x05roots\x12\x19\n" +
+	"\bjwt_keys\x18\b \x01(\rR\ajwtKeys\x127\n" +
+	"\tnot_after\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\x12\x14\n" +
+	"\x05error\x18\n" +
+	" \x01(\tR\x05error\x12?\n" +
+	"\rfailing_since\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\ffailingSince\x12,\n" +
+	"\x04meta\x18\f \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\"\x19\n" +
+	"\x17ListTrustDomainsRequest\"^\n" +
+	"\x18ListTrustDomainsResponse\x12B\n" +
+	"\rtrust_domains\x18\x01 \x03(\v2\x1d.federator.v1.TrustDomainInfoR\ftrustDomains\".\n" +
+	"\x18DeleteTrustDomainRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x1b\n" +
+	"\x19DeleteTrustDomainResponse\"\xff\x01\n" +
 	"\x12RequireMTLSRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05ports\x18\x02 \x03(\tR\x05ports\x12J\n" +
@@ -9567,7 +10338,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x16ListXDSClientsResponse\x121\n" +
 	"\aclients\x18\x01 \x03(\v2\x17.federator.v1.XDSClientR\aclients\x12\x1b\n" +
 	"\tnext_page\x18\x02 \x01(\tR\bnextPage\x12\x12\n" +
-	"\x04gaps\x18\x03 \x03(\tR\x04gaps2\xb5%\n" +
+	"\x04gaps\x18\x03 \x03(\tR\x04gaps2\x9a+\n" +
 	"\bOperator\x12F\n" +
 	"\aVersion\x12\x1c.federator.v1.VersionRequest\x1a\x1d.federator.v1.VersionResponse\x12C\n" +
 	"\x06Status\x12\x1b.federator.v1.StatusRequest\x1a\x1c.federator.v1.StatusResponse\x12@\n" +
@@ -9619,7 +10390,16 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x0eCreateOperator\x12#.federator.v1.CreateOperatorRequest\x1a$.federator.v1.CreateOperatorResponse\x12X\n" +
 	"\rListOperators\x12\".federator.v1.ListOperatorsRequest\x1a#.federator.v1.ListOperatorsResponse\x12[\n" +
 	"\x0eDeleteOperator\x12#.federator.v1.DeleteOperatorRequest\x1a$.federator.v1.DeleteOperatorResponse\x12I\n" +
-	"\bSignSVID\x12\x1d.federator.v1.SignSVIDRequest\x1a\x1e.federator.v1.SignSVIDResponse\x12G\n" +
+	"\bSignSVID\x12\x1d.federator.v1.SignSVIDRequest\x1a\x1e.federator.v1.SignSVIDResponse\x12I\n" +
+	"\bIssueJWT\x12\x1d.federator.v1.IssueJWTRequest\x1a\x1e.federator.v1.IssueJWTResponse\x12O\n" +
+	"\n" +
+	"GetBundles\x12\x1f.federator.v1.GetBundlesRequest\x1a .federator.v1.GetBundlesResponse\x12g\n" +
+	"\x12CreateMachineToken\x12'.federator.v1.CreateMachineTokenRequest\x1a(.federator.v1.CreateMachineTokenResponse\x12d\n" +
+	"\x11ListMachineTokens\x12&.federator.v1.ListMachineTokensRequest\x1a'.federator.v1.ListMachineTokensResponse\x12Y\n" +
+	"\x12RevokeMachineToken\x12 .federator.v1.RevokeTokenRequest\x1a!.federator.v1.RevokeTokenResponse\x12T\n" +
+	"\x0ePutTrustDomain\x12#.federator.v1.PutTrustDomainRequest\x1a\x1d.federator.v1.TrustDomainInfo\x12a\n" +
+	"\x10ListTrustDomains\x12%.federator.v1.ListTrustDomainsRequest\x1a&.federator.v1.ListTrustDomainsResponse\x12d\n" +
+	"\x11DeleteTrustDomain\x12&.federator.v1.DeleteTrustDomainRequest\x1a'.federator.v1.DeleteTrustDomainResponse\x12G\n" +
 	"\vRequireMTLS\x12 .federator.v1.RequireMTLSRequest\x1a\x16.federator.v1.MTLSInfo\x12I\n" +
 	"\bListMTLS\x12\x1d.federator.v1.ListMTLSRequest\x1a\x1e.federator.v1.ListMTLSResponse\x12O\n" +
 	"\n" +
@@ -9647,163 +10427,178 @@ func file_federator_v1_operator_proto_rawDescGZIP() []byte {
 	return file_federator_v1_operator_proto_rawDescData
 }
 
-var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 135)
+var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 146)
 var file_federator_v1_operator_proto_goTypes = []any{
-	(*VersionRequest)(nil),           // 0: federator.v1.VersionRequest
-	(*VersionResponse)(nil),          // 1: federator.v1.VersionResponse
-	(*StatusRequest)(nil),            // 2: federator.v1.StatusRequest
-	(*StatusResponse)(nil),           // 3: federator.v1.StatusResponse
-	(*ImportsStatus)(nil),            // 4: federator.v1.ImportsStatus
-	(*RaftStatus)(nil),               // 5: federator.v1.RaftStatus
-	(*RegionStatus)(nil),             // 6: federator.v1.RegionStatus
-	(*ClusterStatus)(nil),            // 7: federator.v1.ClusterStatus
-	(*CertificateStatus)(nil),        // 8: federator.v1.CertificateStatus
-	(*CheckRequest)(nil),             // 9: federator.v1.CheckRequest
-	(*CheckResponse)(nil),            // 10: federator.v1.CheckResponse
-	(*Problem)(nil),                  // 11: federator.v1.Problem
-	(*Page)(nil),                     // 12: federator.v1.Page
-	(*MembersRequest)(nil),           // 13: federator.v1.MembersRequest
-	(*MembersResponse)(nil),          // 14: federator.v1.MembersResponse
-	(*Member)(nil),                   // 15: federator.v1.Member
-	(*ServicesRequest)(nil),          // 16: federator.v1.ServicesRequest
-	(*ServicesResponse)(nil),         // 17: federator.v1.ServicesResponse
-	(*ServiceSummary)(nil),           // 18: federator.v1.ServiceSummary
-	(*ServicePort)(nil),              // 19: federator.v1.ServicePort
-	(*BackendSummary)(nil),           // 20: federator.v1.BackendSummary
-	(*EndpointsRequest)(nil),         // 21: federator.v1.EndpointsRequest
-	(*EndpointsResponse)(nil),        // 22: federator.v1.EndpointsResponse
-	(*EndpointInfo)(nil),             // 23: federator.v1.EndpointInfo
-	(*ResolveRequest)(nil),           // 24: federator.v1.ResolveRequest
-	(*ResolveResponse)(nil),          // 25: federator.v1.ResolveResponse
-	(*ResolvedPriority)(nil),         // 26: federator.v1.ResolvedPriority
-	(*ResolvedLocality)(nil),         // 27: federator.v1.ResolvedLocality
-	(*ResolvedEndpoint)(nil),         // 28: federator.v1.ResolvedEndpoint
-	(*Omission)(nil),                 // 29: federator.v1.Omission
-	(*ListAuditRequest)(nil),         // 30: federator.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),        // 31: federator.v1.ListAuditResponse
-	(*AuditEntry)(nil),               // 32: federator.v1.AuditEntry
-	(*ObjectMeta)(nil),               // 33: federator.v1.ObjectMeta
-	(*PolicyInfo)(nil),               // 34: federator.v1.PolicyInfo
-	(*ListPoliciesRequest)(nil),      // 35: federator.v1.ListPoliciesRequest
-	(*ListPoliciesResponse)(nil),     // 36: federator.v1.ListPoliciesResponse
-	(*ClusterPolicyInfo)(nil),        // 37: federator.v1.ClusterPolicyInfo
-	(*GetPolicyRequest)(nil),         // 38: federator.v1.GetPolicyRequest
-	(*ApplyPolicyRequest)(nil),       // 39: federator.v1.ApplyPolicyRequest
-	(*ApplyPolicyResponse)(nil),      // 40: federator.v1.ApplyPolicyResponse
-	(*DeletePolicyRequest)(nil),      // 41: federator.v1.DeletePolicyRequest
-	(*DeletePolicyResponse)(nil),     // 42: federator.v1.DeletePolicyResponse
-	(*ExportRuleInfo)(nil),           // 43: federator.v1.ExportRuleInfo
-	(*ListExportRulesRequest)(nil),   // 44: federator.v1.ListExportRulesRequest
-	(*ListExportRulesResponse)(nil),  // 45: federator.v1.ListExportRulesResponse
-	(*GetExportRuleRequest)(nil),     // 46: federator.v1.GetExportRuleRequest
-	(*ApplyExportRulesRequest)(nil),  // 47: federator.v1.ApplyExportRulesRequest
-	(*ApplyExportRulesResponse)(nil), // 48: federator.v1.ApplyExportRulesResponse
-	(*ExportRuleChange)(nil),         // 49: federator.v1.ExportRuleChange
-	(*RefusedExport)(nil),            // 50: federator.v1.RefusedExport
-	(*DeleteExportRuleRequest)(nil),  // 51: federator.v1.DeleteExportRuleRequest
-	(*DeleteExportRuleResponse)(nil), // 52: federator.v1.DeleteExportRuleResponse
-	(*CheckExportRequest)(nil),       // 53: federator.v1.CheckExportRequest
-	(*CheckExportResponse)(nil),      // 54: federator.v1.CheckExportResponse
-	(*EvacuationInfo)(nil),           // 55: federator.v1.EvacuationInfo
-	(*ListEvacuationsRequest)(nil),   // 56: federator.v1.ListEvacuationsRequest
-	(*ListEvacuationsResponse)(nil),  // 57: federator.v1.ListEvacuationsResponse
-	(*EvacuateRequest)(nil),          // 58: federator.v1.EvacuateRequest
-	(*StopEvacuationRequest)(nil),    // 59: federator.v1.StopEvacuationRequest
-	(*StopEvacuationResponse)(nil),   // 60: federator.v1.StopEvacuationResponse
-	(*PlanDrillRequest)(nil),         // 61: federator.v1.PlanDrillRequest
-	(*PlanDrillResponse)(nil),        // 62: federator.v1.PlanDrillResponse
-	(*StartDrillRequest)(nil),        // 63: federator.v1.StartDrillRequest
-	(*StopDrillRequest)(nil),         // 64: federator.v1.StopDrillRequest
-	(*ExtendDrillRequest)(nil),       // 65: federator.v1.ExtendDrillRequest
-	(*ListDrillsRequest)(nil),        // 66: federator.v1.ListDrillsRequest
-	(*ListDrillsResponse)(nil),       // 67: federator.v1.ListDrillsResponse
-	(*GetDrillRequest)(nil),          // 68: federator.v1.GetDrillRequest
-	(*DrillInfo)(nil),                // 69: federator.v1.DrillInfo
-	(*DrillBallot)(nil),              // 70: federator.v1.DrillBallot
-	(*DrillAck)(nil),                 // 71: federator.v1.DrillAck
-	(*ReportDrillRequest)(nil),       // 72: federator.v1.ReportDrillRequest
-	(*ReportDrillResponse)(nil),      // 73: federator.v1.ReportDrillResponse
-	(*CreateGateRequest)(nil),        // 74: federator.v1.CreateGateRequest
-	(*OpenGateRequest)(nil),          // 75: federator.v1.OpenGateRequest
-	(*CloseGateRequest)(nil),         // 76: federator.v1.CloseGateRequest
-	(*ListGatesRequest)(nil),         // 77: federator.v1.ListGatesRequest
-	(*ListGatesResponse)(nil),        // 78: federator.v1.ListGatesResponse
-	(*GateInfo)(nil),                 // 79: federator.v1.GateInfo
-	(*DeleteGateRequest)(nil),        // 80: federator.v1.DeleteGateRequest
-	(*DeleteGateResponse)(nil),       // 81: federator.v1.DeleteGateResponse
-	(*ApplyScheduleRequest)(nil),     // 82: federator.v1.ApplyScheduleRequest
-	(*ApplyScheduleResponse)(nil),    // 83: federator.v1.ApplyScheduleResponse
-	(*ListSchedulesRequest)(nil),     // 84: federator.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),    // 85: federator.v1.ListSchedulesResponse
-	(*ScheduleInfo)(nil),             // 86: federator.v1.ScheduleInfo
-	(*DeleteScheduleRequest)(nil),    // 87: federator.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),   // 88: federator.v1.DeleteScheduleResponse
-	(*RunScheduleRequest)(nil),       // 89: federator.v1.RunScheduleRequest
-	(*ApplyServicesRequest)(nil),     // 90: federator.v1.ApplyServicesRequest
-	(*ApplyServicesResponse)(nil),    // 91: federator.v1.ApplyServicesResponse
-	(*ServiceChange)(nil),            // 92: federator.v1.ServiceChange
-	(*DeleteServiceRequest)(nil),     // 93: federator.v1.DeleteServiceRequest
-	(*DeleteServiceResponse)(nil),    // 94: federator.v1.DeleteServiceResponse
-	(*CreateTokenRequest)(nil),       // 95: federator.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),      // 96: federator.v1.CreateTokenResponse
-	(*TokenInfo)(nil),                // 97: federator.v1.TokenInfo
-	(*ListTokensRequest)(nil),        // 98: federator.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),       // 99: federator.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),       // 100: federator.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),      // 101: federator.v1.RevokeTokenResponse
-	(*CreateOperatorRequest)(nil),    // 102: federator.v1.CreateOperatorRequest
-	(*CreateOperatorResponse)(nil),   // 103: federator.v1.CreateOperatorResponse
-	(*OperatorInfo)(nil),             // 104: federator.v1.OperatorInfo
-	(*ListOperatorsRequest)(nil),     // 105: federator.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),    // 106: federator.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),    // 107: federator.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),   // 108: federator.v1.DeleteOperatorResponse
-	(*LeaveRequest)(nil),             // 109: federator.v1.LeaveRequest
-	(*LeaveResponse)(nil),            // 110: federator.v1.LeaveResponse
-	(*BackupRequest)(nil),            // 111: federator.v1.BackupRequest
-	(*BackupResponse)(nil),           // 112: federator.v1.BackupResponse
-	(*KeyringStatusRequest)(nil),     // 113: federator.v1.KeyringStatusRequest
-	(*KeyringStatusResponse)(nil),    // 114: federator.v1.KeyringStatusResponse
-	(*KeyInfo)(nil),                  // 115: federator.v1.KeyInfo
-	(*RotateKeyringRequest)(nil),     // 116: federator.v1.RotateKeyringRequest
-	(*GetTrustRequest)(nil),          // 117: federator.v1.GetTrustRequest
-	(*GetTrustResponse)(nil),         // 118: federator.v1.GetTrustResponse
-	(*SignSVIDRequest)(nil),          // 119: federator.v1.SignSVIDRequest
-	(*SignSVIDResponse)(nil),         // 120: federator.v1.SignSVIDResponse
-	(*RequireMTLSRequest)(nil),       // 121: federator.v1.RequireMTLSRequest
-	(*MTLSInfo)(nil),                 // 122: federator.v1.MTLSInfo
-	(*ListMTLSRequest)(nil),          // 123: federator.v1.ListMTLSRequest
-	(*ListMTLSResponse)(nil),         // 124: federator.v1.ListMTLSResponse
-	(*DeleteMTLSRequest)(nil),        // 125: federator.v1.DeleteMTLSRequest
-	(*DeleteMTLSResponse)(nil),       // 126: federator.v1.DeleteMTLSResponse
-	(*ListXDSServersRequest)(nil),    // 127: federator.v1.ListXDSServersRequest
-	(*ListXDSServersResponse)(nil),   // 128: federator.v1.ListXDSServersResponse
-	(*ListXDSClientsRequest)(nil),    // 129: federator.v1.ListXDSClientsRequest
-	(*ListXDSClientsResponse)(nil),   // 130: federator.v1.ListXDSClientsResponse
-	nil,                              // 131: federator.v1.EndpointInfo.PortsEntry
-	nil,                              // 132: federator.v1.ApplyServicesRequest.FilesEntry
-	nil,                              // 133: federator.v1.RequireMTLSRequest.RedirectEntry
-	nil,                              // 134: federator.v1.MTLSInfo.RedirectEntry
-	(*Replica)(nil),                  // 135: federator.v1.Replica
-	(*timestamppb.Timestamp)(nil),    // 136: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 137: google.protobuf.Duration
-	(*structpb.Value)(nil),           // 138: google.protobuf.Value
-	(*Region)(nil),                   // 139: federator.v1.Region
-	(*XDSServer)(nil),                // 140: federator.v1.XDSServer
-	(*XDSClient)(nil),                // 141: federator.v1.XDSClient
-	(*XDSConfigRequest)(nil),         // 142: federator.v1.XDSConfigRequest
-	(*RemoveRegionRequest)(nil),      // 143: federator.v1.RemoveRegionRequest
-	(*CAStatusRequest)(nil),          // 144: federator.v1.CAStatusRequest
-	(*ChangeCARequest)(nil),          // 145: federator.v1.ChangeCARequest
-	(*XDSConfigResponse)(nil),        // 146: federator.v1.XDSConfigResponse
-	(*RemoveRegionResponse)(nil),     // 147: federator.v1.RemoveRegionResponse
-	(*CAStatusResponse)(nil),         // 148: federator.v1.CAStatusResponse
-	(*ChangeCAResponse)(nil),         // 149: federator.v1.ChangeCAResponse
+	(*VersionRequest)(nil),             // 0: federator.v1.VersionRequest
+	(*VersionResponse)(nil),            // 1: federator.v1.VersionResponse
+	(*StatusRequest)(nil),              // 2: federator.v1.StatusRequest
+	(*StatusResponse)(nil),             // 3: federator.v1.StatusResponse
+	(*ImportsStatus)(nil),              // 4: federator.v1.ImportsStatus
+	(*RaftStatus)(nil),                 // 5: federator.v1.RaftStatus
+	(*RegionStatus)(nil),               // 6: federator.v1.RegionStatus
+	(*ClusterStatus)(nil),              // 7: federator.v1.ClusterStatus
+	(*CertificateStatus)(nil),          // 8: federator.v1.CertificateStatus
+	(*CheckRequest)(nil),               // 9: federator.v1.CheckRequest
+	(*CheckResponse)(nil),              // 10: federator.v1.CheckResponse
+	(*Problem)(nil),                    // 11: federator.v1.Problem
+	(*Page)(nil),                       // 12: federator.v1.Page
+	(*MembersRequest)(nil),             // 13: federator.v1.MembersRequest
+	(*MembersResponse)(nil),            // 14: federator.v1.MembersResponse
+	(*Member)(nil),                     // 15: federator.v1.Member
+	(*ServicesRequest)(nil),            // 16: federator.v1.ServicesRequest
+	(*ServicesResponse)(nil),           // 17: federator.v1.ServicesResponse
+	(*ServiceSummary)(nil),             // 18: federator.v1.ServiceSummary
+	(*ServicePort)(nil),                // 19: federator.v1.ServicePort
+	(*BackendSummary)(nil),             // 20: federator.v1.BackendSummary
+	(*EndpointsRequest)(nil),           // 21: federator.v1.EndpointsRequest
+	(*EndpointsResponse)(nil),          // 22: federator.v1.EndpointsResponse
+	(*EndpointInfo)(nil),               // 23: federator.v1.EndpointInfo
+	(*ResolveRequest)(nil),             // 24: federator.v1.ResolveRequest
+	(*ResolveResponse)(nil),            // 25: federator.v1.ResolveResponse
+	(*ResolvedPriority)(nil),           // 26: federator.v1.ResolvedPriority
+	(*ResolvedLocality)(nil),           // 27: federator.v1.ResolvedLocality
+	(*ResolvedEndpoint)(nil),           // 28: federator.v1.ResolvedEndpoint
+	(*Omission)(nil),                   // 29: federator.v1.Omission
+	(*ListAuditRequest)(nil),           // 30: federator.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),          // 31: federator.v1.ListAuditResponse
+	(*AuditEntry)(nil),                 // 32: federator.v1.AuditEntry
+	(*ObjectMeta)(nil),                 // 33: federator.v1.ObjectMeta
+	(*PolicyInfo)(nil),                 // 34: federator.v1.PolicyInfo
+	(*ListPoliciesRequest)(nil),        // 35: federator.v1.ListPoliciesRequest
+	(*ListPoliciesResponse)(nil),       // 36: federator.v1.ListPoliciesResponse
+	(*ClusterPolicyInfo)(nil),          // 37: federator.v1.ClusterPolicyInfo
+	(*GetPolicyRequest)(nil),           // 38: federator.v1.GetPolicyRequest
+	(*ApplyPolicyRequest)(nil),         // 39: federator.v1.ApplyPolicyRequest
+	(*ApplyPolicyResponse)(nil),        // 40: federator.v1.ApplyPolicyResponse
+	(*DeletePolicyRequest)(nil),        // 41: federator.v1.DeletePolicyRequest
+	(*DeletePolicyResponse)(nil),       // 42: federator.v1.DeletePolicyResponse
+	(*ExportRuleInfo)(nil),             // 43: federator.v1.ExportRuleInfo
+	(*ListExportRulesRequest)(nil),     // 44: federator.v1.ListExportRulesRequest
+	(*ListExportRulesResponse)(nil),    // 45: federator.v1.ListExportRulesResponse
+	(*GetExportRuleRequest)(nil),       // 46: federator.v1.GetExportRuleRequest
+	(*ApplyExportRulesRequest)(nil),    // 47: federator.v1.ApplyExportRulesRequest
+	(*ApplyExportRulesResponse)(nil),   // 48: federator.v1.ApplyExportRulesResponse
+	(*ExportRuleChange)(nil),           // 49: federator.v1.ExportRuleChange
+	(*RefusedExport)(nil),              // 50: federator.v1.RefusedExport
+	(*DeleteExportRuleRequest)(nil),    // 51: federator.v1.DeleteExportRuleRequest
+	(*DeleteExportRuleResponse)(nil),   // 52: federator.v1.DeleteExportRuleResponse
+	(*CheckExportRequest)(nil),         // 53: federator.v1.CheckExportRequest
+	(*CheckExportResponse)(nil),        // 54: federator.v1.CheckExportResponse
+	(*EvacuationInfo)(nil),             // 55: federator.v1.EvacuationInfo
+	(*ListEvacuationsRequest)(nil),     // 56: federator.v1.ListEvacuationsRequest
+	(*ListEvacuationsResponse)(nil),    // 57: federator.v1.ListEvacuationsResponse
+	(*EvacuateRequest)(nil),            // 58: federator.v1.EvacuateRequest
+	(*StopEvacuationRequest)(nil),      // 59: federator.v1.StopEvacuationRequest
+	(*StopEvacuationResponse)(nil),     // 60: federator.v1.StopEvacuationResponse
+	(*PlanDrillRequest)(nil),           // 61: federator.v1.PlanDrillRequest
+	(*PlanDrillResponse)(nil),          // 62: federator.v1.PlanDrillResponse
+	(*StartDrillRequest)(nil),          // 63: federator.v1.StartDrillRequest
+	(*StopDrillRequest)(nil),           // 64: federator.v1.StopDrillRequest
+	(*ExtendDrillRequest)(nil),         // 65: federator.v1.ExtendDrillRequest
+	(*ListDrillsRequest)(nil),          // 66: federator.v1.ListDrillsRequest
+	(*ListDrillsResponse)(nil),         // 67: federator.v1.ListDrillsResponse
+	(*GetDrillRequest)(nil),            // 68: federator.v1.GetDrillRequest
+	(*DrillInfo)(nil),                  // 69: federator.v1.DrillInfo
+	(*DrillBallot)(nil),                // 70: federator.v1.DrillBallot
+	(*DrillAck)(nil),                   // 71: federator.v1.DrillAck
+	(*ReportDrillRequest)(nil),         // 72: federator.v1.ReportDrillRequest
+	(*ReportDrillResponse)(nil),        // 73: federator.v1.ReportDrillResponse
+	(*CreateGateRequest)(nil),          // 74: federator.v1.CreateGateRequest
+	(*OpenGateRequest)(nil),            // 75: federator.v1.OpenGateRequest
+	(*CloseGateRequest)(nil),           // 76: federator.v1.CloseGateRequest
+	(*ListGatesRequest)(nil),           // 77: federator.v1.ListGatesRequest
+	(*ListGatesResponse)(nil),          // 78: federator.v1.ListGatesResponse
+	(*GateInfo)(nil),                   // 79: federator.v1.GateInfo
+	(*DeleteGateRequest)(nil),          // 80: federator.v1.DeleteGateRequest
+	(*DeleteGateResponse)(nil),         // 81: federator.v1.DeleteGateResponse
+	(*ApplyScheduleRequest)(nil),       // 82: federator.v1.ApplyScheduleRequest
+	(*ApplyScheduleResponse)(nil),      // 83: federator.v1.ApplyScheduleResponse
+	(*ListSchedulesRequest)(nil),       // 84: federator.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),      // 85: federator.v1.ListSchedulesResponse
+	(*ScheduleInfo)(nil),               // 86: federator.v1.ScheduleInfo
+	(*DeleteScheduleRequest)(nil),      // 87: federator.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),     // 88: federator.v1.DeleteScheduleResponse
+	(*RunScheduleRequest)(nil),         // 89: federator.v1.RunScheduleRequest
+	(*ApplyServicesRequest)(nil),       // 90: federator.v1.ApplyServicesRequest
+	(*ApplyServicesResponse)(nil),      // 91: federator.v1.ApplyServicesResponse
+	(*ServiceChange)(nil),              // 92: federator.v1.ServiceChange
+	(*DeleteServiceRequest)(nil),       // 93: federator.v1.DeleteServiceRequest
+	(*DeleteServiceResponse)(nil),      // 94: federator.v1.DeleteServiceResponse
+	(*CreateTokenRequest)(nil),         // 95: federator.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 96: federator.v1.CreateTokenResponse
+	(*TokenInfo)(nil),                  // 97: federator.v1.TokenInfo
+	(*ListTokensRequest)(nil),          // 98: federator.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),         // 99: federator.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),         // 100: federator.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),        // 101: federator.v1.RevokeTokenResponse
+	(*CreateOperatorRequest)(nil),      // 102: federator.v1.CreateOperatorRequest
+	(*CreateOperatorResponse)(nil),     // 103: federator.v1.CreateOperatorResponse
+	(*OperatorInfo)(nil),               // 104: federator.v1.OperatorInfo
+	(*ListOperatorsRequest)(nil),       // 105: federator.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),      // 106: federator.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),      // 107: federator.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),     // 108: federator.v1.DeleteOperatorResponse
+	(*LeaveRequest)(nil),               // 109: federator.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 110: federator.v1.LeaveResponse
+	(*BackupRequest)(nil),              // 111: federator.v1.BackupRequest
+	(*BackupResponse)(nil),             // 112: federator.v1.BackupResponse
+	(*KeyringStatusRequest)(nil),       // 113: federator.v1.KeyringStatusRequest
+	(*KeyringStatusResponse)(nil),      // 114: federator.v1.KeyringStatusResponse
+	(*KeyInfo)(nil),                    // 115: federator.v1.KeyInfo
+	(*RotateKeyringRequest)(nil),       // 116: federator.v1.RotateKeyringRequest
+	(*GetTrustRequest)(nil),            // 117: federator.v1.GetTrustRequest
+	(*GetTrustResponse)(nil),           // 118: federator.v1.GetTrustResponse
+	(*SignSVIDRequest)(nil),            // 119: federator.v1.SignSVIDRequest
+	(*SignSVIDResponse)(nil),           // 120: federator.v1.SignSVIDResponse
+	(*CreateMachineTokenRequest)(nil),  // 121: federator.v1.CreateMachineTokenRequest
+	(*CreateMachineTokenResponse)(nil), // 122: federator.v1.CreateMachineTokenResponse
+	(*MachineTokenInfo)(nil),           // 123: federator.v1.MachineTokenInfo
+	(*ListMachineTokensRequest)(nil),   // 124: federator.v1.ListMachineTokensRequest
+	(*ListMachineTokensResponse)(nil),  // 125: federator.v1.ListMachineTokensResponse
+	(*PutTrustDomainRequest)(nil),      // 126: federator.v1.PutTrustDomainRequest
+	(*TrustDomainInfo)(nil),            // 127: federator.v1.TrustDomainInfo
+	(*ListTrustDomainsRequest)(nil),    // 128: federator.v1.ListTrustDomainsRequest
+	(*ListTrustDomainsResponse)(nil),   // 129: federator.v1.ListTrustDomainsResponse
+	(*DeleteTrustDomainRequest)(nil),   // 130: federator.v1.DeleteTrustDomainRequest
+	(*DeleteTrustDomainResponse)(nil),  // 131: federator.v1.DeleteTrustDomainResponse
+	(*RequireMTLSRequest)(nil),         // 132: federator.v1.RequireMTLSRequest
+	(*MTLSInfo)(nil),                   // 133: federator.v1.MTLSInfo
+	(*ListMTLSRequest)(nil),            // 134: federator.v1.ListMTLSRequest
+	(*ListMTLSResponse)(nil),           // 135: federator.v1.ListMTLSResponse
+	(*DeleteMTLSRequest)(nil),          // 136: federator.v1.DeleteMTLSRequest
+	(*DeleteMTLSResponse)(nil),         // 137: federator.v1.DeleteMTLSResponse
+	(*ListXDSServersRequest)(nil),      // 138: federator.v1.ListXDSServersRequest
+	(*ListXDSServersResponse)(nil),     // 139: federator.v1.ListXDSServersResponse
+	(*ListXDSClientsRequest)(nil),      // 140: federator.v1.ListXDSClientsRequest
+	(*ListXDSClientsResponse)(nil),     // 141: federator.v1.ListXDSClientsResponse
+	nil,                                // 142: federator.v1.EndpointInfo.PortsEntry
+	nil,                                // 143: federator.v1.ApplyServicesRequest.FilesEntry
+	nil,                                // 144: federator.v1.RequireMTLSRequest.RedirectEntry
+	nil,                                // 145: federator.v1.MTLSInfo.RedirectEntry
+	(*Replica)(nil),                    // 146: federator.v1.Replica
+	(*timestamppb.Timestamp)(nil),      // 147: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 148: google.protobuf.Duration
+	(*structpb.Value)(nil),             // 149: google.protobuf.Value
+	(*Region)(nil),                     // 150: federator.v1.Region
+	(*XDSServer)(nil),                  // 151: federator.v1.XDSServer
+	(*XDSClient)(nil),                  // 152: federator.v1.XDSClient
+	(*IssueJWTRequest)(nil),            // 153: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),          // 154: federator.v1.GetBundlesRequest
+	(*XDSConfigRequest)(nil),           // 155: federator.v1.XDSConfigRequest
+	(*RemoveRegionRequest)(nil),        // 156: federator.v1.RemoveRegionRequest
+	(*CAStatusRequest)(nil),            // 157: federator.v1.CAStatusRequest
+	(*ChangeCARequest)(nil),            // 158: federator.v1.ChangeCARequest
+	(*IssueJWTResponse)(nil),           // 159: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),         // 160: federator.v1.GetBundlesResponse
+	(*XDSConfigResponse)(nil),          // 161: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),       // 162: federator.v1.RemoveRegionResponse
+	(*CAStatusResponse)(nil),           // 163: federator.v1.CAStatusResponse
+	(*ChangeCAResponse)(nil),           // 164: federator.v1.ChangeCAResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
-	135, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
-	136, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	137, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
+	146, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
+	147, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	148, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
 	5,   // 3: federator.v1.StatusResponse.raft:type_name -> federator.v1.RaftStatus
 	6,   // 4: federator.v1.StatusResponse.regions:type_name -> federator.v1.RegionStatus
 	55,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
@@ -9812,53 +10607,53 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	1,   // 8: federator.v1.StatusResponse.build:type_name -> federator.v1.VersionResponse
 	69,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
 	4,   // 10: federator.v1.StatusResponse.imports:type_name -> federator.v1.ImportsStatus
-	136, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
-	137, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
-	136, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
-	137, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
-	137, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
-	137, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
-	136, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
-	136, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
-	136, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
-	136, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
-	136, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
-	136, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
+	147, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
+	148, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
+	147, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
+	148, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
+	148, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
+	148, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
+	147, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
+	147, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
+	147, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
+	147, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
+	147, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
+	147, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
 	11,  // 23: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
-	136, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	147, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
 	12,  // 25: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
 	15,  // 26: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
-	135, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
-	137, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
-	136, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
+	146, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
+	148, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
+	147, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
 	12,  // 30: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
 	18,  // 31: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
 	19,  // 32: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
 	20,  // 33: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
 	12,  // 34: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
 	23,  // 35: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
-	131, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
-	136, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
+	142, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
+	147, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
 	26,  // 38: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
 	29,  // 39: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
 	27,  // 40: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
 	28,  // 41: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
-	137, // 42: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
-	136, // 43: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
+	148, // 42: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
+	147, // 43: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
 	12,  // 44: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
 	32,  // 45: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
-	136, // 46: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	136, // 47: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
+	147, // 46: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	147, // 47: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
 	33,  // 48: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
-	138, // 49: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
+	149, // 49: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
 	12,  // 50: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
 	34,  // 51: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
 	37,  // 52: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
-	136, // 53: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
-	138, // 54: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
+	147, // 53: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
+	149, // 54: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
 	34,  // 55: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
 	33,  // 56: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
-	138, // 57: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
+	149, // 57: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
 	12,  // 58: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
 	43,  // 59: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
 	43,  // 60: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
@@ -9867,191 +10662,217 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	50,  // 63: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
 	50,  // 64: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
 	50,  // 65: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
-	136, // 66: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
-	137, // 67: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
-	136, // 68: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
-	137, // 69: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
+	147, // 66: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
+	148, // 67: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
+	147, // 68: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
+	148, // 69: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
 	33,  // 70: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 71: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
 	55,  // 72: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	137, // 73: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
-	137, // 74: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	148, // 73: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
+	148, // 74: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
 	12,  // 75: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
 	69,  // 76: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	136, // 77: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	136, // 78: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	136, // 79: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	137, // 80: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	137, // 81: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	137, // 82: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	137, // 83: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	137, // 84: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	137, // 85: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	147, // 77: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	147, // 78: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	147, // 79: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	148, // 80: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	148, // 81: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	148, // 82: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	148, // 83: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	148, // 84: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	148, // 85: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
 	70,  // 86: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	137, // 87: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	137, // 88: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	148, // 87: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	148, // 88: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
 	71,  // 89: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	136, // 90: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	137, // 91: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	147, // 90: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	148, // 91: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
 	12,  // 92: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
 	79,  // 93: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	136, // 94: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	147, // 94: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
 	33,  // 95: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
 	86,  // 96: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
 	12,  // 97: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
 	86,  // 98: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
 	33,  // 99: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	136, // 100: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	138, // 101: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	132, // 102: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
+	147, // 100: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	149, // 101: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	143, // 102: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
 	92,  // 103: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
-	137, // 104: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	148, // 104: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
 	97,  // 105: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	136, // 106: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	136, // 107: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	136, // 108: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	147, // 106: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	147, // 107: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	147, // 108: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
 	12,  // 109: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
 	97,  // 110: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	137, // 111: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	136, // 112: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	148, // 111: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	147, // 112: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
 	33,  // 113: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 114: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
 	104, // 115: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	139, // 116: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	150, // 116: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
 	115, // 117: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	136, // 118: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	137, // 119: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
-	133, // 120: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
-	134, // 121: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
-	33,  // 122: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 123: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
-	122, // 124: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
-	140, // 125: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
-	12,  // 126: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
-	141, // 127: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
-	0,   // 128: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 129: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 130: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 131: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 132: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 133: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 134: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	30,  // 135: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	117, // 136: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	35,  // 137: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
-	38,  // 138: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
-	39,  // 139: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
-	41,  // 140: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
-	44,  // 141: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
-	46,  // 142: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
-	47,  // 143: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
-	51,  // 144: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
-	53,  // 145: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	56,  // 146: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
-	58,  // 147: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
-	59,  // 148: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
-	61,  // 149: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	63,  // 150: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	64,  // 151: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	65,  // 152: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	66,  // 153: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	68,  // 154: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	72,  // 155: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	74,  // 156: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
-	75,  // 157: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	76,  // 158: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	77,  // 159: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	80,  // 160: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
-	82,  // 161: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
-	84,  // 162: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	87,  // 163: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
-	89,  // 164: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	90,  // 165: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
-	93,  // 166: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
-	95,  // 167: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	98,  // 168: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	100, // 169: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	102, // 170: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	105, // 171: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	107, // 172: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	119, // 173: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
-	121, // 174: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
-	123, // 175: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
-	125, // 176: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
-	127, // 177: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
-	129, // 178: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
-	142, // 179: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
-	109, // 180: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	143, // 181: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	111, // 182: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	113, // 183: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	116, // 184: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	144, // 185: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
-	145, // 186: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
-	1,   // 187: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 188: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 189: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 190: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 191: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 192: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 193: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	31,  // 194: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	118, // 195: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	36,  // 196: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	34,  // 197: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	40,  // 198: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	42,  // 199: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	45,  // 200: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	43,  // 201: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	48,  // 202: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	52,  // 203: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	54,  // 204: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	57,  // 205: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	55,  // 206: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	60,  // 207: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	62,  // 208: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	69,  // 209: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	69,  // 210: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	69,  // 211: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	67,  // 212: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	69,  // 213: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	73,  // 214: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	79,  // 215: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	79,  // 216: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	79,  // 217: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	78,  // 218: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	81,  // 219: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	83,  // 220: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	85,  // 221: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	88,  // 222: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	69,  // 223: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	91,  // 224: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	94,  // 225: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	96,  // 226: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	99,  // 227: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	101, // 228: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	103, // 229: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	106, // 230: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	108, // 231: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	120, // 232: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	122, // 233: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	124, // 234: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	126, // 235: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	128, // 236: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	130, // 237: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	146, // 238: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	110, // 239: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	147, // 240: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	112, // 241: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	114, // 242: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	114, // 243: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	148, // 244: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
-	149, // 245: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
-	187, // [187:246] is the sub-list for method output_type
-	128, // [128:187] is the sub-list for method input_type
-	128, // [128:128] is the sub-list for extension type_name
-	128, // [128:128] is the sub-list for extension extendee
-	0,   // [0:128] is the sub-list for field type_name
+	147, // 118: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	148, // 119: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	148, // 120: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
+	123, // 121: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
+	147, // 122: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
+	33,  // 123: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 124: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
+	123, // 125: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
+	147, // 126: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
+	147, // 127: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
+	33,  // 128: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
+	127, // 129: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
+	144, // 130: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	145, // 131: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	33,  // 132: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 133: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
+	133, // 134: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
+	151, // 135: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	12,  // 136: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
+	152, // 137: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	0,   // 138: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 139: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 140: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 141: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 142: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 143: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 144: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	30,  // 145: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	117, // 146: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	35,  // 147: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
+	38,  // 148: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
+	39,  // 149: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
+	41,  // 150: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
+	44,  // 151: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
+	46,  // 152: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
+	47,  // 153: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
+	51,  // 154: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
+	53,  // 155: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	56,  // 156: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
+	58,  // 157: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
+	59,  // 158: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
+	61,  // 159: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	63,  // 160: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	64,  // 161: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	65,  // 162: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	66,  // 163: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	68,  // 164: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	72,  // 165: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	74,  // 166: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
+	75,  // 167: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	76,  // 168: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	77,  // 169: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	80,  // 170: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
+	82,  // 171: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
+	84,  // 172: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	87,  // 173: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
+	89,  // 174: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	90,  // 175: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
+	93,  // 176: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
+	95,  // 177: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	98,  // 178: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	100, // 179: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	102, // 180: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	105, // 181: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	107, // 182: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	119, // 183: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	153, // 184: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
+	154, // 185: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
+	121, // 186: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
+	124, // 187: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
+	100, // 188: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
+	126, // 189: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
+	128, // 190: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
+	130, // 191: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
+	132, // 192: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	134, // 193: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	136, // 194: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	138, // 195: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	140, // 196: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	155, // 197: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	109, // 198: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	156, // 199: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	111, // 200: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	113, // 201: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	116, // 202: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	157, // 203: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	158, // 204: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 205: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 206: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 207: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 208: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 209: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 210: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 211: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	31,  // 212: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	118, // 213: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	36,  // 214: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
+	34,  // 215: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
+	40,  // 216: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
+	42,  // 217: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
+	45,  // 218: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
+	43,  // 219: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
+	48,  // 220: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
+	52,  // 221: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
+	54,  // 222: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	57,  // 223: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
+	55,  // 224: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
+	60,  // 225: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
+	62,  // 226: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	69,  // 227: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	69,  // 228: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	69,  // 229: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	67,  // 230: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	69,  // 231: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	73,  // 232: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	79,  // 233: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
+	79,  // 234: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	79,  // 235: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	78,  // 236: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	81,  // 237: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
+	83,  // 238: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
+	85,  // 239: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	88,  // 240: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
+	69,  // 241: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	91,  // 242: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
+	94,  // 243: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
+	96,  // 244: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	99,  // 245: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	101, // 246: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	103, // 247: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	106, // 248: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	108, // 249: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	120, // 250: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	159, // 251: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
+	160, // 252: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
+	122, // 253: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
+	125, // 254: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
+	101, // 255: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
+	127, // 256: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
+	129, // 257: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
+	131, // 258: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
+	133, // 259: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	135, // 260: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	137, // 261: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	139, // 262: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	141, // 263: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	161, // 264: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	110, // 265: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	162, // 266: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	112, // 267: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	114, // 268: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	114, // 269: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	163, // 270: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	164, // 271: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	205, // [205:272] is the sub-list for method output_type
+	138, // [138:205] is the sub-list for method input_type
+	138, // [138:138] is the sub-list for extension type_name
+	138, // [138:138] is the sub-list for extension extendee
+	0,   // [0:138] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }
@@ -10062,6 +10883,7 @@ func file_federator_v1_operator_proto_init() {
 	file_federator_v1_catalog_proto_init()
 	file_federator_v1_federation_proto_init()
 	file_federator_v1_rotation_proto_init()
+	file_federator_v1_workload_proto_init()
 	file_federator_v1_xds_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -10069,7 +10891,7 @@ func file_federator_v1_operator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_operator_proto_rawDesc), len(file_federator_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   135,
+			NumMessages:   146,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,65 +19,73 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Operator_Version_FullMethodName          = "/federator.v1.Operator/Version"
-	Operator_Status_FullMethodName           = "/federator.v1.Operator/Status"
-	Operator_Check_FullMethodName            = "/federator.v1.Operator/Check"
-	Operator_Members_FullMethodName          = "/federator.v1.Operator/Members"
-	Operator_Services_FullMethodName         = "/federator.v1.Operator/Services"
-	Operator_Endpoints_FullMethodName        = "/federator.v1.Operator/Endpoints"
-	Operator_Resolve_FullMethodName          = "/federator.v1.Operator/Resolve"
-	Operator_ListAudit_FullMethodName        = "/federator.v1.Operator/ListAudit"
-	Operator_GetTrust_FullMethodName         = "/federator.v1.Operator/GetTrust"
-	Operator_ListPolicies_FullMethodName     = "/federator.v1.Operator/ListPolicies"
-	Operator_GetPolicy_FullMethodName        = "/federator.v1.Operator/GetPolicy"
-	Operator_ApplyPolicy_FullMethodName      = "/federator.v1.Operator/ApplyPolicy"
-	Operator_DeletePolicy_FullMethodName     = "/federator.v1.Operator/DeletePolicy"
-	Operator_ListExportRules_FullMethodName  = "/federator.v1.Operator/ListExportRules"
-	Operator_GetExportRule_FullMethodName    = "/federator.v1.Operator/GetExportRule"
-	Operator_ApplyExportRules_FullMethodName = "/federator.v1.Operator/ApplyExportRules"
-	Operator_DeleteExportRule_FullMethodName = "/federator.v1.Operator/DeleteExportRule"
-	Operator_CheckExport_FullMethodName      = "/federator.v1.Operator/CheckExport"
-	Operator_ListEvacuations_FullMethodName  = "/federator.v1.Operator/ListEvacuations"
-	Operator_Evacuate_FullMethodName         = "/federator.v1.Operator/Evacuate"
-	Operator_StopEvacuation_FullMethodName   = "/federator.v1.Operator/StopEvacuation"
-	Operator_PlanDrill_FullMethodName        = "/federator.v1.Operator/PlanDrill"
-	Operator_StartDrill_FullMethodName       = "/federator.v1.Operator/StartDrill"
-	Operator_StopDrill_FullMethodName        = "/federator.v1.Operator/StopDrill"
-	Operator_ExtendDrill_FullMethodName      = "/federator.v1.Operator/ExtendDrill"
-	Operator_ListDrills_FullMethodName       = "/federator.v1.Operator/ListDrills"
-	Operator_GetDrill_FullMethodName         = "/federator.v1.Operator/GetDrill"
-	Operator_ReportDrill_FullMethodName      = "/federator.v1.Operator/ReportDrill"
-	Operator_CreateGate_FullMethodName       = "/federator.v1.Operator/CreateGate"
-	Operator_OpenGate_FullMethodName         = "/federator.v1.Operator/OpenGate"
-	Operator_CloseGate_FullMethodName        = "/federator.v1.Operator/CloseGate"
-	Operator_ListGates_FullMethodName        = "/federator.v1.Operator/ListGates"
-	Operator_DeleteGate_FullMethodName       = "/federator.v1.Operator/DeleteGate"
-	Operator_ApplySchedule_FullMethodName    = "/federator.v1.Operator/ApplySchedule"
-	Operator_ListSchedules_FullMethodName    = "/federator.v1.Operator/ListSchedules"
-	Operator_DeleteSchedule_FullMethodName   = "/federator.v1.Operator/DeleteSchedule"
-	Operator_RunSchedule_FullMethodName      = "/federator.v1.Operator/RunSchedule"
-	Operator_ApplyServices_FullMethodName    = "/federator.v1.Operator/ApplyServices"
-	Operator_DeleteService_FullMethodName    = "/federator.v1.Operator/DeleteService"
-	Operator_CreateToken_FullMethodName      = "/federator.v1.Operator/CreateToken"
-	Operator_ListTokens_FullMethodName       = "/federator.v1.Operator/ListTokens"
-	Operator_RevokeToken_FullMethodName      = "/federator.v1.Operator/RevokeToken"
-	Operator_CreateOperator_FullMethodName   = "/federator.v1.Operator/CreateOperator"
-	Operator_ListOperators_FullMethodName    = "/federator.v1.Operator/ListOperators"
-	Operator_DeleteOperator_FullMethodName   = "/federator.v1.Operator/DeleteOperator"
-	Operator_SignSVID_FullMethodName         = "/federator.v1.Operator/SignSVID"
-	Operator_RequireMTLS_FullMethodName      = "/federator.v1.Operator/RequireMTLS"
-	Operator_ListMTLS_FullMethodName         = "/federator.v1.Operator/ListMTLS"
-	Operator_DeleteMTLS_FullMethodName       = "/federator.v1.Operator/DeleteMTLS"
-	Operator_ListXDSServers_FullMethodName   = "/federator.v1.Operator/ListXDSServers"
-	Operator_ListXDSClients_FullMethodName   = "/federator.v1.Operator/ListXDSClients"
-	Operator_GetXDSConfig_FullMethodName     = "/federator.v1.Operator/GetXDSConfig"
-	Operator_Leave_FullMethodName            = "/federator.v1.Operator/Leave"
-	Operator_RemoveRegion_FullMethodName     = "/federator.v1.Operator/RemoveRegion"
-	Operator_Backup_FullMethodName           = "/federator.v1.Operator/Backup"
-	Operator_KeyringStatus_FullMethodName    = "/federator.v1.Operator/KeyringStatus"
-	Operator_RotateKeyring_FullMethodName    = "/federator.v1.Operator/RotateKeyring"
-	Operator_CAStatus_FullMethodName         = "/federator.v1.Operator/CAStatus"
-	Operator_ChangeCA_FullMethodName         = "/federator.v1.Operator/ChangeCA"
+	Operator_Version_FullMethodName            = "/federator.v1.Operator/Version"
+	Operator_Status_FullMethodName             = "/federator.v1.Operator/Status"
+	Operator_Check_FullMethodName              = "/federator.v1.Operator/Check"
+	Operator_Members_FullMethodName            = "/federator.v1.Operator/Members"
+	Operator_Services_FullMethodName           = "/federator.v1.Operator/Services"
+	Operator_Endpoints_FullMethodName          = "/federator.v1.Operator/Endpoints"
+	Operator_Resolve_FullMethodName            = "/federator.v1.Operator/Resolve"
+	Operator_ListAudit_FullMethodName          = "/federator.v1.Operator/ListAudit"
+	Operator_GetTrust_FullMethodName           = "/federator.v1.Operator/GetTrust"
+	Operator_ListPolicies_FullMethodName       = "/federator.v1.Operator/ListPolicies"
+	Operator_GetPolicy_FullMethodName          = "/federator.v1.Operator/GetPolicy"
+	Operator_ApplyPolicy_FullMethodName        = "/federator.v1.Operator/ApplyPolicy"
+	Operator_DeletePolicy_FullMethodName       = "/federator.v1.Operator/DeletePolicy"
+	Operator_ListExportRules_FullMethodName    = "/federator.v1.Operator/ListExportRules"
+	Operator_GetExportRule_FullMethodName      = "/federator.v1.Operator/GetExportRule"
+	Operator_ApplyExportRules_FullMethodName   = "/federator.v1.Operator/ApplyExportRules"
+	Operator_DeleteExportRule_FullMethodName   = "/federator.v1.Operator/DeleteExportRule"
+	Operator_CheckExport_FullMethodName        = "/federator.v1.Operator/CheckExport"
+	Operator_ListEvacuations_FullMethodName    = "/federator.v1.Operator/ListEvacuations"
+	Operator_Evacuate_FullMethodName           = "/federator.v1.Operator/Evacuate"
+	Operator_StopEvacuation_FullMethodName     = "/federator.v1.Operator/StopEvacuation"
+	Operator_PlanDrill_FullMethodName          = "/federator.v1.Operator/PlanDrill"
+	Operator_StartDrill_FullMethodName         = "/federator.v1.Operator/StartDrill"
+	Operator_StopDrill_FullMethodName          = "/federator.v1.Operator/StopDrill"
+	Operator_ExtendDrill_FullMethodName        = "/federator.v1.Operator/ExtendDrill"
+	Operator_ListDrills_FullMethodName         = "/federator.v1.Operator/ListDrills"
+	Operator_GetDrill_FullMethodName           = "/federator.v1.Operator/GetDrill"
+	Operator_ReportDrill_FullMethodName        = "/federator.v1.Operator/ReportDrill"
+	Operator_CreateGate_FullMethodName         = "/federator.v1.Operator/CreateGate"
+	Operator_OpenGate_FullMethodName           = "/federator.v1.Operator/OpenGate"
+	Operator_CloseGate_FullMethodName          = "/federator.v1.Operator/CloseGate"
+	Operator_ListGates_FullMethodName          = "/federator.v1.Operator/ListGates"
+	Operator_DeleteGate_FullMethodName         = "/federator.v1.Operator/DeleteGate"
+	Operator_ApplySchedule_FullMethodName      = "/federator.v1.Operator/ApplySchedule"
+	Operator_ListSchedules_FullMethodName      = "/federator.v1.Operator/ListSchedules"
+	Operator_DeleteSchedule_FullMethodName     = "/federator.v1.Operator/DeleteSchedule"
+	Operator_RunSchedule_FullMethodName        = "/federator.v1.Operator/RunSchedule"
+	Operator_ApplyServices_FullMethodName      = "/federator.v1.Operator/ApplyServices"
+	Operator_DeleteService_FullMethodName      = "/federator.v1.Operator/DeleteService"
+	Operator_CreateToken_FullMethodName        = "/federator.v1.Operator/CreateToken"
+	Operator_ListTokens_FullMethodName         = "/federator.v1.Operator/ListTokens"
+	Operator_RevokeToken_FullMethodName        = "/federator.v1.Operator/RevokeToken"
+	Operator_CreateOperator_FullMethodName     = "/federator.v1.Operator/CreateOperator"
+	Operator_ListOperators_FullMethodName      = "/federator.v1.Operator/ListOperators"
+	Operator_DeleteOperator_FullMethodName     = "/federator.v1.Operator/DeleteOperator"
+	Operator_SignSVID_FullMethodName           = "/federator.v1.Operator/SignSVID"
+	Operator_IssueJWT_FullMethodName           = "/federator.v1.Operator/IssueJWT"
+	Operator_GetBundles_FullMethodName         = "/federator.v1.Operator/GetBundles"
+	Operator_CreateMachineToken_FullMethodName = "/federator.v1.Operator/CreateMachineToken"
+	Operator_ListMachineTokens_FullMethodName  = "/federator.v1.Operator/ListMachineTokens"
+	Operator_RevokeMachineToken_FullMethodName = "/federator.v1.Operator/RevokeMachineToken"
+	Operator_PutTrustDomain_FullMethodName     = "/federator.v1.Operator/PutTrustDomain"
+	Operator_ListTrustDomains_FullMethodName   = "/federator.v1.Operator/ListTrustDomains"
+	Operator_DeleteTrustDomain_FullMethodName  = "/federator.v1.Operator/DeleteTrustDomain"
+	Operator_RequireMTLS_FullMethodName        = "/federator.v1.Operator/RequireMTLS"
+	Operator_ListMTLS_FullMethodName           = "/federator.v1.Operator/ListMTLS"
+	Operator_DeleteMTLS_FullMethodName         = "/federator.v1.Operator/DeleteMTLS"
+	Operator_ListXDSServers_FullMethodName     = "/federator.v1.Operator/ListXDSServers"
+	Operator_ListXDSClients_FullMethodName     = "/federator.v1.Operator/ListXDSClients"
+	Operator_GetXDSConfig_FullMethodName       = "/federator.v1.Operator/GetXDSConfig"
+	Operator_Leave_FullMethodName              = "/federator.v1.Operator/Leave"
+	Operator_RemoveRegion_FullMethodName       = "/federator.v1.Operator/RemoveRegion"
+	Operator_Backup_FullMethodName             = "/federator.v1.Operator/Backup"
+	Operator_KeyringStatus_FullMethodName      = "/federator.v1.Operator/KeyringStatus"
+	Operator_RotateKeyring_FullMethodName      = "/federator.v1.Operator/RotateKeyring"
+	Operator_CAStatus_FullMethodName           = "/federator.v1.Operator/CAStatus"
+	Operator_ChangeCA_FullMethodName           = "/federator.v1.Operator/ChangeCA"
 )
 
 // OperatorClient is the client API for Operator service.
@@ -149,6 +157,17 @@ type OperatorClient interface {
 	DeleteOperator(ctx context.Context, in *DeleteOperatorRequest, opts ...grpc.CallOption) (*DeleteOperatorResponse, error)
 	// SignSVID certifies the key of a workload on the word of the caller.
 	SignSVID(ctx context.Context, in *SignSVIDRequest, opts ...grpc.CallOption) (*SignSVIDResponse, error)
+	// IssueJWT and GetBundles are FetchJWT and FetchBundles of service Enrollment.
+	IssueJWT(ctx context.Context, in *IssueJWTRequest, opts ...grpc.CallOption) (*IssueJWTResponse, error)
+	GetBundles(ctx context.Context, in *GetBundlesRequest, opts ...grpc.CallOption) (*GetBundlesResponse, error)
+	// CreateMachineToken lets one machine have the certificates of one workload, until it is revoked.
+	CreateMachineToken(ctx context.Context, in *CreateMachineTokenRequest, opts ...grpc.CallOption) (*CreateMachineTokenResponse, error)
+	ListMachineTokens(ctx context.Context, in *ListMachineTokensRequest, opts ...grpc.CallOption) (*ListMachineTokensResponse, error)
+	RevokeMachineToken(ctx context.Context, in *RevokeTokenRequest, opts ...grpc.CallOption) (*RevokeTokenResponse, error)
+	// PutTrustDomain federates with a foreign trust domain, in place of what was said of it before.
+	PutTrustDomain(ctx context.Context, in *PutTrustDomainRequest, opts ...grpc.CallOption) (*TrustDomainInfo, error)
+	ListTrustDomains(ctx context.Context, in *ListTrustDomainsRequest, opts ...grpc.CallOption) (*ListTrustDomainsResponse, error)
+	DeleteTrustDomain(ctx context.Context, in *DeleteTrustDomainRequest, opts ...grpc.CallOption) (*DeleteTrustDomainResponse, error)
 	// RequireMTLS writes the mTLS policy of a service, in place of the one before.
 	RequireMTLS(ctx context.Context, in *RequireMTLSRequest, opts ...grpc.CallOption) (*MTLSInfo, error)
 	ListMTLS(ctx context.Context, in *ListMTLSRequest, opts ...grpc.CallOption) (*ListMTLSResponse, error)
@@ -640,6 +659,86 @@ func (c *operatorClient) SignSVID(ctx context.Context, in *SignSVIDRequest, opts
 	return out, nil
 }
 
+func (c *operatorClient) IssueJWT(ctx context.Context, in *IssueJWTRequest, opts ...grpc.CallOption) (*IssueJWTResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(IssueJWTResponse)
+	err := c.cc.Invoke(ctx, Operator_IssueJWT_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) GetBundles(ctx context.Context, in *GetBundlesRequest, opts ...grpc.CallOption) (*GetBundlesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetBundlesResponse)
+	err := c.cc.Invoke(ctx, Operator_GetBundles_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) CreateMachineToken(ctx context.Context, in *CreateMachineTokenRequest, opts ...grpc.CallOption) (*CreateMachineTokenResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateMachineTokenResponse)
+	err := c.cc.Invoke(ctx, Operator_CreateMachineToken_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) ListMachineTokens(ctx context.Context, in *ListMachineTokensRequest, opts ...grpc.CallOption) (*ListMachineTokensResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListMachineTokensResponse)
+	err := c.cc.Invoke(ctx, Operator_ListMachineTokens_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) RevokeMachineToken(ctx context.Context, in *RevokeTokenRequest, opts ...grpc.CallOption) (*RevokeTokenResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RevokeTokenResponse)
+	err := c.cc.Invoke(ctx, Operator_RevokeMachineToken_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) PutTrustDomain(ctx context.Context, in *PutTrustDomainRequest, opts ...grpc.CallOption) (*TrustDomainInfo, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TrustDomainInfo)
+	err := c.cc.Invoke(ctx, Operator_PutTrustDomain_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) ListTrustDomains(ctx context.Context, in *ListTrustDomainsRequest, opts ...grpc.CallOption) (*ListTrustDomainsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListTrustDomainsResponse)
+	err := c.cc.Invoke(ctx, Operator_ListTrustDomains_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) DeleteTrustDomain(ctx context.Context, in *DeleteTrustDomainRequest, opts ...grpc.CallOption) (*DeleteTrustDomainResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteTrustDomainResponse)
+	err := c.cc.Invoke(ctx, Operator_DeleteTrustDomain_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) RequireMTLS(ctx context.Context, in *RequireMTLSRequest, opts ...grpc.CallOption) (*MTLSInfo, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(MTLSInfo)
@@ -848,6 +947,17 @@ type OperatorServer interface {
 	DeleteOperator(context.Context, *DeleteOperatorRequest) (*DeleteOperatorResponse, error)
 	// SignSVID certifies the key of a workload on the word of the caller.
 	SignSVID(context.Context, *SignSVIDRequest) (*SignSVIDResponse, error)
+	// IssueJWT and GetBundles are FetchJWT and FetchBundles of service Enrollment.
+	IssueJWT(context.Context, *IssueJWTRequest) (*IssueJWTResponse, error)
+	GetBundles(context.Context, *GetBundlesRequest) (*GetBundlesResponse, error)
+	// CreateMachineToken lets one machine have the certificates of one workload, until it is revoked.
+	CreateMachineToken(context.Context, *CreateMachineTokenRequest) (*CreateMachineTokenResponse, error)
+	ListMachineTokens(context.Context, *ListMachineTokensRequest) (*ListMachineTokensResponse, error)
+	RevokeMachineToken(context.Context, *RevokeTokenRequest) (*RevokeTokenResponse, error)
+	// PutTrustDomain federates with a foreign trust domain, in place of what was said of it before.
+	PutTrustDomain(context.Context, *PutTrustDomainRequest) (*TrustDomainInfo, error)
+	ListTrustDomains(context.Context, *ListTrustDomainsRequest) (*ListTrustDomainsResponse, error)
+	DeleteTrustDomain(context.Context, *DeleteTrustDomainRequest) (*DeleteTrustDomainResponse, error)
 	// RequireMTLS writes the mTLS policy of a service, in place of the one before.
 	RequireMTLS(context.Context, *RequireMTLSRequest) (*MTLSInfo, error)
 	ListMTLS(context.Context, *ListMTLSRequest) (*ListMTLSResponse, error)
@@ -1016,6 +1126,30 @@ func (UnimplementedOperatorServer) DeleteOperator(context.Context, *DeleteOperat
 }
 func (UnimplementedOperatorServer) SignSVID(context.Context, *SignSVIDRequest) (*SignSVIDResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SignSVID not implemented")
+}
+func (UnimplementedOperatorServer) IssueJWT(context.Context, *IssueJWTRequest) (*IssueJWTResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method IssueJWT not implemented")
+}
+func (UnimplementedOperatorServer) GetBundles(context.Context, *GetBundlesRequest) (*GetBundlesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetBundles not implemented")
+}
+func (UnimplementedOperatorServer) CreateMachineToken(context.Context, *CreateMachineTokenRequest) (*CreateMachineTokenResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateMachineToken not implemented")
+}
+func (UnimplementedOperatorServer) ListMachineTokens(context.Context, *ListMachineTokensRequest) (*ListMachineTokensResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListMachineTokens not implemented")
+}
+func (UnimplementedOperatorServer) RevokeMachineToken(context.Context, *RevokeTokenRequest) (*RevokeTokenResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RevokeMachineToken not implemented")
+}
+func (UnimplementedOperatorServer) PutTrustDomain(context.Context, *PutTrustDomainRequest) (*TrustDomainInfo, error) {
+	return nil, status.Error(codes.Unimplemented, "method PutTrustDomain not implemented")
+}
+func (UnimplementedOperatorServer) ListTrustDomains(context.Context, *ListTrustDomainsRequest) (*ListTrustDomainsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListTrustDomains not implemented")
+}
+func (UnimplementedOperatorServer) DeleteTrustDomain(context.Context, *DeleteTrustDomainRequest) (*DeleteTrustDomainResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteTrustDomain not implemented")
 }
 func (UnimplementedOperatorServer) RequireMTLS(context.Context, *RequireMTLSRequest) (*MTLSInfo, error) {
 	return nil, status.Error(codes.Unimplemented, "method RequireMTLS not implemented")
@@ -1905,6 +2039,150 @@ func _Operator_SignSVID_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_IssueJWT_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(IssueJWTRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).IssueJWT(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_IssueJWT_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).IssueJWT(ctx, req.(*IssueJWTRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_GetBundles_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetBundlesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).GetBundles(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_GetBundles_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).GetBundles(ctx, req.(*GetBundlesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_CreateMachineToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateMachineTokenRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).CreateMachineToken(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_CreateMachineToken_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).CreateMachineToken(ctx, req.(*CreateMachineTokenRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_ListMachineTokens_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListMachineTokensRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ListMachineTokens(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ListMachineTokens_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ListMachineTokens(ctx, req.(*ListMachineTokensRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_RevokeMachineToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RevokeTokenRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).RevokeMachineToken(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_RevokeMachineToken_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).RevokeMachineToken(ctx, req.(*RevokeTokenRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_PutTrustDomain_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PutTrustDomainRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).PutTrustDomain(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_PutTrustDomain_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).PutTrustDomain(ctx, req.(*PutTrustDomainRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_ListTrustDomains_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListTrustDomainsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ListTrustDomains(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ListTrustDomains_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ListTrustDomains(ctx, req.(*ListTrustDomainsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_DeleteTrustDomain_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteTrustDomainRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).DeleteTrustDomain(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_DeleteTrustDomain_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).DeleteTrustDomain(ctx, req.(*DeleteTrustDomainRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_RequireMTLS_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RequireMTLSRequest)
 	if err := dec(in); err != nil {
@@ -2322,6 +2600,38 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SignSVID",
 			Handler:    _Operator_SignSVID_Handler,
+		},
+		{
+			MethodName: "IssueJWT",
+			Handler:    _Operator_IssueJWT_Handler,
+		},
+		{
+			MethodName: "GetBundles",
+			Handler:    _Operator_GetBundles_Handler,
+		},
+		{
+			MethodName: "CreateMachineToken",
+			Handler:    _Operator_CreateMachineToken_Handler,
+		},
+		{
+			MethodName: "ListMachineTokens",
+			Handler:    _Operator_ListMachineTokens_Handler,
+		},
+		{
+			MethodName: "RevokeMachineToken",
+			Handler:    _Operator_RevokeMachineToken_Handler,
+		},
+		{
+			MethodName: "PutTrustDomain",
+			Handler:    _Operator_PutTrustDomain_Handler,
+		},
+		{
+			MethodName: "ListTrustDomains",
+			Handler:    _Operator_ListTrustDomains_Handler,
+		},
+		{
+			MethodName: "DeleteTrustDomain",
+			Handler:    _Operator_DeleteTrustDomain_Handler,
 		},
 		{
 			MethodName: "RequireMTLS",

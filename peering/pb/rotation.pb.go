@@ -416,14 +416,14 @@ func (x *RotationProgress) GetAffected() []*RotationWait {
 // RotationWait is somebody whom a rotation waits for.
 type RotationWait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// root, spare, intermediate, leaf or gossip; for an intermediate also whose it is.
+	// root, spare, intermediate, leaf, jwt or gossip; for an intermediate or jwt also whose it is.
 	Level string `protobuf:"bytes,1,opt,name=level,proto3" json:"level,omitempty"`
 	Of    string `protobuf:"bytes,2,opt,name=of,proto3" json:"of,omitempty"`
 	// The region that is waited for, and who there; either may be empty.
 	Region string `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
 	Who    string `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
-	// silent, outdated, behind, files, old-client, paused, window or crowded; of those that a
-	// taint has hit, tainted or old-pin.
+	// silent, outdated, behind, files, old-client, caches, unsigned, paused, window or crowded; of
+	// those that a taint has hit, tainted or old-pin.
 	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	// When the wait ends by itself, if it does.
 	Until *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
@@ -680,7 +680,7 @@ type CAStatusResponse struct {
 	// Those in force, whether they were set or follow from others.
 	Settings *CASettings `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
 	Paused   bool        `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
-	// Roots, spare roots, the regions' CAs, and this replica's own certificate.
+	// Roots, spare roots, the regions' CAs and JWT keys, and this replica's own certificate.
 	Keys          []*CAKey          `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
 	Progress      *RotationProgress `protobuf:"bytes,6,opt,name=progress,proto3" json:"progress,omitempty"`
 	Notes         []string          `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
@@ -770,7 +770,7 @@ func (x *CAStatusResponse) GetNotes() []string {
 // CAKey is one key and its certificate.
 type CAKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// root, spare, intermediate or leaf.
+	// root, spare, intermediate, leaf or jwt.
 	Level string `protobuf:"bytes,1,opt,name=level,proto3" json:"level,omitempty"`
 	// The region, or REGION/REPLICA; empty for roots.
 	Of string `protobuf:"bytes,2,opt,name=of,proto3" json:"of,omitempty"`
@@ -782,9 +782,12 @@ type CAKey struct {
 	Since    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	NotAfter *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=not_after,json=notAfter,proto3" json:"not_after,omitempty"`
 	// When the replacement of an active key begins by itself; unset while one is under way.
-	ReplaceAt     *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=replace_at,json=replaceAt,proto3" json:"replace_at,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ReplaceAt *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=replace_at,json=replaceAt,proto3" json:"replace_at,omitempty"`
+	// The other CA that has certified this root, and until when.
+	Upstream         string                 `protobuf:"bytes,9,opt,name=upstream,proto3" json:"upstream,omitempty"`
+	UpstreamNotAfter *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=upstream_not_after,json=upstreamNotAfter,proto3" json:"upstream_not_after,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CAKey) Reset() {
@@ -873,6 +876,20 @@ func (x *CAKey) GetReplaceAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *CAKey) GetUpstream() string {
+	if x != nil {
+		return x.Upstream
+	}
+	return ""
+}
+
+func (x *CAKey) GetUpstreamNotAfter() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UpstreamNotAfter
+	}
+	return nil
+}
+
 // CASettings are the lifetimes. In a change, one that is left out stays, and zero unsets one.
 type CASettings struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -884,7 +901,11 @@ type CASettings struct {
 	Workload *durationpb.Duration `protobuf:"bytes,5,opt,name=workload,proto3" json:"workload,omitempty"`
 	// When scheduled rotations rest: "[DAY,DAY ]15:04-15:04" in UTC, or two times of RFC 3339
 	// with a slash between them. In a change, "none" takes all away.
-	Blocked       []string `protobuf:"bytes,6,rep,name=blocked,proto3" json:"blocked,omitempty"`
+	Blocked []string `protobuf:"bytes,6,rep,name=blocked,proto3" json:"blocked,omitempty"`
+	// How often those who hold the bundle should fetch it again.
+	Refresh *durationpb.Duration `protobuf:"bytes,7,opt,name=refresh,proto3" json:"refresh,omitempty"`
+	// The iss of JWT SVIDs, an https URL. In a change, "none" unsets it.
+	Issuer        string `protobuf:"bytes,8,opt,name=issuer,proto3" json:"issuer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -961,12 +982,26 @@ func (x *CASettings) GetBlocked() []string {
 	return nil
 }
 
+func (x *CASettings) GetRefresh() *durationpb.Duration {
+	if x != nil {
+		return x.Refresh
+	}
+	return nil
+}
+
+func (x *CASettings) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
 // ChangeCARequest is what an operator wants of the rotations.
 type ChangeCARequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// rotate, taint, takeover, set, pause or resume.
+	// rotate, taint, takeover, set, pause, resume, csr, import or detach.
 	Action string `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
-	// root or intermediate; to rotate also leaf or gossip.
+	// root or intermediate; to rotate also leaf, jwt or gossip.
 	Level string `protobuf:"bytes,2,opt,name=level,proto3" json:"level,omitempty"`
 	// Whose intermediate or leaves; to rotate, empty means every region's.
 	Region string `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
@@ -980,7 +1015,9 @@ type ChangeCARequest struct {
 	// Only say what would happen.
 	DryRun bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// What the recovery key has opened of sealed_spare. The recovery key itself is never sent.
-	SpareKey      []byte `protobuf:"bytes,9,opt,name=spare_key,json=spareKey,proto3" json:"spare_key,omitempty"`
+	SpareKey []byte `protobuf:"bytes,9,opt,name=spare_key,json=spareKey,proto3" json:"spare_key,omitempty"`
+	// To import: the certificate of the next root and its parents in DER, in any order.
+	Certificates  [][]byte `protobuf:"bytes,10,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1078,12 +1115,21 @@ func (x *ChangeCARequest) GetSpareKey() []byte {
 	return nil
 }
 
+func (x *ChangeCARequest) GetCertificates() [][]byte {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
 // ChangeCAResponse says what happens.
 type ChangeCAResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Plan  []string               `protobuf:"bytes,1,rep,name=plan,proto3" json:"plan,omitempty"`
 	// In a dry run of what needs the spare root: its key, sealed to the recovery key.
-	SealedSpare   []byte `protobuf:"bytes,2,opt,name=sealed_spare,json=sealedSpare,proto3" json:"sealed_spare,omitempty"`
+	SealedSpare []byte `protobuf:"bytes,2,opt,name=sealed_spare,json=sealedSpare,proto3" json:"sealed_spare,omitempty"`
+	// Of csr: the certificate request for the next root, in DER.
+	Request       []byte `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1128,6 +1174,13 @@ func (x *ChangeCAResponse) GetPlan() []string {
 func (x *ChangeCAResponse) GetSealedSpare() []byte {
 	if x != nil {
 		return x.SealedSpare
+	}
+	return nil
+}
+
+func (x *ChangeCAResponse) GetRequest() []byte {
+	if x != nil {
+		return x.Request
 	}
 	return nil
 }
@@ -1187,7 +1240,7 @@ const file_federator_v1_rotation_proto_rawDesc = "" +
 	"\x06paused\x18\x04 \x01(\bR\x06paused\x12'\n" +
 	"\x04keys\x18\x05 \x03(\v2\x13.federator.v1.CAKeyR\x04keys\x12:\n" +
 	"\bprogress\x18\x06 \x01(\v2\x1e.federator.v1.RotationProgressR\bprogress\x12\x14\n" +
-	"\x05notes\x18\a \x03(\tR\x05notes\"\x91\x02\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\"\xf7\x02\n" +
 	"\x05CAKey\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\tR\x05level\x12\x0e\n" +
 	"\x02of\x18\x02 \x01(\tR\x02of\x12\x0e\n" +
@@ -1197,7 +1250,10 @@ const file_federator_v1_rotation_proto_rawDesc = "" +
 	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x127\n" +
 	"\tnot_after\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\bnotAfter\x129\n" +
 	"\n" +
-	"replace_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\treplaceAt\"\xab\x02\n" +
+	"replace_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\treplaceAt\x12\x1a\n" +
+	"\bupstream\x18\t \x01(\tR\bupstream\x12H\n" +
+	"\x12upstream_not_after\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\x10upstreamNotAfter\"\xf8\x02\n" +
 	"\n" +
 	"CASettings\x12-\n" +
 	"\x04root\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x04root\x12=\n" +
@@ -1205,7 +1261,9 @@ const file_federator_v1_rotation_proto_rawDesc = "" +
 	"\x05every\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05every\x12-\n" +
 	"\x04leaf\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04leaf\x125\n" +
 	"\bworkload\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bworkload\x12\x18\n" +
-	"\ablocked\x18\x06 \x03(\tR\ablocked\"\xa5\x02\n" +
+	"\ablocked\x18\x06 \x03(\tR\ablocked\x123\n" +
+	"\arefresh\x18\a \x01(\v2\x19.google.protobuf.DurationR\arefresh\x12\x16\n" +
+	"\x06issuer\x18\b \x01(\tR\x06issuer\"\xc9\x02\n" +
 	"\x0fChangeCARequest\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x12\x16\n" +
@@ -1215,10 +1273,13 @@ const file_federator_v1_rotation_proto_rawDesc = "" +
 	"\x05force\x18\x06 \x01(\bR\x05force\x124\n" +
 	"\bsettings\x18\a \x01(\v2\x18.federator.v1.CASettingsR\bsettings\x12\x17\n" +
 	"\adry_run\x18\b \x01(\bR\x06dryRun\x12 \n" +
-	"\tspare_key\x18\t \x01(\fB\x03\x80\x01\x01R\bspareKey\"I\n" +
+	"\tspare_key\x18\t \x01(\fB\x03\x80\x01\x01R\bspareKey\x12\"\n" +
+	"\fcertificates\x18\n" +
+	" \x03(\fR\fcertificates\"c\n" +
 	"\x10ChangeCAResponse\x12\x12\n" +
 	"\x04plan\x18\x01 \x03(\tR\x04plan\x12!\n" +
-	"\fsealed_spare\x18\x02 \x01(\fR\vsealedSpareB.Z,github.com/federator/federator/peering/pb;pbb\x06proto3"
+	"\fsealed_spare\x18\x02 \x01(\fR\vsealedSpare\x12\x18\n" +
+	"\arequest\x18\x03 \x01(\fR\arequestB.Z,github.com/federator/federator/peering/pb;pbb\x06proto3"
 
 var (
 	file_federator_v1_rotation_proto_rawDescOnce sync.Once
@@ -1272,17 +1333,19 @@ var file_federator_v1_rotation_proto_depIdxs = []int32{
 	15, // 16: federator.v1.CAKey.since:type_name -> google.protobuf.Timestamp
 	15, // 17: federator.v1.CAKey.not_after:type_name -> google.protobuf.Timestamp
 	15, // 18: federator.v1.CAKey.replace_at:type_name -> google.protobuf.Timestamp
-	16, // 19: federator.v1.CASettings.root:type_name -> google.protobuf.Duration
-	16, // 20: federator.v1.CASettings.intermediate:type_name -> google.protobuf.Duration
-	16, // 21: federator.v1.CASettings.every:type_name -> google.protobuf.Duration
-	16, // 22: federator.v1.CASettings.leaf:type_name -> google.protobuf.Duration
-	16, // 23: federator.v1.CASettings.workload:type_name -> google.protobuf.Duration
-	12, // 24: federator.v1.ChangeCARequest.settings:type_name -> federator.v1.CASettings
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	15, // 19: federator.v1.CAKey.upstream_not_after:type_name -> google.protobuf.Timestamp
+	16, // 20: federator.v1.CASettings.root:type_name -> google.protobuf.Duration
+	16, // 21: federator.v1.CASettings.intermediate:type_name -> google.protobuf.Duration
+	16, // 22: federator.v1.CASettings.every:type_name -> google.protobuf.Duration
+	16, // 23: federator.v1.CASettings.leaf:type_name -> google.protobuf.Duration
+	16, // 24: federator.v1.CASettings.workload:type_name -> google.protobuf.Duration
+	16, // 25: federator.v1.CASettings.refresh:type_name -> google.protobuf.Duration
+	12, // 26: federator.v1.ChangeCARequest.settings:type_name -> federator.v1.CASettings
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_rotation_proto_init() }

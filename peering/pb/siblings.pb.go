@@ -887,7 +887,7 @@ var File_federator_v1_siblings_proto protoreflect.FileDescriptor
 
 const file_federator_v1_siblings_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfederator/v1/siblings.proto\x12\ffederator.v1\x1a\x1bfederator/v1/rotation.proto\x1a\x16federator/v1/xds.proto\x1a\x1fgoogle/protobuf/timestamp.proto\":\n" +
+	"\x1bfederator/v1/siblings.proto\x12\ffederator.v1\x1a\x1bfederator/v1/rotation.proto\x1a\x1bfederator/v1/workload.proto\x1a\x16federator/v1/xds.proto\x1a\x1fgoogle/protobuf/timestamp.proto\":\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\"\xd0\x01\n" +
@@ -947,13 +947,14 @@ const file_federator_v1_siblings_proto_rawDesc = "" +
 	"\x0eSamplesRequest\x12\x14\n" +
 	"\x05drill\x18\x01 \x01(\tR\x05drill\"+\n" +
 	"\x0fSamplesResponse\x12\x18\n" +
-	"\asamples\x18\x01 \x01(\fR\asamples2\xeb\x05\n" +
+	"\asamples\x18\x01 \x01(\fR\asamples2\xb5\x06\n" +
 	"\bSiblings\x12F\n" +
 	"\aPropose\x12\x1c.federator.v1.ProposeRequest\x1a\x1d.federator.v1.ProposeResponse\x12L\n" +
 	"\tReadIndex\x12\x1e.federator.v1.ReadIndexRequest\x1a\x1f.federator.v1.ReadIndexResponse\x12@\n" +
 	"\x05Prove\x12\x1a.federator.v1.ProveRequest\x1a\x1b.federator.v1.ProveResponse\x12=\n" +
 	"\x04Sign\x12\x19.federator.v1.SignRequest\x1a\x1a.federator.v1.SignResponse\x12M\n" +
-	"\fSignWorkload\x12!.federator.v1.SignWorkloadRequest\x1a\x1a.federator.v1.SignResponse\x12I\n" +
+	"\fSignWorkload\x12!.federator.v1.SignWorkloadRequest\x1a\x1a.federator.v1.SignResponse\x12H\n" +
+	"\aSignJWT\x12\x1d.federator.v1.IssueJWTRequest\x1a\x1e.federator.v1.IssueJWTResponse\x12I\n" +
 	"\bAnnounce\x12\x1d.federator.v1.AnnounceRequest\x1a\x1e.federator.v1.AnnounceResponse\x12R\n" +
 	"\vAcknowledge\x12 .federator.v1.AcknowledgeRequest\x1a!.federator.v1.AcknowledgeResponse\x12F\n" +
 	"\aSamples\x12\x1c.federator.v1.SamplesRequest\x1a\x1d.federator.v1.SamplesResponse\x12D\n" +
@@ -989,12 +990,14 @@ var file_federator_v1_siblings_proto_goTypes = []any{
 	(*SamplesRequest)(nil),        // 12: federator.v1.SamplesRequest
 	(*SamplesResponse)(nil),       // 13: federator.v1.SamplesResponse
 	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
-	(*AcknowledgeRequest)(nil),    // 15: federator.v1.AcknowledgeRequest
-	(*XDSStatusRequest)(nil),      // 16: federator.v1.XDSStatusRequest
-	(*XDSConfigRequest)(nil),      // 17: federator.v1.XDSConfigRequest
-	(*AcknowledgeResponse)(nil),   // 18: federator.v1.AcknowledgeResponse
-	(*XDSServer)(nil),             // 19: federator.v1.XDSServer
-	(*XDSConfigResponse)(nil),     // 20: federator.v1.XDSConfigResponse
+	(*IssueJWTRequest)(nil),       // 15: federator.v1.IssueJWTRequest
+	(*AcknowledgeRequest)(nil),    // 16: federator.v1.AcknowledgeRequest
+	(*XDSStatusRequest)(nil),      // 17: federator.v1.XDSStatusRequest
+	(*XDSConfigRequest)(nil),      // 18: federator.v1.XDSConfigRequest
+	(*IssueJWTResponse)(nil),      // 19: federator.v1.IssueJWTResponse
+	(*AcknowledgeResponse)(nil),   // 20: federator.v1.AcknowledgeResponse
+	(*XDSServer)(nil),             // 21: federator.v1.XDSServer
+	(*XDSConfigResponse)(nil),     // 22: federator.v1.XDSConfigResponse
 }
 var file_federator_v1_siblings_proto_depIdxs = []int32{
 	14, // 0: federator.v1.AnnounceResponse.time:type_name -> google.protobuf.Timestamp
@@ -1004,23 +1007,25 @@ var file_federator_v1_siblings_proto_depIdxs = []int32{
 	4,  // 4: federator.v1.Siblings.Prove:input_type -> federator.v1.ProveRequest
 	6,  // 5: federator.v1.Siblings.Sign:input_type -> federator.v1.SignRequest
 	8,  // 6: federator.v1.Siblings.SignWorkload:input_type -> federator.v1.SignWorkloadRequest
-	9,  // 7: federator.v1.Siblings.Announce:input_type -> federator.v1.AnnounceRequest
-	15, // 8: federator.v1.Siblings.Acknowledge:input_type -> federator.v1.AcknowledgeRequest
-	12, // 9: federator.v1.Siblings.Samples:input_type -> federator.v1.SamplesRequest
-	16, // 10: federator.v1.Siblings.XDSStatus:input_type -> federator.v1.XDSStatusRequest
-	17, // 11: federator.v1.Siblings.XDSConfig:input_type -> federator.v1.XDSConfigRequest
-	1,  // 12: federator.v1.Siblings.Propose:output_type -> federator.v1.ProposeResponse
-	3,  // 13: federator.v1.Siblings.ReadIndex:output_type -> federator.v1.ReadIndexResponse
-	5,  // 14: federator.v1.Siblings.Prove:output_type -> federator.v1.ProveResponse
-	7,  // 15: federator.v1.Siblings.Sign:output_type -> federator.v1.SignResponse
-	7,  // 16: federator.v1.Siblings.SignWorkload:output_type -> federator.v1.SignResponse
-	10, // 17: federator.v1.Siblings.Announce:output_type -> federator.v1.AnnounceResponse
-	18, // 18: federator.v1.Siblings.Acknowledge:output_type -> federator.v1.AcknowledgeResponse
-	13, // 19: federator.v1.Siblings.Samples:output_type -> federator.v1.SamplesResponse
-	19, // 20: federator.v1.Siblings.XDSStatus:output_type -> federator.v1.XDSServer
-	20, // 21: federator.v1.Siblings.XDSConfig:output_type -> federator.v1.XDSConfigResponse
-	12, // [12:22] is the sub-list for method output_type
-	2,  // [2:12] is the sub-list for method input_type
+	15, // 7: federator.v1.Siblings.SignJWT:input_type -> federator.v1.IssueJWTRequest
+	9,  // 8: federator.v1.Siblings.Announce:input_type -> federator.v1.AnnounceRequest
+	16, // 9: federator.v1.Siblings.Acknowledge:input_type -> federator.v1.AcknowledgeRequest
+	12, // 10: federator.v1.Siblings.Samples:input_type -> federator.v1.SamplesRequest
+	17, // 11: federator.v1.Siblings.XDSStatus:input_type -> federator.v1.XDSStatusRequest
+	18, // 12: federator.v1.Siblings.XDSConfig:input_type -> federator.v1.XDSConfigRequest
+	1,  // 13: federator.v1.Siblings.Propose:output_type -> federator.v1.ProposeResponse
+	3,  // 14: federator.v1.Siblings.ReadIndex:output_type -> federator.v1.ReadIndexResponse
+	5,  // 15: federator.v1.Siblings.Prove:output_type -> federator.v1.ProveResponse
+	7,  // 16: federator.v1.Siblings.Sign:output_type -> federator.v1.SignResponse
+	7,  // 17: federator.v1.Siblings.SignWorkload:output_type -> federator.v1.SignResponse
+	19, // 18: federator.v1.Siblings.SignJWT:output_type -> federator.v1.IssueJWTResponse
+	10, // 19: federator.v1.Siblings.Announce:output_type -> federator.v1.AnnounceResponse
+	20, // 20: federator.v1.Siblings.Acknowledge:output_type -> federator.v1.AcknowledgeResponse
+	13, // 21: federator.v1.Siblings.Samples:output_type -> federator.v1.SamplesResponse
+	21, // 22: federator.v1.Siblings.XDSStatus:output_type -> federator.v1.XDSServer
+	22, // 23: federator.v1.Siblings.XDSConfig:output_type -> federator.v1.XDSConfigResponse
+	13, // [13:24] is the sub-list for method output_type
+	2,  // [2:13] is the sub-list for method input_type
 	2,  // [2:2] is the sub-list for extension type_name
 	2,  // [2:2] is the sub-list for extension extendee
 	0,  // [0:2] is the sub-list for field type_name
@@ -1032,6 +1037,7 @@ func file_federator_v1_siblings_proto_init() {
 		return
 	}
 	file_federator_v1_rotation_proto_init()
+	file_federator_v1_workload_proto_init()
 	file_federator_v1_xds_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -24,6 +24,7 @@ const (
 	Siblings_Prove_FullMethodName        = "/federator.v1.Siblings/Prove"
 	Siblings_Sign_FullMethodName         = "/federator.v1.Siblings/Sign"
 	Siblings_SignWorkload_FullMethodName = "/federator.v1.Siblings/SignWorkload"
+	Siblings_SignJWT_FullMethodName      = "/federator.v1.Siblings/SignJWT"
 	Siblings_Announce_FullMethodName     = "/federator.v1.Siblings/Announce"
 	Siblings_Acknowledge_FullMethodName  = "/federator.v1.Siblings/Acknowledge"
 	Siblings_Samples_FullMethodName      = "/federator.v1.Siblings/Samples"
@@ -56,6 +57,8 @@ type SiblingsClient interface {
 	// attested: the API server of its cluster reviewed the pod's token, which is not
 	// passed on.
 	SignWorkload(ctx context.Context, in *SignWorkloadRequest, opts ...grpc.CallOption) (*SignResponse, error)
+	// SignJWT passes a workload's request on to a voter.
+	SignJWT(ctx context.Context, in *IssueJWTRequest, opts ...grpc.CallOption) (*IssueJWTResponse, error)
 	// Announce tells the leader how far the caller is, and the caller whether it is
 	// still a member.
 	Announce(ctx context.Context, in *AnnounceRequest, opts ...grpc.CallOption) (*AnnounceResponse, error)
@@ -120,6 +123,16 @@ func (c *siblingsClient) SignWorkload(ctx context.Context, in *SignWorkloadReque
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SignResponse)
 	err := c.cc.Invoke(ctx, Siblings_SignWorkload_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *siblingsClient) SignJWT(ctx context.Context, in *IssueJWTRequest, opts ...grpc.CallOption) (*IssueJWTResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(IssueJWTResponse)
+	err := c.cc.Invoke(ctx, Siblings_SignJWT_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -201,6 +214,8 @@ type SiblingsServer interface {
 	// attested: the API server of its cluster reviewed the pod's token, which is not
 	// passed on.
 	SignWorkload(context.Context, *SignWorkloadRequest) (*SignResponse, error)
+	// SignJWT passes a workload's request on to a voter.
+	SignJWT(context.Context, *IssueJWTRequest) (*IssueJWTResponse, error)
 	// Announce tells the leader how far the caller is, and the caller whether it is
 	// still a member.
 	Announce(context.Context, *AnnounceRequest) (*AnnounceResponse, error)
@@ -235,6 +250,9 @@ func (UnimplementedSiblingsServer) Sign(context.Context, *SignRequest) (*SignRes
 }
 func (UnimplementedSiblingsServer) SignWorkload(context.Context, *SignWorkloadRequest) (*SignResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SignWorkload not implemented")
+}
+func (UnimplementedSiblingsServer) SignJWT(context.Context, *IssueJWTRequest) (*IssueJWTResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SignJWT not implemented")
 }
 func (UnimplementedSiblingsServer) Announce(context.Context, *AnnounceRequest) (*AnnounceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Announce not implemented")
@@ -362,6 +380,24 @@ func _Siblings_SignWorkload_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Siblings_SignJWT_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(IssueJWTRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SiblingsServer).SignJWT(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Siblings_SignJWT_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SiblingsServer).SignJWT(ctx, req.(*IssueJWTRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Siblings_Announce_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AnnounceRequest)
 	if err := dec(in); err != nil {
@@ -478,6 +514,10 @@ var Siblings_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SignWorkload",
 			Handler:    _Siblings_SignWorkload_Handler,
+		},
+		{
+			MethodName: "SignJWT",
+			Handler:    _Siblings_SignJWT_Handler,
 		},
 		{
 			MethodName: "Announce",

@@ -17,6 +17,7 @@ import (
 // signing are the methods that ask for a certificate.
 var signing = []string{
 	pb.Enrollment_Enroll_FullMethodName, pb.Enrollment_Renew_FullMethodName, pb.Enrollment_IssueSVID_FullMethodName, pb.Enrollment_Report_FullMethodName,
+	pb.Enrollment_MachineSVID_FullMethodName, pb.Enrollment_FetchJWT_FullMethodName, pb.Operator_IssueJWT_FullMethodName,
 	pb.Siblings_Sign_FullMethodName, pb.Siblings_SignWorkload_FullMethodName,
 	pb.Federation_RegisterRegion_FullMethodName, pb.Federation_AdmitReplica_FullMethodName, pb.Federation_Report_FullMethodName,
 	pb.Operator_SignSVID_FullMethodName, pb.Operator_CreateOperator_FullMethodName,

@@ -38,7 +38,12 @@ type Bundle struct {
 	Chain [][]byte
 	Key   crypto.Signer
 	Roots []*x509.Certificate
+	// Upstream is what [identity.Verifier.Upstream] has for the chain.
+	Upstream [][]byte
 }
+
+// Sent is the chain that the workload sends to its peers.
+func (b Bundle) Sent() [][]byte { return slices.Concat(b.Chain[:min(2, len(b.Chain))], b.Upstream) }
 
 // Write replaces what is in dir, which it makes if need be (mode 0755). A crash
 // leaves either the old files or the new ones. Files of the same names that Write

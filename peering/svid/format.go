@@ -2,7 +2,6 @@ package svid
 
 import (
 	"crypto/sha256"
-	"encoding/pem"
 	"fmt"
 	"io/fs"
 	"os"
@@ -51,10 +50,10 @@ func (f Format) encode(b Bundle) ([]file, error) {
 		return nil, err
 	}
 	defer clear(key)
-	b.Chain = b.Chain[:min(2, len(b.Chain))]
+	b.Chain = b.Sent()
 	files := []file{
 		{CertificateFile, identity.PEM(b.Chain...), public},
-		{KeyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), secret},
+		{KeyFile, identity.KeyPEM(key), secret},
 		{BundleFile, identity.PEM(identity.DER(b.Roots)...), public},
 	}
 	if !f.PKCS12 {

@@ -31,6 +31,8 @@ type Fetched struct {
 	Roots []*x509.Certificate
 	// From is the address of who gave it, for people.
 	From string
+	// Upstream is as in [Bundle].
+	Upstream [][]byte
 }
 
 // Keeper keeps a certificate valid, as a rule in a directory.
@@ -74,7 +76,7 @@ func (k *Keeper) replace(ctx context.Context) (Fetched, error) {
 	if err != nil {
 		return Fetched{}, err
 	}
-	b := Bundle{Chain: got.Chain, Key: key, Roots: got.Roots}
+	b := Bundle{Chain: got.Chain, Key: key, Roots: got.Roots, Upstream: got.Upstream}
 	if k.Take != nil {
 		return got, k.Take(b)
 	}

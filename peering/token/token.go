@@ -68,7 +68,7 @@ func New(random io.Reader, t Token) (Token, error) {
 // Validate reports everything that is wrong with the token's content.
 func (t *Token) Validate() error {
 	var errs []error
-	if !validID(t.ID) {
+	if !ValidID(t.ID) {
 		errs = append(errs, fmt.Errorf("id: expected %d hex digits", idLength))
 	}
 	if t.Secret == (Secret{}) {
@@ -120,7 +120,8 @@ func validateAddress(a string) error {
 	return nil
 }
 
-func validID(id string) bool {
+// ValidID reports whether a text has the form of a token's id.
+func ValidID(id string) bool {
 	b, err := hex.DecodeString(id)
 	return err == nil && len(b) == idLength/2 && hex.EncodeToString(b) == id
 }

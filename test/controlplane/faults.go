@@ -20,6 +20,17 @@ import (
 // StopAPIServer kills the API server, without any warning.
 func (c *Cluster) StopAPIServer() error { return c.apiServer.kill() }
 
+// RestartAPIServer starts it anew with more flags, which it keeps.
+func (c *Cluster) RestartAPIServer(ctx context.Context, flags ...string) error {
+	if err := c.StopAPIServer(); err != nil {
+		return err
+	}
+	c.apiServer.mu.Lock()
+	c.apiServer.argv = append(c.apiServer.argv, flags...)
+	c.apiServer.mu.Unlock()
+	return c.StartAPIServer(ctx)
+}
+
 // StartAPIServer starts it again on the same port and data, waits until it is
 // ready, and starts what ended for want of it.
 func (c *Cluster) StartAPIServer(ctx context.Context) error {

@@ -81,6 +81,7 @@ func TestPodsProveThemselvesToTheirOwnCluster(t *testing.T) {
 	t.Run("the program sends no token that it should not", func(t *testing.T) { unsent(t, west, eu, trust) })
 	t.Run("an API server that is away or does not let it is no refusal", func(t *testing.T) { unanswered(t, west, trust) })
 	t.Run("a sidecar keeps what is there, and ends when it is told to", func(t *testing.T) { sidecar(t, west, trust) })
+	t.Run("an API server takes JWT SVIDs of both regions, across a change of their keys", func(t *testing.T) { throughOpenID(t, west, eu) })
 	t.Run("no token is in any log", func(t *testing.T) {
 		for _, s := range sites {
 			text, err := os.ReadFile(s.replica.LogPath())

@@ -30,7 +30,7 @@ source/probe:
 
 peering/port:
 peering/rpc: peering/port
-peering/token:
+peering/token: internal/pemfile
 peering/enroll: peering/port peering/rpc peering/token
 peering/svid:
 peering/replication:
@@ -51,12 +51,12 @@ federation/catalog/rulefile:
 federation/gossip: federation/gossip/verdict
 federation/gossip/verdict:
 federation/state:
-federation/internal/rotation:
+federation/internal/rotation: internal/bundle internal/jwtsvid
 federation/drill: locality
 federation/drill/schedulefile:
-federation/operator: dns federation/drill federation/gossip federation/internal/membership federation/internal/rotation federation/state locality peering/replication peering/rpc peering/token source source/file
+federation/operator: dns federation/drill federation/gossip federation/internal/membership federation/internal/rotation federation/state internal/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file
 
-federation/internal/keystore: federation/gossip federation/state
+federation/internal/keystore: federation/gossip federation/state internal/jwtsvid
 federation/internal/datadir: federation/gossip federation/internal/keystore federation/state
 federation/internal/membership: peering/enroll peering/port peering/rpc
 federation/internal/whereabouts: federation/gossip federation/internal/datadir federation/internal/membership peering/enroll peering/port
@@ -65,15 +65,17 @@ federation/internal/readiness: dns federation/internal/consensus federation/inte
 federation/internal/publisher: federation/state source source/probe
 federation/internal/reachability: source/probe
 federation/internal/objects: federation/internal/consensus federation/internal/membership federation/internal/reachability federation/state
-federation/internal/certificates: federation/internal/consensus federation/internal/datadir federation/internal/keystore federation/internal/membership federation/internal/rotation federation/state peering/enroll
+federation/internal/certificates: federation/internal/consensus federation/internal/datadir federation/internal/keystore federation/internal/membership federation/internal/rotation federation/state internal/bundle peering/enroll
 federation/internal/authority: federation/internal/certificates federation/internal/consensus federation/internal/keystore federation/internal/membership federation/internal/rotation federation/state peering/enroll peering/replication peering/rpc
-federation/internal/rotator: federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/keystore federation/internal/membership federation/internal/rotation federation/state peering/enroll peering/rpc
+federation/internal/rotator: federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/keystore federation/internal/membership federation/internal/rotation federation/state internal/jwtsvid internal/upstream peering/enroll peering/rpc
 federation/internal/admission: federation/gossip federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/keystore federation/internal/membership federation/internal/rotation federation/state kube/attest peering/enroll peering/rpc peering/token
+federation/internal/workloads: federation/internal/certificates federation/internal/consensus federation/internal/membership federation/internal/rotation federation/state internal/bundle internal/jwtsvid peering/enroll peering/token
+federation/internal/partners: federation/internal/certificates federation/internal/consensus federation/internal/membership federation/internal/rotation federation/state internal/bundle
 federation/internal/drillrun: dns federation/drill federation/internal/consensus federation/internal/membership federation/state peering/port source/probe
 federation/internal/kubecluster: federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
 federation/internal/xdsport: federation/internal/membership federation/internal/whereabouts internal/xds peering/port peering/rpc
 
-federation: dns federation/gossip federation/internal/admission federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/datadir federation/internal/drillrun federation/internal/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rotation federation/internal/rotator federation/internal/whereabouts federation/internal/xdsport federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
+federation: dns federation/gossip federation/internal/admission federation/internal/authority federation/internal/certificates federation/internal/consensus federation/internal/datadir federation/internal/drillrun federation/internal/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/partners federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rotation federation/internal/rotator federation/internal/whereabouts federation/internal/workloads federation/internal/xdsport federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
 federation/inpod: federation kube kube/pod peering/enroll peering/token
 
 internal/convert: source/file
@@ -82,7 +84,12 @@ internal/mesh: internal/podsigner internal/xds kube/exports kube/laptop
 internal/pages:
 internal/podsigner: peering/svid
 internal/accounts:
-internal/workloadapi: internal/accounts peering/port peering/svid
+internal/pemfile:
+internal/bundle: internal/pemfile
+internal/jwtsvid:
+internal/upstream: internal/pemfile
+internal/joined: peering/enroll peering/token
+internal/workloadapi: internal/accounts internal/bundle internal/jwtsvid peering/port peering/svid
 internal/reload:
 internal/systemd:
 internal/xds: internal/follow locality peering/svid

@@ -144,7 +144,7 @@ func (c *Certificates) Ack() rotation.Ack {
 	defer c.learning.Unlock()
 	ack := rotation.Ack{
 		Replica: c.Members.Self.Name, Sequence: c.Verifier.List().Sequence, Keyring: c.Keystore.Keyring().Version, Rekey: c.rekeyed.Load(),
-		Uses: []rotation.Chain{c.ownChain()}, Leaf: c.LeafLifetime,
+		Uses: []rotation.Chain{c.ownChain()}, Leaf: c.LeafLifetime, Plan: c.Plan().Version,
 	}
 	if ca, ok := c.Signer(); ok && chainOf(ca) != ack.Uses[0] {
 		ack.Uses = append(ack.Uses, chainOf(ca))

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/internal/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/bundle"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )
@@ -151,4 +152,14 @@ func (c *Certificates) IsRevoked() bool {
 func (c *Certificates) AgreedTrust() []byte {
 	c.LearnAgreed()
 	return c.Verifier.Signed()
+}
+
+// Bundle is all that verifies the trust domain's SVIDs. Its sequence rises with either of its sources.
+func (c *Certificates) Bundle() bundle.Bundle {
+	c.learning.Lock()
+	defer c.learning.Unlock()
+	plan := c.Plan()
+	return bundle.Bundle{
+		Sequence: c.Verifier.List().Sequence + plan.Version, Refresh: plan.Policy.Lifetimes().Refresh, Roots: c.Verifier.Bundle(), JWTKeys: plan.JWTKeys(),
+	}
 }

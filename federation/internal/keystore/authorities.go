@@ -8,12 +8,21 @@ import (
 
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/jwtsvid"
 )
 
 func (k *Store) openCA(name string, blob []byte) error {
 	ca, err := unsealCA(blob, k.key)
 	if err != nil {
 		return err
+	}
+	var signers []*jwtsvid.Signer
+	for _, der := range ca.JWT {
+		signer, err := jwtsvid.Open(der)
+		if err != nil {
+			return err
+		}
+		signers = append(signers, signer)
 	}
 	switch {
 	case name == SecretRoot:
@@ -25,7 +34,17 @@ func (k *Store) openCA(name string, blob []byte) error {
 	if err == nil {
 		k.cas[name] = ca
 	}
+	if err == nil && name == SecretIntermediate {
+		k.jwt = signers
+	}
 	return err
+}
+
+// JWT returns the region's JWT keys, and the secret that has them in the same order.
+func (k *Store) JWT() (signers []*jwtsvid.Signer, ca CA, generation uint64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.jwt, k.cas[SecretIntermediate], k.generations[SecretIntermediate]
 }
 
 // drop forgets a CA that this replica is no longer to hold.
@@ -33,7 +52,7 @@ func (k *Store) drop(name string) error {
 	if name == SecretRoot {
 		k.root = nil
 	} else {
-		k.intermediate = nil
+		k.intermediate, k.jwt = nil, nil
 	}
 	delete(k.cas, name)
 	delete(k.unsaved, name)

@@ -22,6 +22,7 @@ func (k *Store) Export() (keys Backup, err error) {
 		return keys, errors.New("this replica does not hold the region's certificate authority; take the backup on a voter, see federator status")
 	}
 	keys.Keyring, keys.Intermediate = k.keyring, k.cas[SecretIntermediate]
+	keys.Intermediate.JWT = nil // a restored region makes a new one
 	if root, ok := k.cas[SecretRoot]; ok {
 		keys.Root = &root
 	}

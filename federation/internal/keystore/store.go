@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/jwtsvid"
 )
 
 // The sealed secrets of a region, by name.
@@ -44,6 +45,11 @@ type CA struct {
 	// Next is the key that is to follow, and Round the round of the rotation that it was made for.
 	Next  []byte `json:"next,omitempty"`
 	Round uint64 `json:"round,omitempty"`
+	// Requested is the key that another CA is asked to certify; in the root's secret only.
+	Requested []byte `json:"requested,omitempty"`
+	// JWT are the keys that sign a region's JWT SVIDs, and JWTRound what the last was made for.
+	JWT      [][]byte `json:"jwt,omitempty"`
+	JWTRound uint64   `json:"jwtRound,omitempty"`
 	// Holders are the recipients that could ever open a CA of the region; nil if that is not known.
 	Holders []string `json:"holders,omitempty"`
 	// Generation is that of the secret. While Raft replays its log, it keeps former keys from
@@ -78,6 +84,7 @@ type Store struct {
 	cas          map[string]CA // as they are sealed
 	intermediate *identity.Intermediate
 	root         *identity.Root
+	jwt          []*jwtsvid.Signer // those of the intermediate's secret, in its order
 	keyring      Keyring
 	keyringFrom  uint64  // the generation that the keyring was opened from
 	savedKeyring Keyring // on disk at the start

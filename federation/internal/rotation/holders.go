@@ -24,6 +24,8 @@ const (
 	OldOperators Kind = "operators with an older federator"
 	// OldPins are workloads that were started with the pin of a tainted root.
 	OldPins Kind = "workloads with an old pin"
+	// Partners have fetched the bundle from an endpoint. Nobody knows who they are.
+	Partners Kind = "partners"
 )
 
 // Holder stands for all of a kind that were given a certificate of one chain. They acknowledge
@@ -52,8 +54,11 @@ func (hs Holders) With(now time.Time, others ...Holder) (merged Holders) {
 		if !h.Until.After(now) {
 			continue
 		}
+		if h.Kind == Partners { // so they are one entry, which always has room
+			h.Chain, h.Sequence = Chain{}, 0
+		}
 		i := slices.IndexFunc(merged, h.same)
-		if i < 0 && len(merged) >= maxHolders { // the worst is assumed of the rest
+		if i < 0 && len(merged) >= maxHolders && h.Kind != Partners { // the worst is assumed of the rest
 			h.Kind, h.Chain, h.Sequence = Workloads, Chain{}, 0
 			i = slices.IndexFunc(merged, h.same)
 		}
@@ -102,7 +107,7 @@ func (h Holder) refuses(level Level, k *Key) bool {
 
 // rely reports whether their certificates need a key.
 func (h Holder) rely(k *Key) bool {
-	return h.Kind != Kubelets && (h.Chain == Chain{} || h.CA == k.ID || h.Root == k.ID)
+	return h.Kind != Kubelets && h.Kind != Partners && (h.Chain == Chain{} || h.CA == k.ID || h.Root == k.ID)
 }
 
 func (h Holder) String() string {

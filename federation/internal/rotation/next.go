@@ -56,6 +56,13 @@ func Next(w World) (steps []Step, waits []Wait) {
 		}
 		waits = slices.Concat(waits, blocked, w.rekeying(l))
 	}
+	for i := range w.Members {
+		step, blocked := w.nextJWT(&w.Members[i])
+		if step != nil {
+			steps = append(steps, *step)
+		}
+		waits = append(waits, blocked...)
+	}
 	if w.gossipDue() {
 		steps = append(steps, Step{Action: Begin, Level: Gossip})
 	}
@@ -205,6 +212,8 @@ func (w World) prepare(l *Line) (*Step, []Wait) {
 		return w.begin(l, active)
 	case l.Level == Root && len(l.Listed()) >= maxListed, len(l.Listed()) >= maxListedCAs && !l.urgent():
 		return nil, []Wait{{Why: Crowded}}
+	case l.Level == Root && w.Plan.Beneath:
+		return nil, []Wait{{Why: Unsigned, Until: active.upstreamEnd()}}
 	case l.Level != Intermediate:
 		return w.certified(l.step(Prepare, Key{})), nil
 	case r != nil && r.Round == l.Round && !r.Next.IsZero() && w.Plan.Key(r.Next) == nil && !w.Listed[r.Next]:
@@ -217,7 +226,7 @@ func (w World) prepare(l *Line) (*Step, []Wait) {
 }
 
 func (w World) begin(l *Line, active *Key) (*Step, []Wait) {
-	if w.Now.Before(w.Plan.Policy.Lifetimes().Due(l.Level, active)) {
+	if w.Now.Before(w.Plan.Due(l.Level, active)) {
 		return nil, nil
 	}
 	waits := w.held(l, false)

@@ -98,7 +98,7 @@ func TestLifetimesFollowFromThoseThatAreSet(t *testing.T) {
 		some := func(name string, most time.Duration) time.Duration {
 			return time.Duration(rapid.OneOf(rapid.Just[int64](0), rapid.Int64Range(0, int64(most/time.Minute))).Draw(t, name)) * time.Minute
 		}
-		set := Lifetimes{some("root", identity.RootTTL), some("CA", identity.IntermediateTTL), some("every", usualIntermediate), some("leaf", longestLeaf), some("workload", brief.Day)}
+		set := Lifetimes{some("root", identity.RootTTL), some("CA", identity.IntermediateTTL), some("every", usualIntermediate), some("leaf", longestLeaf), some("workload", brief.Day), 0}
 		p := Policy{Set: set, ConfiguredLeaf: some("configured", longestLeaf)}
 		if l := p.Lifetimes(); p.Validate() == nil && (l.Root < 6*l.Intermediate || l.Intermediate < max(6*l.Leaf, 6*l.Workload, 6*p.Leaf(p.ConfiguredLeaf), 2*l.Every)) {
 			t.Fatalf("%+v follow from %+v", l, p)
@@ -114,7 +114,7 @@ func TestLifetimesFollowFromThoseThatAreSet(t *testing.T) {
 			t.Errorf("expected %s, found %v", want, err)
 		}
 	}
-	if usual := (Policy{}).Lifetimes(); usual != (Lifetimes{365 * brief.Day, 60 * brief.Day, 14 * brief.Day, 24 * time.Hour, time.Hour}) {
+	if usual := (Policy{}).Lifetimes(); usual != (Lifetimes{365 * brief.Day, 60 * brief.Day, 14 * brief.Day, 24 * time.Hour, time.Hour, 5 * time.Minute}) {
 		t.Errorf("the usual lifetimes are %+v", usual)
 	}
 }

@@ -44,6 +44,8 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 	case o.Level == Gossip:
 		p.GossipWanted, p.GossipWithout = true, o.Without
 		return []string{"The gossip key is replaced."}, nil
+	case o.Level == JWT:
+		return p.rotateJWT(lines, o), nil
 	case o.Level == Leaf:
 		for _, l := range lines {
 			l.Rekey, p.Begun = p.Version, true
@@ -65,6 +67,9 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 			said = append(said, fmt.Sprintf("The %s (%s) is replaced.", name(l.Level, l.Region), l.Active().ID.Short()))
 		}
 	}
+	if o.Level == Root && p.AwaitsUpstream() {
+		said = append(said, needsUpstream)
+	}
 	said = append(said, "A new key signs once everybody trusts it. The old one goes once nothing that it signed is in use.")
 	if o.Level == Root {
 		said = append(said, "Whether a program has read its new bundle is not proven: restart those that read it only once.")
@@ -82,8 +87,8 @@ func (l *Line) goOn(o Order) {
 
 func (p *Plan) ordered(o Order) ([]*Line, error) {
 	switch l := p.Region(o.Region); {
-	case !slices.Contains([]Level{Root, Intermediate, Leaf, Gossip}, o.Level):
-		return nil, fmt.Errorf("expected root, intermediate or leaf, found %.40q", o.Level)
+	case !slices.Contains([]Level{Root, Intermediate, Leaf, Gossip, JWT}, o.Level):
+		return nil, fmt.Errorf("expected root, intermediate, leaf or jwt, found %.40q", o.Level)
 	case o.Level == Root && o.Region != "":
 		return nil, errors.New("the root belongs to no region: leave --region out")
 	case o.Level == Root:
@@ -109,12 +114,16 @@ func (p *Plan) Taint(o Order, now time.Time) []string {
 		l.taint(Prepared, Published, Active, Old, Removed)
 		p.begin(l, o)
 	}
+	said = append(said, p.taintJWT(o.Region)...)
 	p.Root.taint(Active, Old)
 	if o.Region == p.Authority { // its voters hold the next root too
 		p.Root.taint(Prepared, Published)
 	}
 	p.begin(&p.Root, o)
 	said = append(said, fmt.Sprintf("The root (%s) is replaced too, once the workloads have the new one. Until then gRPC, Envoy and nginx still accept the stolen CA. Workloads of other regions keep their certificates.", p.Root.Active().ID.Short()))
+	if p.AwaitsUpstream() {
+		said = append(said, needsUpstream)
+	}
 	return append(said, p.endPins(o, now)...)
 }
 
@@ -129,10 +138,10 @@ func (l *Line) taint(phases ...Phase) {
 
 func (p *Plan) endPins(o Order, now time.Time) []string {
 	p.TaintedAt, p.GossipWanted, p.GossipWithout = now, true, o.Without
-	return []string{
+	return append(p.toRevoke(),
 		"Open join tokens are revoked, and the gossip key is replaced.",
 		"The pin of that root leads nowhere any more: apply federator svid trust anew where pods use svid fetch.",
-	}
+	)
 }
 
 // TakeoverLead is how far a takeover moves the versions of the plan and the trust list, so that
@@ -152,6 +161,9 @@ func (p *Plan) TakeOver(region string, o Order, stolen bool, now time.Time) ([]s
 	}
 	spare := *p.ReadySpare()
 	said := []string{fmt.Sprintf("The spare root (%s) signs from now on in place of %s, and certifies the regions' CAs anew. A new spare is sealed to the same recovery key.", spare.ID.Short(), p.Root.Active().ID.Short())}
+	if p.Beneath {
+		said = append(said, "The CA above has not certified the spare. Those who know only that CA refuse the workloads until it has certified the next root: federator ca csr.")
+	}
 	if spare.Phase != Active {
 		said = append(said, "Not everybody has acknowledged the spare yet. Workloads without it refuse the others until they renew.")
 	}
@@ -181,10 +193,17 @@ func (p *Plan) SetPolicy(policy Policy) ([]string, error) {
 	if err := policy.Validate(); err != nil {
 		return nil, err
 	}
+	before := p.Policy
 	p.Policy = policy
 	l := policy.Lifetimes()
 	said := []string{fmt.Sprintf("Roots live %s. Regions' CAs live %s and are replaced every %s. Replicas' certificates live %s, workloads' %s.",
 		brief.Span(l.Root), brief.Span(l.Intermediate), brief.Span(l.Every), brief.Span(l.Leaf), brief.Span(l.Workload))}
+	if policy.Set.Refresh != before.Set.Refresh {
+		said = append(said, "The bundle is to be fetched every "+brief.Span(l.Refresh)+".")
+	}
+	if policy.Issuer != before.Issuer {
+		said = append(said, fmt.Sprintf("The issuer of JWT SVIDs is %s from now on. Relying parties compare it letter by letter.", cmp.Or(policy.Issuer, "none")))
+	}
 	for _, w := range policy.Blocked {
 		said = append(said, "Scheduled rotations rest at "+FormatWindow(w)+".")
 	}

@@ -31,6 +31,8 @@ const (
 	Intermediate Level = "intermediate"
 	Leaf         Level = "leaf"
 	Gossip       Level = "gossip"
+	// JWT keys sign the JWT SVIDs of a region. They have no certificate, and never run out.
+	JWT Level = "jwt"
 )
 
 // Phase is how far a key has come.
@@ -53,7 +55,8 @@ type Key struct {
 	Since time.Time      `json:"since,omitzero"`
 	// Tainted: it was stolen, or it is a root that certified a stolen CA.
 	Tainted bool `json:"tainted,omitempty"`
-	// Listed is the sequence of a trust list that has it.
+	// Listed is the sequence of a trust list that has it; of a JWT key, the version of a plan that
+	// has it in this phase.
 	Listed uint64 `json:"listed,omitempty"`
 
 	Certificate []byte         `json:"certificate,omitempty"`
@@ -61,6 +64,10 @@ type Key struct {
 	NotAfter    time.Time      `json:"notAfter,omitzero"`
 	// Sealed is the SHA-256 of a spare's sealed key, by which regions know the right one.
 	Sealed []byte `json:"sealed,omitempty"`
+	// Upstream is a root's certificate from another CA, if it has one.
+	Upstream *identity.Upstream `json:"upstream,omitempty"`
+	// Public is the SubjectPublicKeyInfo of a JWT key. Its NotAfter is when its last token ends.
+	Public []byte `json:"public,omitempty"`
 }
 
 // KeyOf describes a certificate of an issuer.
@@ -142,6 +149,10 @@ type Plan struct {
 	Root      Line   `json:"root"`
 	Spare     Line   `json:"spare"`
 	Regions   []Line `json:"regions"`
+	// JWT has a line for each region that signs JWT SVIDs.
+	JWT []Line `json:"jwt,omitempty"`
+	// Beneath: another CA has to certify each next root.
+	Beneath bool `json:"beneath,omitempty"`
 	// GossipSince is when the last rotation of the gossip key began; GossipWanted asks for another.
 	// Its phases are in the keyring, where older builds read them.
 	GossipSince   time.Time `json:"gossipSince"`
@@ -182,6 +193,11 @@ func (p *Plan) Lineage() (identity.Lineage, error) {
 	for _, k := range p.Bridges() {
 		l.Bridges = append(l.Bridges, k.Certificate)
 	}
+	for _, k := range p.Root.Listed() {
+		if k.Upstream != nil {
+			l.Upstreams = append(l.Upstreams, *k.Upstream)
+		}
+	}
 	var err error
 	l.Plan, err = json.Marshal(p)
 	return l, err
@@ -217,11 +233,20 @@ func (p *Plan) Lines() []*Line {
 	return lines
 }
 
+// All returns [Plan.Lines], and then those of the JWT keys.
+func (p *Plan) All() []*Line {
+	lines := p.Lines()
+	for i := range p.JWT {
+		lines = append(lines, &p.JWT[i])
+	}
+	return lines
+}
+
 // Region returns the line of a region's CAs; nil if there is none.
 func (p *Plan) Region(name string) *Line { return p.line(Intermediate, name) }
 
 func (p *Plan) line(level Level, region string) *Line {
-	for _, l := range p.Lines() {
+	for _, l := range p.All() {
 		if l.Level == level && l.Region == region {
 			return l
 		}
@@ -263,7 +288,8 @@ func (p *Plan) Successor() *Plan {
 	next := *p
 	next.Version++
 	next.Successions, next.Withdrawn, next.Regions = slices.Clip(p.Successions), slices.Clip(p.Withdrawn), slices.Clone(p.Regions)
-	for _, l := range next.Lines() {
+	next.JWT = slices.Clone(p.JWT)
+	for _, l := range next.All() {
 		l.Keys = slices.Clone(l.Keys)
 	}
 	return &next
@@ -280,6 +306,8 @@ func name(level Level, region string) string {
 		return "replicas' keys in " + region
 	case Gossip:
 		return "gossip key"
+	case JWT:
+		return "JWT key of " + region
 	}
 	return string(level)
 }

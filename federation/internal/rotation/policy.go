@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/bundle"
 )
 
 // Lifetimes of the levels. Zero is not set.
@@ -20,6 +21,8 @@ type Lifetimes struct {
 	Every    time.Duration `json:"every,omitempty"`
 	Leaf     time.Duration `json:"leaf,omitempty"`
 	Workload time.Duration `json:"workload,omitempty"`
+	// Refresh is how often those who hold the bundle should fetch it again.
+	Refresh time.Duration `json:"refresh,omitempty"`
 }
 
 const (
@@ -39,6 +42,8 @@ type Policy struct {
 	ConfiguredLeaf time.Duration    `json:"configuredLeaf,omitempty"`
 	Paused         bool             `json:"paused,omitempty"`
 	Blocked        []catalog.Window `json:"blocked,omitempty"`
+	// Issuer is the iss of JWT SVIDs, if any.
+	Issuer string `json:"issuer,omitempty"`
 }
 
 // Lifetimes returns those in force. One that is not set is the usual one, or as near to it as the
@@ -55,6 +60,7 @@ func (p Policy) Lifetimes() Lifetimes {
 	l.Every = cmp.Or(l.Every, min(usualEvery, l.Intermediate/4))
 	l.Leaf = cmp.Or(l.Leaf, min(identity.ReplicaTTL, l.Intermediate/ratio))
 	l.Workload = cmp.Or(l.Workload, min(identity.WorkloadTTL, l.Intermediate/ratio))
+	l.Refresh = cmp.Or(l.Refresh, min(bundle.UsualRefresh, l.Every/4/refreshesAhead))
 	return l
 }
 
@@ -81,7 +87,8 @@ func (p Policy) Validate() error {
 	leaf := setting{"--leaf", p.Set.Leaf, shortestLeaf, longestLeaf}
 	workload := setting{"--workload", p.Set.Workload, shortestWorkload, identity.MaxWorkloadTTL}
 	var errs []error
-	for _, s := range []setting{root, ca, every, leaf, workload} {
+	refresh := setting{"--refresh", p.Set.Refresh, time.Second, time.Hour}
+	for _, s := range []setting{root, ca, every, leaf, workload, refresh} {
 		if s.value != 0 && (s.value < s.low || s.value > s.high) {
 			errs = append(errs, fmt.Errorf("%s: expected %s to %s, found %s", s.name, brief.Span(s.low), brief.Span(s.high), brief.Span(s.value)))
 		}
@@ -102,6 +109,9 @@ func (p Policy) Validate() error {
 	}
 	if len(p.Blocked) > maxWindows {
 		return fmt.Errorf("--blocked: expected at most %d windows, found %d", maxWindows, len(p.Blocked))
+	}
+	if err := bundle.ValidateIssuer(p.Issuer); p.Issuer != "" && err != nil {
+		errs = append(errs, fmt.Errorf("--issuer: %w", err))
 	}
 	for _, w := range p.Blocked {
 		errs = append(errs, w.Validate())
@@ -126,7 +136,7 @@ func (l Lifetimes) Due(level Level, k *Key) time.Time {
 	life := l.Of(level)
 	signs := life / 2
 	// A root that lives far longer than it should is one of an older build, or a former spare.
-	if level == Intermediate || k.NotAfter.Sub(k.Since) > life+life/2 {
+	if level == Intermediate || level == JWT || k.NotAfter.Sub(k.Since) > life+life/2 {
 		signs = l.Every
 	}
 	return k.Since.Add(signs - signs/10/256*time.Duration(k.ID[0]))

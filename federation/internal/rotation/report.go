@@ -20,6 +20,8 @@ type Ack struct {
 	Sequence uint64 `json:"sequence"`
 	Keyring  uint64 `json:"keyring"`
 	Rekey    uint64 `json:"rekey,omitempty"`
+	// Plan is the version of its plan.
+	Plan uint64 `json:"plan,omitempty"`
 	// Uses has the chain of its own certificate, and the one that it signs with.
 	Uses []Chain `json:"uses"`
 	// Leaf is its leafLifetime.
@@ -45,6 +47,8 @@ type Report struct {
 	Holders Holders  `json:"holders,omitempty"`
 	// Spares are the spare roots whose sealed keys it keeps.
 	Spares []identity.KeyID `json:"spares,omitempty"`
+	// JWT is nil if its build signs no tokens, or it cannot say just now.
+	JWT *HeldJWT `json:"jwt,omitempty"`
 }
 
 // Holds reports whether the region has a key.

@@ -22,6 +22,8 @@ const (
 	// Certify gives a key a new certificate. Revive does so for a former key, and makes it active.
 	Certify Action = "certify"
 	Revive  Action = "revive"
+	// Retire notes that nobody signs with an old JWT key any more, and when its last token ends.
+	Retire Action = "retire"
 	// Adopt and Forget follow the registry, and Fit the replicas' leafLifetime.
 	Adopt  Action = "adopt"
 	Forget Action = "forget"
@@ -53,6 +55,10 @@ func (s Step) Target() string { return name(s.Level, s.Region) }
 
 // Apply makes the change that a step of [Next] for this plan stands for.
 func (p *Plan) Apply(s Step, now time.Time) {
+	if s.Level == JWT {
+		p.applyJWT(s, now)
+		return
+	}
 	l := p.line(s.Level, s.Region)
 	k := l.Key(s.Key.ID)
 	switch s.Action {
@@ -83,7 +89,8 @@ func (p *Plan) Apply(s Step, now time.Time) {
 			p.begin(l, Order{})
 		}
 	case Adopt, Forget:
-		p.Regions = slices.DeleteFunc(p.Regions, func(l Line) bool { return l.Region == s.Region })
+		its := func(l Line) bool { return l.Region == s.Region }
+		p.Regions, p.JWT = slices.DeleteFunc(p.Regions, its), slices.DeleteFunc(p.JWT, its)
 		if s.Key.Phase, s.Key.Since = Active, now; s.Action == Adopt {
 			p.Regions = append(p.Regions, Line{Level: Intermediate, Region: s.Region, Epoch: s.Epoch, Keys: []Key{s.Key}})
 			slices.SortFunc(p.Regions, func(a, b Line) int { return strings.Compare(a.Region, b.Region) })
@@ -112,8 +119,11 @@ func (p *Plan) activate(l *Line, k *Key, now time.Time) {
 func (l *Line) remove(k *Key) {
 	*k = Key{ID: k.ID, Phase: Removed, Tainted: k.Tainted}
 	limit := formerRoots
-	if l.Level == Intermediate {
+	switch l.Level {
+	case Intermediate:
 		limit = formerCAs
+	case JWT:
+		limit = maxListed
 	}
 	if former := l.In(Removed); len(former) > limit {
 		oldest := former[0].ID

@@ -17,6 +17,10 @@ const (
 	Paused    Why = "paused"
 	Window    Why = "window"
 	Crowded   Why = "crowded"
+	// Caches are the copies of the bundle that others keep.
+	Caches Why = "caches"
+	// Unsigned: the CA above has not certified the next root. Until is when the present certificate ends.
+	Unsigned Why = "unsigned"
 
 	// Nobody waits for these two. They are whom a taint has hit.
 	UnderTaint Why = "tainted"
@@ -54,13 +58,17 @@ func (w Wait) String() string {
 		return "rotations are blocked at this time"
 	case Crowded:
 		return "too many old keys are still in use"
+	case Caches:
+		return "those who fetch the bundle, until " + w.Until.UTC().Format(time.RFC3339)
+	case Unsigned:
+		return "the CA above has yet to certify the next one; see federator ca csr"
 	}
 	return who + ", until " + w.Until.UTC().Format(time.RFC3339)
 }
 
 // Unaware implements [Gate].
 func (w World) Unaware(l *Line, k *Key) []Wait {
-	waits := w.held(l, l.Ordered)
+	waits := append(w.held(l, l.Ordered), w.partners(l, k)...)
 	for _, m := range w.Members {
 		waits = append(waits, m.Lagging(l, func(a Ack) bool { return a.Sequence < k.Listed })...)
 		if l.Level == Spare && m.Report != nil && !slices.Contains(m.Report.Spares, k.ID) {

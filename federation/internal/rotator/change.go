@@ -22,7 +22,10 @@ import (
 )
 
 // The actions of a [pb.ChangeCARequest].
-const rotate, taint, takeover, set, pause, resume = "rotate", "taint", "takeover", "set", "pause", "resume"
+const (
+	rotate, taint, takeover, set, pause, resume = "rotate", "taint", "takeover", "set", "pause", "resume"
+	csr, importRoot, detach                     = "csr", "import", "detach"
+)
 
 const (
 	changeWithin  = 20 * time.Second
@@ -102,7 +105,7 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 		return nil, err
 	}
 	answer.Plan = append(answer.Plan, orderOf(c).Risks()...)
-	if !c.GetDryRun() {
+	if !c.GetDryRun() && len(answer.GetPlan()) > 0 {
 		r.conclude(ctx, req, answer)
 	}
 	if plan.Begun && !begun {
@@ -152,7 +155,10 @@ func (r *Rotator) changePlan(ctx context.Context, c *pb.ChangeCARequest) (*pb.Ch
 	for _, s := range r.world(rev.plan, rev.now).FollowRegistry() { // a region may have joined this moment
 		rev.plan.Apply(s, rev.now)
 	}
-	said, err := apply(rev.plan, c, rev.now)
+	if c.GetAction() == csr && !c.GetDryRun() {
+		return r.request(ctx, rev)
+	}
+	said, err := rev.apply(c)
 	if err != nil {
 		return nil, nil, rpc.Error(codes.InvalidArgument, refusal, err.Error())
 	}
@@ -168,28 +174,40 @@ func (r *Rotator) changePlan(ctx context.Context, c *pb.ChangeCARequest) (*pb.Ch
 	return &pb.ChangeCAResponse{Plan: said}, rev.plan, err
 }
 
-func apply(plan *rotation.Plan, c *pb.ChangeCARequest, now time.Time) ([]string, error) {
+func (d *draft) apply(c *pb.ChangeCARequest) ([]string, error) {
+	plan := d.plan
 	switch policy, o := plan.Policy, orderOf(c); {
 	case c.GetAction() == rotate:
 		return plan.Rotate(o)
 	case c.GetAction() == taint && o.Level == rotation.Intermediate:
-		return plan.Taint(o, now), nil
+		if o.Region == plan.Authority { // its voters hold that key too
+			d.held.Requested = nil
+		}
+		return plan.Taint(o, d.now), nil
+	case c.GetAction() == importRoot:
+		return d.importRoot(c.GetCertificates())
+	case c.GetAction() == detach:
+		return plan.Detach(), nil
 	case c.GetAction() == pause, c.GetAction() == resume:
 		policy.Paused = c.GetAction() == pause
 		return plan.SetPolicy(policy)
 	case c.GetAction() == set:
 		return plan.SetPolicy(withSettings(policy, c.GetSettings()))
 	}
-	return nil, fmt.Errorf("expected rotate, taint of root or intermediate, takeover, set, pause or resume, found %.20q %.20q", c.GetAction(), c.GetLevel())
+	return nil, fmt.Errorf("expected rotate, taint of root or intermediate, takeover, set, pause, resume, csr, import or detach, found %.20q %.20q", c.GetAction(), c.GetLevel())
 }
 
 func withSettings(p rotation.Policy, s *pb.CASettings) rotation.Policy {
 	for field, given := range map[*time.Duration]*durationpb.Duration{
 		&p.Set.Root: s.GetRoot(), &p.Set.Intermediate: s.GetIntermediate(), &p.Set.Every: s.GetEvery(), &p.Set.Leaf: s.GetLeaf(), &p.Set.Workload: s.GetWorkload(),
+		&p.Set.Refresh: s.GetRefresh(),
 	} {
 		if given != nil {
 			*field = given.AsDuration()
 		}
+	}
+	if p.Issuer = cmp.Or(s.GetIssuer(), p.Issuer); p.Issuer == "none" {
+		p.Issuer = ""
 	}
 	if len(s.GetBlocked()) > 0 {
 		p.Blocked = nil

@@ -27,6 +27,7 @@ type draft struct {
 // carryOut makes what a step needs, and applies it. report is that of the step's region, if any.
 func (d *draft) carryOut(s *rotation.Step, report *rotation.Report) (err error) {
 	switch ofRegion := s.Level == rotation.Intermediate; {
+	case s.Level == rotation.JWT: // the region has made the key, and it needs no certificate
 	case ofRegion && (s.Action == rotation.Prepare || s.Action == rotation.Certify || s.Action == rotation.Revive):
 		var cert *x509.Certificate
 		if cert, err = d.certify(s, report); err == nil {
@@ -74,12 +75,17 @@ func (d *draft) certify(s *rotation.Step, report *rotation.Report) (*x509.Certif
 	return d.root.SignIntermediateFor(s.Region, s.Epoch, shown.PublicKey, s.Lifetime, d.now)
 }
 
-// newRoot makes the next root, or a spare, and has the active one name it as a successor.
+// newRoot makes the next root, or a spare.
 func (d *draft) newRoot(s *rotation.Step) error {
 	next, err := identity.NewRootFor(d.root.TrustDomain(), s.Lifetime, d.now)
 	if err != nil {
 		return err
 	}
+	return d.succeed(s, next)
+}
+
+// succeed has the active root name another as a successor, and keeps the key of that one.
+func (d *draft) succeed(s *rotation.Step, next *identity.Root) error {
 	key, keyErr := next.MarshalKey()
 	succession, err := d.root.NameSuccessor(next.KeyID())
 	if err := cmp.Or(keyErr, err, next.Test(d.now)); err != nil {

@@ -19,7 +19,7 @@ func (r *Rotator) Metrics() prometheus.Collector {
 			out <- prometheus.MustNewConstMetric(left, prometheus.GaugeValue, time.Until(c.NotAfter).Seconds(), string(chainLevels[i]))
 		}
 		phases, waiting := map[[2]string]float64{}, map[[3]string]float64{}
-		for _, l := range r.Certs.Plan().Lines() {
+		for _, l := range r.Certs.Plan().All() {
 			for _, k := range l.Listed() {
 				phases[[2]string{string(l.Level), string(k.Shown())}]++
 			}

@@ -23,7 +23,7 @@ func (r *Rotator) Lead() func(context.Context) error {
 	return r.paced(func(ctx context.Context) error {
 		r.Certs.LearnAgreed()
 		plan := r.Certs.Plan()
-		return errors.Join(r.obey(ctx, plan), r.keepCA(ctx, plan), r.revokeTokens(ctx, plan), r.dropSpares(ctx, plan), r.report(ctx), r.decide(ctx))
+		return errors.Join(r.obey(ctx, plan), r.keepCA(ctx, plan), r.keepJWT(ctx, plan), r.revokeTokens(ctx, plan), r.dropSpares(ctx, plan), r.report(ctx), r.decide(ctx))
 	})
 }
 

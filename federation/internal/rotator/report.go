@@ -104,7 +104,7 @@ func (r *Rotator) signedReport() (req *pb.ReportRequest, err error) {
 }
 
 func (r *Rotator) gather() *rotation.Report {
-	report := &rotation.Report{Region: r.Members.Self.Region, Replica: r.Members.Self.Name, Time: time.Now()}
+	report := &rotation.Report{Region: r.Members.Self.Region, Replica: r.Members.Self.Name, Time: time.Now(), JWT: r.heldJWT()}
 	replicas := r.Region.Replicas()
 	r.mu.Lock()
 	for _, replica := range replicas {

@@ -52,16 +52,17 @@ func (r *Rotator) Status() *pb.CAStatusResponse {
 		Settings: &pb.CASettings{
 			Root: durationpb.New(l.Root), Intermediate: durationpb.New(l.Intermediate), Every: durationpb.New(l.Every), Leaf: durationpb.New(plan.Policy.Leaf(r.Certs.LeafLifetime)),
 			Workload: durationpb.New(min(plan.Policy.WorkloadLimit(), cmp.Or(plan.Policy.Set.Workload, r.Certs.WorkloadLifetime, l.Workload))),
+			Refresh:  durationpb.New(l.Refresh), Issuer: plan.Policy.Issuer,
 		},
 	}
 	for _, w := range plan.Policy.Blocked {
 		out.Settings.Blocked = append(out.Settings.Blocked, rotation.FormatWindow(w))
 	}
-	for _, line := range plan.Lines() {
+	for _, line := range plan.All() {
 		for _, k := range line.Listed() {
 			key := keyToPB(line.Level, line.Region, k)
 			if k.Phase == rotation.Active && line.Round == 0 {
-				key.ReplaceAt = timestamppb.New(l.Due(line.Level, k))
+				key.ReplaceAt = timestamppb.New(plan.Due(line.Level, k))
 			}
 			out.Keys = append(out.Keys, key)
 		}
@@ -80,10 +81,14 @@ func (r *Rotator) Status() *pb.CAStatusResponse {
 var chainLevels = []rotation.Level{rotation.Leaf, rotation.Intermediate, rotation.Root}
 
 func keyToPB(level rotation.Level, of string, k *rotation.Key) *pb.CAKey {
-	return &pb.CAKey{
-		Level: string(level), Of: of, Id: k.ID.String(), Issuer: k.Issuer.String(), Phase: string(k.Shown()),
-		Since: timestamppb.New(k.Since), NotAfter: timestamppb.New(k.NotAfter),
+	key := &pb.CAKey{Level: string(level), Of: of, Id: k.ID.String(), Phase: string(k.Shown()), Since: timestamppb.New(k.Since), Upstream: k.UpstreamName()}
+	if level != rotation.JWT {
+		key.Issuer, key.NotAfter = k.Issuer.String(), timestamppb.New(k.NotAfter)
 	}
+	if k.Upstream != nil {
+		key.UpstreamNotAfter = timestamppb.New(k.Upstream.NotAfter)
+	}
+	return key
 }
 
 func (r *Rotator) notes(plan *rotation.Plan) (notes []string) {

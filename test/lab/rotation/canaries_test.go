@@ -80,11 +80,14 @@ func (c *canaries) unseal(what string, sealed []byte, keyFile string) error {
 	plain, err := identity.Unseal(sealed, key)
 	var secret struct {
 		Key, Next []byte
-		Keys      [][]byte
+		Keys, JWT [][]byte
 	}
 	err = errors.Join(err, json.Unmarshal(plain, &secret))
 	for _, key := range append(secret.Keys, secret.Key, secret.Next) {
 		c.add(what, key)
+	}
+	for _, key := range secret.JWT {
+		c.add("JWT", key[len(key)-32:]) // the beginning is public
 	}
 	return err
 }

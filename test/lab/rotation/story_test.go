@@ -115,7 +115,7 @@ func (s *story) phases(region string, want string) error {
 			status, err := agent.CAStatus(ctx, &pb.CAStatusRequest{})
 			var found []string
 			for _, k := range status.GetKeys() {
-				if k.GetOf() == region && k.GetLevel() != "spare" {
+				if k.GetOf() == region && k.GetLevel() != "spare" && k.GetLevel() != "jwt" {
 					found = append(found, k.GetPhase())
 				}
 			}

@@ -1,0 +1,84 @@
+// Command federator-pkcs11 signs with the key of a CA in an HSM, for whoever may open its Unix socket:
+// a replica, or federator ca sign. Package internal/upstream of federator is the other side.
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Args[1:], slog.New(slog.NewTextHandler(os.Stderr, nil)))
+	if stop(); err != nil {
+		fmt.Fprintln(os.Stderr, "federator-pkcs11:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string, log *slog.Logger) error {
+	var k key
+	var pinFile, certificate, listen string
+	flags := flag.NewFlagSet("federator-pkcs11", flag.ExitOnError)
+	flags.StringVar(&k.module, "module", "", "the HSM's PKCS #11 library")
+	flags.StringVar(&k.token, "token", "", "the label of the token")
+	flags.StringVar(&k.label, "key", "", "the label of the private key")
+	flags.StringVar(&pinFile, "pin-file", "", "file with the user's PIN")
+	flags.StringVar(&certificate, "certificate", "", "PEM file with the key's certificate, and then the parents of that")
+	flags.StringVar(&listen, "listen", "/run/federator/signer.sock", "the socket to open, for this user alone")
+	_ = flags.Parse(args) // it ends the program on an error
+	var errs []error
+	flags.VisitAll(func(f *flag.Flag) {
+		if f.Value.String() == "" {
+			errs = append(errs, fmt.Errorf("expected --%s, %s", f.Name, f.Usage))
+		}
+	})
+	if flags.NArg() > 0 {
+		errs = append(errs, fmt.Errorf("expected flags only, found %q", flags.Arg(0)))
+	}
+	if len(errs) > 0 {
+		return errors.Join(errs...)
+	}
+	pin, pinErr := os.ReadFile(pinFile)
+	chain, err := readChain(certificate)
+	if err := errors.Join(pinErr, err); err != nil {
+		return err
+	}
+	k.pin, k.public = strings.TrimRight(strings.TrimPrefix(string(pin), "\ufeff"), "\r\n"), chain[0].PublicKey
+	// A token that appears later is no reason to end.
+	if err := k.use(func(*session) error { return nil }); errors.Is(err, errNoToken) {
+		log.Warn("nothing can be signed yet", "error", err)
+	} else if err != nil {
+		return err
+	}
+	return serve(ctx, listen, &k, chain, log)
+}
+
+func readChain(file string) (chain []*x509.Certificate, err error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, fmt.Errorf("%s: expected certificates only, found %s: %w", file, block.Type, err)
+		}
+		chain = append(chain, c)
+	}
+	if len(chain) == 0 {
+		return nil, fmt.Errorf("%s: expected a line -----BEGIN CERTIFICATE-----, found none; openssl x509 -inform DER converts one", file)
+	}
+	return chain, nil
+}

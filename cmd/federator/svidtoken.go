@@ -1,0 +1,48 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/peering/pb"
+)
+
+func (a *app) svidTokenCmd() *cobra.Command {
+	cmd := parent("token", "Give one machine one identity, without an admin's rights there")
+	cmd.AddCommand(a.svidTokenCreateCmd(),
+		list(a, "list", "List the tokens of machines, without their secrets", cobra.NoArgs, pb.OperatorClient.ListMachineTokens,
+			func([]string) *pb.ListMachineTokensRequest { return &pb.ListMachineTokensRequest{Page: &pb.Page{}} },
+			func(p *printer, r *pb.ListMachineTokensResponse) {
+				p.heading("ID", "WORKLOAD", "REGION", "STATE", "REDEEM BY", "USED FROM", "DESCRIPTION")
+				for _, t := range r.GetTokens() {
+					p.row(t.GetId(), t.GetWorkload(), t.GetMeta().GetRegion(), t.GetState(), moment(t.GetExpires()), t.GetUsedFrom(), t.GetDescription())
+				}
+			}),
+		a.ask("revoke ID", "Make a token useless, and end the renewals of its machine", cobra.ExactArgs(1),
+			func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, show, error) {
+				r, err := agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: args[0]})
+				return r, said("token %s is revoked; a certificate that its machine has is good until it ends", args[0]), err
+			}))
+	return cmd
+}
+
+func (a *app) svidTokenCreateCmd() *cobra.Command {
+	var ttl time.Duration
+	request := &pb.CreateMachineTokenRequest{}
+	cmd := a.ask("create NAMESPACE/ACCOUNT", "Print a token that one machine redeems for the identity of a workload", cobra.ExactArgs(1),
+		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, show, error) {
+			request.Workload, request.Ttl = args[0], durationpb.New(ttl)
+			r, err := agent.CreateMachineToken(ctx, request)
+			return r, said("%s", r.GetToken()), err
+		})
+	cmd.Example = `  federator svid token create shop/db > token
+  federator svid fetch --join token --state /var/lib/federator-db --out /run/svid --renew   # on the machine`
+	cmd.Flags().DurationVar(&ttl, "ttl", time.Hour, "for how long it can be redeemed, 1m to 24h")
+	within(cmd, "ttl", &ttl, time.Minute, 24*time.Hour)
+	cmd.Flags().StringVar(&request.Description, "description", "", "which machine it is for")
+	return cmd
+}

@@ -1,0 +1,134 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/bundle"
+	"github.com/federator/federator/internal/pemfile"
+	"github.com/federator/federator/peering/pb"
+)
+
+func (s *Server) foreign() []bundle.Foreign {
+	return bundle.ForeignOf(s.TrustDomain, s.objects(), s.Known.Regions())
+}
+
+// PutTrustDomain tries the endpoint first, so that a mistake shows at once.
+func (s *Server) PutTrustDomain(ctx context.Context, r *pb.PutTrustDomainRequest) (*pb.TrustDomainInfo, error) {
+	known := bundle.ByName(s.TrustDomain, bundle.Bundle{Roots: s.Trust.Roots()}, s.foreign())
+	if _, exists := known[r.GetName()]; !exists && len(known) > bundle.MaxForeign {
+		return nil, unmet("TOO_MANY", "expected at most %d foreign trust domains, found as many; delete one", bundle.MaxForeign)
+	}
+	p, err := s.partner(r, known[r.GetName()])
+	if err != nil {
+		return nil, invalid("%v", err)
+	}
+	if known[r.GetName()] = p.Bundle; p.Endpoint.URL != "" {
+		got, err := p.Endpoint.Fetch(ctx, known)
+		if err == nil {
+			err = got.Follows(p.Bundle)
+		}
+		if err == nil {
+			p.Bundle = got
+		} else if !r.GetForce() {
+			return nil, unmet("NOT_FETCHED", "replica %s could not fetch the bundle: %v; nothing was changed. Check the URL, and what proves the endpoint: --endpoint-id with a --bundle of today, or --web-ca. If only other regions reach it, say --force", s.Self.Name, err)
+		}
+	}
+	o, err := s.write(ctx, catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: r.GetName()}, p)
+	if err != nil {
+		return nil, err
+	}
+	return trustDomainInfo(bundle.Foreign{Name: o.Name, Partner: p, Object: o}), nil
+}
+
+// partner checks a request. Without a bundle of its own it keeps the one before.
+func (s *Server) partner(r *pb.PutTrustDomainRequest, before bundle.Bundle) (p bundle.Partner, err error) {
+	switch name := r.GetName(); {
+	case identity.ValidateTrustDomain(name) != nil || len(name) > bundle.MaxName:
+		return p, fmt.Errorf("expected the name of a trust domain such as example.org, of at most %d bytes, found %.200q", bundle.MaxName, name)
+	case name == s.TrustDomain:
+		return p, fmt.Errorf("expected a foreign trust domain, found the own one: %s; regions of one trust domain join", name)
+	case len(r.GetWorkloads()) > maxCallers:
+		return p, fmt.Errorf("expected at most %d workloads, found %d; name whole namespaces as NAMESPACE/*", maxCallers, len(r.GetWorkloads()))
+	}
+	for _, w := range r.GetWorkloads() {
+		if catalog.ValidateCaller(w) != nil || strings.Count(w, "/") != 1 {
+			return p, fmt.Errorf("--for %.100q: expected NAMESPACE/ACCOUNT or NAMESPACE/*", w)
+		}
+	}
+	p = bundle.Partner{Endpoint: bundle.Endpoint{URL: r.GetUrl(), ID: r.GetEndpointId()}, Bundle: before, Workloads: slices.Compact(slices.Sorted(slices.Values(r.GetWorkloads())))}
+	if len(r.GetWebRoots()) > 0 {
+		roots, err := pemfile.Certificates(r.GetWebRoots())
+		if err != nil {
+			return p, fmt.Errorf("--web-ca: %w", err)
+		}
+		p.Endpoint.WebRoots = identity.DER(roots)
+	}
+	if len(r.GetBundle()) > 0 {
+		if p.Bundle, err = bundle.Parse(r.GetBundle()); err != nil {
+			return p, fmt.Errorf("--bundle: %w", err)
+		}
+	}
+	if p.Endpoint.URL == "" && len(r.GetBundle()) == 0 {
+		return p, fmt.Errorf("expected --url or --bundle of %s, found neither", r.GetName())
+	}
+	return p, p.Endpoint.Validate()
+}
+
+func trustDomainInfo(f bundle.Foreign) *pb.TrustDomainInfo {
+	why, since := f.Fault()
+	return &pb.TrustDomainInfo{
+		Name: f.Name, Url: f.Endpoint.URL, Profile: f.Endpoint.Profile(), EndpointId: f.Endpoint.ID, Workloads: f.Workloads,
+		Sequence: f.Bundle.Sequence, Roots: uint32(len(f.Bundle.Roots)), JwtKeys: uint32(len(f.Bundle.JWTKeys)), NotAfter: moment(f.Bundle.NotAfter()),
+		Error: why, FailingSince: moment(since), Meta: metaOf(f.Object),
+	}
+}
+
+// ListTrustDomains lists the foreign ones.
+func (s *Server) ListTrustDomains(context.Context, *pb.ListTrustDomainsRequest) (*pb.ListTrustDomainsResponse, error) {
+	out := &pb.ListTrustDomainsResponse{}
+	for _, f := range s.foreign() {
+		out.TrustDomains = append(out.TrustDomains, trustDomainInfo(f))
+	}
+	return out, nil
+}
+
+// DeleteTrustDomain takes its bundle away from all workloads.
+func (s *Server) DeleteTrustDomain(ctx context.Context, r *pb.DeleteTrustDomainRequest) (*pb.DeleteTrustDomainResponse, error) {
+	o, err := s.object(bundle.KindTrustDomain, r.GetName())
+	if err == nil {
+		_, err = s.write(ctx, o.ObjectKey, nil)
+	}
+	return &pb.DeleteTrustDomainResponse{}, err
+}
+
+// warnAhead is how long before the end of a bundle that is not refreshed check says so.
+const warnAhead = 30 * brief.Day
+
+// checkTrustDomains names foreign bundles that are not refreshed, and an own endpoint that does not serve.
+func (v *view) checkTrustDomains() (out []problem) {
+	if v.endpointFault != nil {
+		out = append(out, problem{severity: warning, code: "bundle-endpoint", subject: v.us(), expected: "a bundle endpoint that serves", found: v.endpointFault.Error(), action: "see bundleEndpoint in this replica's config"})
+	}
+	for _, f := range bundle.ForeignOf(v.trustDomain, v.objects, v.known) {
+		why, since := f.Fault()
+		subject, anew := "trust domain "+f.Name, "get its bundle of today from its owners, and repeat federator trust-domain add "+f.Name+" with --bundle FILE"
+		if why != "" {
+			out = append(out, problem{severity: warning, code: "bundle-stale", subject: subject, since: since, expected: "a bundle from " + f.Endpoint.URL, found: why,
+				action: "see whether the endpoint runs and is reached; workloads keep the last bundle. If it has changed its roots meanwhile, " + anew})
+		}
+		if end := f.Bundle.NotAfter(); !end.IsZero() && end.Sub(v.now) < warnAhead && (why != "" || f.Endpoint.URL == "" || v.now.After(end)) {
+			p := problem{severity: warning, code: "bundle-expires", subject: subject, expected: "a root that lasts", found: "the last one ends in " + brief.Span(end.Sub(v.now)) + ", and no other is fetched", action: anew}
+			if v.now.After(end) {
+				p.severity, p.found, p.since = severe, "all have ended", end
+			}
+			out = append(out, p)
+		}
+	}
+	return out
+}

@@ -1,0 +1,76 @@
+package identity
+
+import (
+	"crypto"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"fmt"
+	"net/url"
+	"time"
+)
+
+// MaxUpstream bounds the certificates of an [Upstream].
+const MaxUpstream = 5
+
+// Upstream is a second certificate for the key of a root, by a CA outside the federation. The root
+// stays self-signed for us; workloads send this along for those who know only that CA.
+type Upstream struct {
+	Root KeyID `json:"root"`
+	// Chain is that certificate and its parents in DER, without the self-signed one at the top.
+	Chain [][]byte `json:"chain"`
+	// NotAfter is when the first of them ends, the top one included.
+	NotAfter time.Time `json:"notAfter"`
+}
+
+// Upstream returns what a workload sends after its intermediate, given leaf, intermediate and root
+// in DER. That is nothing unless it lasts as long as the leaf: some verifiers refuse a chain that
+// has an expired certificate, even one that they do not need.
+func (v *Verifier) Upstream(chain [][]byte) [][]byte {
+	upstreams := v.Lineage().Upstreams
+	if len(upstreams) == 0 || len(chain) != 3 {
+		return nil
+	}
+	certs, err := ParseCertificates(chain)
+	for _, u := range upstreams {
+		if err == nil && u.Root == CertKeyID(certs[2]) && !u.NotAfter.Before(certs[0].NotAfter) {
+			return u.Chain
+		}
+	}
+	return nil
+}
+
+// NewRootRequest asks another CA to certify a key as a root of the trust domain.
+func NewRootRequest(trustDomain string, key crypto.Signer) ([]byte, error) {
+	// crypto/x509 has no fields for these two in a request, so they are taken from a certificate.
+	model, err := sign(rootTemplate(trustDomain, key.Public(), time.Now(), time.Minute), nil, key.Public(), key)
+	if err != nil {
+		return nil, err
+	}
+	request := &x509.CertificateRequest{RawSubject: model.RawSubject, URIs: []*url.URL{AuthorityID(trustDomain).URL()}}
+	for _, e := range model.Extensions {
+		if e.Id.Equal(oidKeyUsage) || e.Id.Equal(oidBasicConstraints) {
+			request.ExtraExtensions = append(request.ExtraExtensions, e)
+		}
+	}
+	return x509.CreateCertificateRequest(rand.Reader, request, key)
+}
+
+// NewRootLike makes a root of a key that another CA has certified. It takes the subject and the key
+// identifier from that certificate, so that what the root signs leads to both.
+func NewRootLike(trustDomain string, second *x509.Certificate, key crypto.Signer, ttl time.Duration, now time.Time) (*Root, error) {
+	if err := checkPair(second, key); err != nil {
+		return nil, fmt.Errorf("root: %w", err)
+	}
+	template := rootTemplate(trustDomain, key.Public(), now, ttl)
+	template.RawSubject, template.SubjectKeyId = second.RawSubject, second.SubjectKeyId
+	cert, err := sign(template, nil, key.Public(), key)
+	if err != nil {
+		return nil, err
+	}
+	return &Root{Certificate: cert, trustDomain: trustDomain, key: key}, nil
+}
+
+func rootTemplate(trustDomain string, key crypto.PublicKey, now time.Time, ttl time.Duration) *x509.Certificate {
+	return authorityTemplate(trustDomain, pkix.Name{CommonName: commonName("federator root "+trustDomain, key)}, 1, now, ttl)
+}

@@ -1,0 +1,55 @@
+package identity_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/identity"
+)
+
+func TestOnlyAWorkloadSendsAnUpstreamAndOnlyOneThatOutlastsIt(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	now := time.Now()
+	root, err := identity.NewRoot("acme.example", now)
+	check(err)
+	ca, err := root.TestCA(now) // which ends in a minute, and so do its leaves
+	check(err)
+	list, err := root.SignList(identity.List{
+		TrustDomain: "acme.example", Sequence: 1, Roots: [][]byte{root.Certificate.Raw}, Intermediates: []identity.ListedIntermediate{{Region: "test", Epoch: 1, KeyID: ca.KeyID()}},
+	})
+	check(err)
+	workload, err := ca.SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: ca.Signer().Public()}, now)
+	check(err)
+	replica, err := ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: ca.Signer().Public()}, now)
+	check(err)
+
+	v, above := identity.NewVerifier("acme.example", root.Certificate), [][]byte{root.Certificate.Raw, root.Certificate.Raw}
+	for i, c := range []struct {
+		identity.Upstream
+		sent int
+	}{
+		{identity.Upstream{Root: root.KeyID(), Chain: above, NotAfter: now.Add(time.Hour)}, 2},
+		{identity.Upstream{Root: root.KeyID(), Chain: above, NotAfter: now.Add(time.Second)}, 0},
+		{identity.Upstream{Root: ca.KeyID(), Chain: above, NotAfter: now.Add(time.Hour)}, 0},
+	} {
+		lineage, err := root.SignLineage(identity.Lineage{Version: uint64(i + 1), Upstreams: []identity.Upstream{c.Upstream}})
+		check(err)
+		_, err = v.Learn(list, lineage)
+		if check(err); len(v.Upstream(workload)) != c.sent {
+			t.Errorf("case %d: expected %d certificates, found %d", i, c.sent, len(v.Upstream(workload)))
+		}
+	}
+	_, err = v.VerifyChain(slices.Concat(workload[:2], above), now)
+	check(err)
+	for name, chain := range map[string][][]byte{"a replica's": slices.Concat(replica[:2], above), "too long a": slices.Concat(workload[:2], above, above, above)} {
+		if _, err := v.VerifyChain(chain, now); err == nil {
+			t.Errorf("expected %s chain to be refused", name)
+		}
+	}
+}

@@ -1,0 +1,38 @@
+package workloadapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/spiffe/go-spiffe/v2/proto/spiffe/workload"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+)
+
+// FetchToken asks a socket for a JWT SVID of this process. Without an id it is that of its first identity.
+func FetchToken(ctx context.Context, socket, id string, audience []string) (string, error) {
+	path, err := filepath.Abs(strings.TrimPrefix(socket, "unix:"))
+	if err != nil {
+		return "", err
+	}
+	conn, err := grpc.NewClient("unix:"+path, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	answer, err := workload.NewSpiffeWorkloadAPIClient(conn).FetchJWTSVID(metadata.AppendToOutgoingContext(ctx, header, "true"), &workload.JWTSVIDRequest{Audience: audience, SpiffeId: id})
+	switch said := status.Convert(err).Message(); {
+	case strings.HasPrefix(said, "connection error"):
+		return "", fmt.Errorf("nothing answers at %s; start \"federator svid serve\", or give its socket with --workload-api", path)
+	case err != nil:
+		return "", errors.New(said)
+	case len(answer.GetSvids()) == 0:
+		return "", fmt.Errorf("%s: expected a token, found none", path)
+	}
+	return answer.GetSvids()[0].GetSvid(), nil
+}

@@ -1,0 +1,113 @@
+package enroll
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/token"
+)
+
+// Replicas are those of one region, as somebody knows them who is no replica.
+type Replicas struct {
+	TrustDomain string           `json:"trustDomain"`
+	Region      string           `json:"region"`
+	Pins        []identity.KeyID `json:"pins"`
+	Addresses   []string         `json:"addresses"`
+}
+
+// Ask makes a call at each of them in turn, once it is proven, until one has decided it. The error
+// wraps [errors.ErrUnsupported] if a replica's build does not know the call.
+func (j *Joiner) Ask(ctx context.Context, to Replicas, call func(context.Context, pb.EnrollmentClient) error) error {
+	return j.ask(ctx, to, func(ctx context.Context, client pb.EnrollmentClient, _ *prover, _ string) error {
+		return fromCall(call(ctx, client))
+	})
+}
+
+func (j *Joiner) ask(ctx context.Context, to Replicas, call func(context.Context, pb.EnrollmentClient, *prover, string) error) error {
+	return j.each(ctx, to.Addresses, func(ctx context.Context, address string) error {
+		proof := &prover{pins: identity.Pins{TrustDomain: to.TrustDomain, Roots: to.Pins}, region: to.Region, now: j.Now}
+		client, done, err := j.connect(ctx, address, proof)
+		if err != nil {
+			return err
+		}
+		defer done()
+		if _, err := j.hello(ctx, client, proof); err != nil {
+			return err
+		}
+		return call(ctx, client, proof, address)
+	})
+}
+
+func fromCall(err error) error {
+	if status.Code(err) == codes.Unimplemented {
+		return fmt.Errorf("%w: %w: this replica runs an older release", ErrUnavailable, errors.ErrUnsupported)
+	}
+	return FromStatus(err)
+}
+
+// Machine is what a machine knows that has a token. Each answer brings it up to date.
+type Machine struct {
+	Replicas
+	TokenID string `json:"token"`
+	// Workload is NAMESPACE/ACCOUNT; empty until the token is redeemed.
+	Workload string        `json:"workload"`
+	Key      crypto.Signer `json:"-"`
+}
+
+// Redeem binds a token to the key of a machine. The same key may do so again.
+func (j *Joiner) Redeem(ctx context.Context, t token.Token, key crypto.Signer) (Machine, error) {
+	m := Machine{Replicas: Replicas{t.TrustDomain, t.Region, t.Pins, t.Addresses}, TokenID: t.ID, Key: key}
+	err := j.asMachine(ctx, &m, &pb.MachineSVIDRequest{Secret: t.Secret[:]}, func(*prover, *pb.MachineSVIDResponse, string) error { return nil })
+	return m, err
+}
+
+// MachineSVID has a key of the machine's workload certified.
+func (j *Joiner) MachineSVID(ctx context.Context, m *Machine, id identity.ID, key crypto.Signer) (got *SVID, err error) {
+	csr, err := identity.NewRequest(key, id, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	err = j.asMachine(ctx, m, &pb.MachineSVIDRequest{Csr: csr}, func(proof *prover, r *pb.MachineSVIDResponse, address string) (err error) {
+		got, err = proof.svid(&pb.IssueSVIDResponse{SvidChain: r.GetSvidChain(), TrustList: r.GetTrustList()}, SVIDRequest{ID: id, Key: key}, address)
+		return err
+	})
+	return got, err
+}
+
+func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDRequest, take func(*prover, *pb.MachineSVIDResponse, string) error) error {
+	var keyErr, signErr error
+	req.TokenId = m.TokenID
+	req.MachineKey, keyErr = identity.MarshalPublic(m.Key.Public())
+	req.Signature, signErr = identity.MachineRequest.Sign(machineStatement(req), m.Key)
+	if err := errors.Join(keyErr, signErr); err != nil {
+		return err
+	}
+	return j.ask(ctx, m.Replicas, func(ctx context.Context, client pb.EnrollmentClient, proof *prover, address string) error {
+		answer, err := client.MachineSVID(ctx, req)
+		if err != nil {
+			return fromCall(err)
+		}
+		trust, err := proof.verifier(answer.GetTrustList())
+		if err != nil {
+			return fmt.Errorf("%w: %w", ErrAnswer, err)
+		}
+		if err := take(proof, answer, address); err != nil {
+			return err
+		}
+		// The address that worked comes first: the region may not know it.
+		m.Workload, m.Pins, m.Addresses = answer.GetWorkload(), identity.KeyIDs(trust.Roots()), []string{address}
+		for _, other := range answer.GetAddresses() {
+			if other != address && len(m.Addresses) < token.MaxAddresses {
+				m.Addresses = append(m.Addresses, other)
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,75 @@
+package enroll
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/rpc"
+	"github.com/federator/federator/peering/token"
+)
+
+// Workloads decides the calls of workloads and of their machines. Its errors are as those of a [Backend].
+type Workloads interface {
+	IssueJWT(context.Context, *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error)
+	GetBundles(context.Context, *pb.GetBundlesRequest) (*pb.GetBundlesResponse, error)
+	MachineSVID(context.Context, MachineAttempt) (*pb.MachineSVIDResponse, error)
+}
+
+// MachineAttempt is a machine that is proven to hold its Key.
+type MachineAttempt struct {
+	TokenID string
+	// Secret is zero unless the token is being redeemed, and Request nil if it is.
+	Secret  token.Secret
+	Key     identity.KeyID
+	Request *identity.Request
+	Origin  string
+}
+
+// FetchJWT implements the service.
+func (s *Server) FetchJWT(ctx context.Context, req *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error) {
+	return forWorkload(ctx, s, "issue JWT", func() (*pb.IssueJWTResponse, error) { return s.Workloads.IssueJWT(ctx, req) })
+}
+
+// FetchBundles implements the service.
+func (s *Server) FetchBundles(ctx context.Context, req *pb.GetBundlesRequest) (*pb.GetBundlesResponse, error) {
+	return forWorkload(ctx, s, "get bundles", func() (*pb.GetBundlesResponse, error) { return s.Workloads.GetBundles(ctx, req) })
+}
+
+// MachineSVID implements the service.
+func (s *Server) MachineSVID(ctx context.Context, req *pb.MachineSVIDRequest) (*pb.MachineSVIDResponse, error) {
+	return forWorkload(ctx, s, "machine SVID", func() (_ *pb.MachineSVIDResponse, err error) {
+		a := MachineAttempt{TokenID: req.GetTokenId(), Key: identity.SPKIKeyID(req.GetMachineKey()), Origin: rpc.Origin(ctx)}
+		copy(a.Secret[:], req.GetSecret())
+		if !token.ValidID(a.TokenID) || !identity.MachineRequest.SignedBy(machineStatement(req), req.GetSignature(), req.GetMachineKey()) {
+			return nil, fmt.Errorf("%w: expected the id of a token, and the signature of the machine's key", ErrInvalid)
+		}
+		if len(req.GetCsr()) > 0 {
+			if a.Request, err = identity.ParseRequest(req.GetCsr()); err != nil {
+				return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+			}
+		}
+		return s.Workloads.MachineSVID(ctx, a)
+	})
+}
+
+func machineStatement(req *pb.MachineSVIDRequest) []byte {
+	return append([]byte(req.GetTokenId()), req.GetCsr()...)
+}
+
+func forWorkload[A any](ctx context.Context, s *Server, what string, decide func() (*A, error)) (answer *A, err error) {
+	if s.Workloads == nil {
+		return nil, status.Error(codes.Unimplemented, "this server answers no workloads")
+	}
+	if err = s.admitCall(ctx); err == nil {
+		answer, err = decide()
+	}
+	if err != nil {
+		return nil, s.fail(ctx, what, err)
+	}
+	return answer, nil
+}

@@ -1,0 +1,27 @@
+package token
+
+import (
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/identity"
+)
+
+// KindMachine is the kind of object that has a [Machine], under the id of its token. It is not among
+// the region's tokens, where an older build would take it for one that admits a replica.
+const KindMachine catalog.ObjectKind = "machine"
+
+// MachineKey names the object of a token.
+func MachineKey(id string) catalog.ObjectKey { return catalog.ObjectKey{Kind: KindMachine, Name: id} }
+
+// Machine is what is kept of a token that gives one machine the identity of one workload.
+type Machine struct {
+	// Workload is NAMESPACE/ACCOUNT.
+	Workload    string    `json:"workload"`
+	Description string    `json:"description,omitempty"`
+	SecretHash  []byte    `json:"secretHash"`
+	Expires     time.Time `json:"expires"`
+	// Key is that of the machine that redeemed it, From that address; zero until then.
+	Key  identity.KeyID `json:"key,omitzero"`
+	From string         `json:"from,omitempty"`
+}
