@@ -1,11 +1,14 @@
 .DEFAULT_GOAL := help
-.PHONY: help build image dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-servers e2e-java-spiffe e2e-kind clusters controlplane envoy lab lab-controls lab-parts lab-table soak verdicts race lint generate fuzz bench ci
+.PHONY: help build pkcs11 image dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-servers e2e-java-spiffe e2e-kind clusters controlplane envoy lab lab-controls lab-parts lab-table soak verdicts race lint generate fuzz bench ci
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/federator
 	CGO_ENABLED=0 go build -trimpath -o bin/federator ./cmd/federator
+
+pkcs11: ## build bin/federator-pkcs11, which signs with a key in an HSM; needs a C compiler
+	CGO_ENABLED=1 go build -C cmd/federator-pkcs11 -trimpath -o $(CURDIR)/bin/federator-pkcs11
 
 image: ## the container image as an OCI tar, with SBOMs, into bin
 	go run -C tools ./image -out $(CURDIR)/bin/federator-image.tar
@@ -24,21 +27,23 @@ test: ## the tests
 AGAIN = -count=1
 
 KUBERNETES = FEDERATOR_CONTROLPLANE=1 FEDERATOR_E2E_SLOW=$(SLOW) go test -timeout 30m
-e2e: ## real Kubernetes: three clusters with federator in pods, and what needs no pods; root on Linux; SLOW=1: the long forms, and all of test/e2e
+e2e: ## real Kubernetes: three clusters with federator in pods, and what needs no pods; root on Linux; SLOW=1: the long forms, all of test/e2e, and the tests of the clusters themselves
 	go run ./test/controlplane/build
-	@$(MAKE) --no-print-directory -j2 --output-sync e2e-pods e2e-controlplane
-	$(KUBERNETES) $(AGAIN) -p 1 ./test/kube $(if $(SLOW),./test/e2e)
-# These two wait more than they compute. What of federator's own packages needs a control
+	@$(MAKE) --no-print-directory -j2 --output-sync e2e-pods e2e-controlplane $(BESIDE)
+	$(KUBERNETES) $(AGAIN) -p 1 ./test/kube $(if $(SLOW),./test/e2e ./test/controlplane/...)
+# These two wait more than they compute, and so must a target in BESIDE. What of federator's own packages needs a control
 # plane is in files named *_real_test.go.
 e2e-pods:
 	$(KUBERNETES) -count=1 ./test/clusters
 e2e-controlplane:
-	$(KUBERNETES) $(AGAIN) ./test/controlplane/...
 	$(KUBERNETES) -count=1 -run "^($$(git ls-files '*_real_test.go' | xargs sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' | paste -sd'|'))$$" ./federation ./kube/imports
 
 e2e-rotation: ## pods of three clusters call each other while every key rotates; root on Linux
 	go run ./test/controlplane/build
 	FEDERATOR_E2E_ROTATION=1 $(KUBERNETES) -count=1 -v -run EveryKeyRotates ./test/clusters
+
+e2e-identities: ## JWT SVIDs, other trust domains, and CAs above the root; needs OpenSSL, SoftHSM and a C compiler
+	FEDERATOR_IDENTITIES=1 go test $(AGAIN) ./test/identities
 
 e2e-servers: ## nginx, PostgreSQL, Java and Envoy from the samples of the manual; root on Linux, with those installed
 	FEDERATOR_SERVERS=1 go test -count=1 -v -parallel 3 ./test/servers
