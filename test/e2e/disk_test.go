@@ -29,6 +29,10 @@ func TestAFullDiskIsNamedStopsNoLookupAndLosesNothing(t *testing.T) {
 	west.Ready()
 	f.AnswersAll(10*time.Second, f.Replicas(""), checkout, "west", endpoints...)
 	apply(f, west, "shop/first", "west").OK(t)
+	// The cache is written a moment after each change, and at a stop. The disk must not be full before that.
+	west.Stop()
+	west.Start()
+	west.Ready()
 
 	if err := smalldisk.Fill(west.Dir); err != nil {
 		t.Fatal(err)

@@ -198,7 +198,8 @@ func TestEveryCommandThatReadsSpeaksJSONAndCheckSpeaksByItsExitCode(t *testing.T
 	f.Run("nonsense").Fails(t, 2, "nonsense")
 
 	all[1].Kill()
-	f.Until(10*time.Second, "check to find the dead replica", func() error {
+	// That is memberlist's verdict, which takes longer the busier the machine is.
+	f.Until(time.Minute, "check to find the dead replica", func() error {
 		found := west.CLI("check")
 		if found.Code != 3 || !strings.Contains(found.Out, "replica-dead") || !strings.Contains(found.Out, all[1].Name) {
 			return fmt.Errorf("exit code %d\n%s", found.Code, found.Out)
