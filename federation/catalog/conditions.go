@@ -58,8 +58,10 @@ func (c *Catalog) noteCluster(region string, r *Record, cond *Conditions) {
 	if !c.mayWrite(region, r.Cluster.Name) {
 		return
 	}
-	cond.ClusterRegion[r.Cluster.Name] = region
-	cond.Networks[r.Cluster.Name] = r.Cluster.Prefixes
+	// Two regions can name one cluster until the registry is known.
+	if other, twice := cond.ClusterRegion[r.Cluster.Name]; !twice || c.nearer(Locality{Region: region}, Locality{Region: other}) {
+		cond.ClusterRegion[r.Cluster.Name], cond.Networks[r.Cluster.Name] = region, r.Cluster.Prefixes
+	}
 	for _, p := range r.Cluster.Prefixes {
 		at := Locality{Region: region, Zone: p.Zone}
 		if other, twice := cond.Prefixes[p.Prefix]; !twice || c.nearer(at, other) {
