@@ -122,3 +122,14 @@ func subtests(t *testing.T, path, function string) (names []string) {
 	}
 	return names
 }
+
+func TestTheThreatModelIsWhatIsTested(t *testing.T) {
+	const function = "TestAnIntruder"
+	var named []string
+	for line := range strings.Lines(page(t, "regions.md")) {
+		if cells := strings.Split(line, "|"); len(cells) == 4 && strings.HasPrefix(cells[2], " `/") {
+			named = append(named, function+strings.Trim(cells[2], " `"))
+		}
+	}
+	same(t, "threat", "regions.md", subtests(t, "../federation/intruder_test.go", function), named)
+}

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,10 +41,26 @@ func (f *federationServer) caller(ctx context.Context) (identity.ID, error) {
 	return id, nil
 }
 
+// trusted returns who calls, if this region takes the word of its region. The remedy is for the error.
+func (f *federationServer) trusted(ctx context.Context, remedy string) (identity.ID, error) {
+	id, err := f.caller(ctx)
+	self := f.r.card.Replica.Region
+	switch trust, known := f.r.catalog.RegionTrust(self); {
+	case err != nil, id.Region == self, trust.Has(id.Region):
+		return id, err
+	case !known:
+		return wired(id, fmt.Errorf("%w: this replica does not have the state of its region yet", enroll.ErrUnavailable))
+	}
+	return id, rpc.Error(codes.PermissionDenied, enroll.Code(enroll.ErrRestricted),
+		fmt.Sprintf("region %s has to decide, and does not trust region %s; %s in %[1]s, or in a region that it trusts: federator region trust list", self, id.Region, remedy))
+}
+
+const createToken = "create a token"
+
 // redeemer returns who calls for an admission by a token of the issuing region:
 // a replica of that region, or one of this region, which was called itself.
 func (f *federationServer) redeemer(ctx context.Context, issuing string) (identity.ID, error) {
-	id, err := f.caller(ctx)
+	id, err := f.trusted(ctx, createToken)
 	if err == nil && id.Region != issuing && id.Region != f.r.card.Replica.Region {
 		err = status.Errorf(codes.PermissionDenied, "replica %s of region %s cannot redeem tokens of region %s", id.Name, id.Region, issuing)
 	}
@@ -90,10 +107,9 @@ func (f *federationServer) ClaimCluster(ctx context.Context, req *pb.ClaimCluste
 	return wired(f.r.authority.ClaimFor(ctx, id, req))
 }
 
-// RemoveRegion removes a region for good, on the word of an operator of the
-// caller's region.
+// RemoveRegion puts to the vote what an operator of the caller's region asks for.
 func (f *federationServer) RemoveRegion(ctx context.Context, req *pb.RemoveRegionRequest) (*pb.RemoveRegionResponse, error) {
-	id, err := f.caller(ctx)
+	id, err := f.trusted(ctx, "a confirmation by --force counts all the same, but run the command")
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +117,14 @@ func (f *federationServer) RemoveRegion(ctx context.Context, req *pb.RemoveRegio
 		return passOn(ctx, f.r.region, pb.FederationClient.RemoveRegion, req)
 	}
 	return wired(f.r.authority.RemoveFor(ctx, id, req))
+}
+
+// VoteOnRemoval says whether this region agrees that another is removed.
+func (f *federationServer) VoteOnRemoval(ctx context.Context, req *pb.VoteOnRemovalRequest) (*pb.VoteOnRemovalResponse, error) {
+	if _, err := f.caller(ctx); err != nil {
+		return nil, err
+	}
+	return &pb.VoteOnRemovalResponse{Agrees: f.r.authority.Agrees(ctx, req.GetRegion(), req.GetEpoch())}, nil
 }
 
 // GetKeyring seals the gossip keys to replicas of the caller's region.
@@ -140,8 +164,10 @@ func (f *federationServer) AdmitReplica(ctx context.Context, req *pb.AdmitReplic
 
 // CheckAdmission tells a region that redeems a token why this one would refuse.
 func (f *federationServer) CheckAdmission(ctx context.Context, req *pb.CheckAdmissionRequest) (*pb.CheckAdmissionResponse, error) {
-	_, err := f.caller(ctx)
-	if err != nil {
+	switch _, err := f.trusted(ctx, createToken); {
+	case rpc.Reason(err) == enroll.Code(enroll.ErrRestricted): // older builds would try again after an error
+		return &pb.CheckAdmissionResponse{Code: rpc.Reason(err), Message: status.Convert(err).Message()}, nil
+	case err != nil:
 		return nil, err
 	}
 	return f.r.admission.CheckFor(req), nil

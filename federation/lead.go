@@ -58,10 +58,12 @@ func (r *Replica) runDuties(ctx context.Context, changed <-chan struct{}) {
 		return
 	case <-r.founded:
 	}
-	shared := &objects.Duties{Members: r.members, Region: r.region, Synced: r.importer.Synced, Distances: gossipView{r}.RTTs, Log: r.log}
+	shared := &objects.Duties{Members: r.members, Region: r.region, Synced: r.importer.Synced, Distances: gossipView{r}.RTTs, Signer: r.untaintedCA, Log: r.log}
 	duties.Go(func() { _ = r.region.MaintainVoters(ctx, r.voterHooks()) })
 	duties.Go(func() { r.every(ctx, leaseEvery, "grant leases", r.grantLeases) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "adopt the objects of other regions", shared.Adopt) })
+	duties.Go(func() { r.every(ctx, objects.SignEvery, "sign the region's objects", shared.Sign()) })
+	duties.Go(func() { r.every(ctx, dutyEvery, "drop the objects that no longer count", shared.DropVoid) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "seal the region's secrets", r.rotator.Reseal) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "publish the trust list", r.authority.PublishTrust) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "begin a new epoch", r.authority.RenewEpoch(time.Now())) })

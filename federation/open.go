@@ -182,7 +182,7 @@ func (r *Replica) openXDS() error {
 const callWorkers = 24
 
 func (r *Replica) openServers() (err error) {
-	access := &rpc.Access{TrustDomain: r.card.TrustDomain, Region: r.card.Replica.Region, Role: r.role, Refused: r.refusals.Note, Log: r.log}
+	access := &rpc.Access{TrustDomain: r.card.TrustDomain, Region: r.card.Replica.Region, Role: r.role, Trusts: r.catalog.Trusts, Refused: r.refusals.Note, Log: r.log}
 	if r.servers, err = rpc.NewServersWith(access, r.metrics, grpc.NumStreamWorkers(callWorkers)); err != nil {
 		return err
 	}

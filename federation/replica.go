@@ -255,7 +255,7 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 		SharedName: r.xdsName(),
 	}
 	r.authority = &authority.Authority{
-		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs, Answers: r.answers, Log: r.log,
+		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs, Answers: r.answers, Silent: r.silent, Log: r.log,
 	}
 	r.rotator = &rotator.Rotator{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Certs: r.certs, Authority: r.authority, Seal: r.keys.Seal, Founded: r.founded, Log: r.log,

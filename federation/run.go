@@ -267,3 +267,9 @@ func (r *Replica) answers(region string) bool {
 	is, known := silent[region]
 	return known && !is || !known && r.importer.Synced(region)
 }
+
+// silent reports that verdict on a region. Unlike "does not answer" it is false before there is one.
+func (r *Replica) silent(region string) bool {
+	silent, _ := r.gossip.Reach()
+	return silent[region]
+}

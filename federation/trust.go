@@ -33,19 +33,19 @@ func (r *Replica) protocols() map[string]identity.Authoriser {
 	}
 }
 
-// role is what an operator of the name may do now, as any region has granted it.
+// role is what an operator of the name may do now, as a trusted region has granted it.
 func (r *Replica) role(name string) (catalog.Role, bool) {
-	for _, o := range r.catalog.Objects() {
-		if o.Kind != catalog.KindOperator || o.Name != name || o.Deleted {
-			continue
-		}
-		var op catalog.Operator
-		if json.Unmarshal(o.Spec, &op) != nil {
-			return "", false
-		}
-		return op.Role, true
+	var op catalog.Operator
+	o := r.catalog.Object(catalog.ObjectKey{Kind: catalog.KindOperator, Name: name})
+	if o == nil || o.Deleted || json.Unmarshal(o.Spec, &op) != nil {
+		return "", false
 	}
-	return "", false
+	return op.Role, true
+}
+
+func (r *Replica) untaintedCA() (*identity.Intermediate, bool) {
+	ca, ok := r.certs.Signer()
+	return ca, ok && !r.certs.Plan().IsTainted(ca.KeyID())
 }
 
 // How often a replica that gets through to nobody asks whether it is still

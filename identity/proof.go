@@ -26,6 +26,8 @@ const (
 	NextKey Statement = "federator next key v1\x00"
 	// RegionReport is what a region acknowledges of the rotations.
 	RegionReport Statement = "federator region report v1\x00"
+	// RegionObjects is what a region has written of the objects of the federation.
+	RegionObjects Statement = "federator region objects v1\x00"
 	// WorkloadCall is what a workload asks for, signed with the key of its certificate.
 	WorkloadCall Statement = "federator workload call v1\x00"
 	// MachineRequest is a machine's request for a certificate, signed with its key on record.

@@ -10,10 +10,10 @@ import (
 )
 
 func (a *app) regionCmd() *cobra.Command {
-	cmd := parent("region", "Regions as a whole: remove, recover")
+	cmd := parent("region", "Regions as a whole: trust, remove, recover")
 	here := a.regionRecoverCmd()
 	here.Annotations = withLocal(here.Annotations)
-	cmd.AddCommand(a.regionRemoveCmd(), here)
+	cmd.AddCommand(a.regionTrustCmd(), a.regionRemoveCmd(), here)
 	return cmd
 }
 
@@ -25,6 +25,8 @@ func (a *app) regionRemoveCmd() *cobra.Command {
 			r, err := agent.RemoveRegion(ctx, request)
 			return r, said("region %s, epoch %d, is removed", r.GetRegion().GetName(), r.GetRegion().GetEpoch()), err
 		})
-	cmd.Flags().BoolVar(&request.Force, "force", false, "remove it though its replicas still answer")
+	cmd.Long = `Remove a region for good, if most of the other regions agree. Each agrees by itself when it finds
+the region silent, or for an hour after an admin there has run this with --force.`
+	cmd.Flags().BoolVar(&request.Force, "force", false, "agree for this region though its replicas still answer; in the authority region also go without silent regions")
 	return cmd
 }

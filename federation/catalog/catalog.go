@@ -22,6 +22,9 @@ type Catalog struct {
 	// authority is the region whose registry counts, and named the one whose is to.
 	authority, named string
 
+	signers    Signers
+	signatures map[ObjectKey]*signed // the newest valid ones
+
 	regions  map[string]*regionState
 	overlays map[string]*overlay // by cluster
 	probed   map[SetKey]map[string]Health

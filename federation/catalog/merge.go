@@ -49,7 +49,7 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 		d.conditions, d.everyObject = true, true
 	case RecordObject:
 		o := cmp.Or(next, old).Object
-		d.rules = d.rules || o.Kind == KindExportRule
+		d.everyObject = d.everyObject || region == c.region && o.ObjectKey == ObjectKey{KindRegionTrust, region}
 		d.objects[o.ObjectKey] = struct{}{}
 		d.conditions = true
 	default:

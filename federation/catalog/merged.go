@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"encoding/json"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -15,9 +16,27 @@ type objects struct {
 	policies map[*Object]*Policy
 	// distances are those of all regions, read when they are asked for; nil before.
 	distances map[string]map[string]time.Duration
+	// secondHand are those of which a copy wins if it is signed.
+	secondHand map[ObjectKey]struct{}
 }
 
-func newObjects() objects { return objects{policies: map[*Object]*Policy{}} }
+func newObjects() objects {
+	return objects{policies: map[*Object]*Policy{}, secondHand: map[ObjectKey]struct{}{}}
+}
+
+// Object returns the winning version of an object, also a deleted one; nil if there is none.
+func (c *Catalog) Object(k ObjectKey) *Object {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.objects.find(k)
+}
+
+func (all *objects) find(k ObjectKey) *Object {
+	if n, found := slices.BinarySearchFunc(all.all, k, (*Object).compare); found {
+		return all.all[n]
+	}
+	return nil
+}
 
 // Objects returns the winning version of every object, deleted ones included,
 // ordered by key.
@@ -40,6 +59,7 @@ func (c *Catalog) mergeObjects(d *dirty) {
 	if len(d.objects) == 0 {
 		return
 	}
+	c.readSignatures(d)
 	written := slices.SortedFunc(maps.Keys(d.objects), ObjectKey.compare)
 	all := make([]*Object, 0, len(c.objects.all)+len(written))
 	rest := c.objects.all
@@ -47,7 +67,8 @@ func (c *Catalog) mergeObjects(d *dirty) {
 		if k.Kind == KindDistances {
 			c.objects.distances = nil
 		}
-		n, found := slices.BinarySearchFunc(rest, k, func(o *Object, k ObjectKey) int { return o.compare(k) })
+		d.rules = d.rules || k.Kind == KindExportRule
+		n, found := slices.BinarySearchFunc(rest, k, (*Object).compare)
 		all = append(all, rest[:n]...)
 		if rest = rest[n:]; found {
 			delete(c.objects.policies, rest[0])
@@ -60,17 +81,43 @@ func (c *Catalog) mergeObjects(d *dirty) {
 	c.objects.all = append(all, rest...)
 }
 
-// winner is the newest version of an object over all regions that count, nil if none
-// has it.
+// winner is the newest version of an object that counts, nil if there is none. Nearly always it is
+// there at first hand, and no digest is needed.
 func (c *Catalog) winner(k ObjectKey) (best *Object) {
-	record := key(RecordObject, k.String())
-	for region, st := range c.regions {
-		r := st.records[record]
-		if r != nil && (best == nil || r.Object.Version.Compare(best.Version) > 0) && !c.removed(region, st) {
-			best = r.Object
+	for holder, o := range c.copies(k) {
+		if o.newer(best) && c.firstHand(holder, o) && c.verdict(holder, o) == Counts {
+			best = o
+		}
+	}
+	delete(c.objects.secondHand, k)
+	for holder, o := range c.copies(k) {
+		if !o.newer(best) || c.firstHand(holder, o) {
+			continue
+		}
+		if k.Kind != KindSignature {
+			c.objects.secondHand[k] = struct{}{}
+		}
+		if c.verdict(holder, o) == Counts {
+			best = o
 		}
 	}
 	return best
+}
+
+// copies yields an object as each region holds it, but for those that were removed.
+func (c *Catalog) copies(k ObjectKey) iter.Seq2[string, *Object] {
+	return func(yield func(string, *Object) bool) {
+		record := key(RecordObject, k.String())
+		for region, st := range c.regions {
+			if r := st.records[record]; r != nil && !c.removed(region, st) && !yield(region, r.Object) {
+				return
+			}
+		}
+	}
+}
+
+func (o *Object) newer(other *Object) bool {
+	return other == nil || o.Version.Compare(other.Version) > 0
 }
 
 // policy reads a policy once; nil if it cannot be read.

@@ -38,7 +38,7 @@ type examination struct {
 }
 
 // examinations lists all that check looks at.
-func examinations() []examination {
+func (v *view) examinations() []examination {
 	return []examination{
 		{"readiness of this replica", (*view).checkReady},
 		{"the region's Raft", (*view).checkRaft},
@@ -56,6 +56,8 @@ func examinations() []examination {
 		{"certificates of pods", (*view).checkPods},
 		{"rotation of keys", (*view).checkRotations},
 		{"the trust list", (*view).checkTrust},
+		{"whom region " + v.self.Region + " trusts: " + trustInWords(v.regionTrust[v.self.Region]), (*view).checkRegionTrust},
+		{"signatures of objects", (*view).checkSignatures},
 		{"other trust domains", (*view).checkTrustDomains},
 		{"sealed secrets", (*view).checkSecrets},
 		{"sources of services", (*view).checkSources},
@@ -81,7 +83,7 @@ func (v *view) check() *pb.CheckResponse {
 	out := &pb.CheckResponse{}
 	var found []problem
 	finder := map[string]string{} // by code
-	for _, e := range examinations() {
+	for _, e := range v.examinations() {
 		out.Checked = append(out.Checked, e.name)
 		for _, p := range e.look(v) {
 			found, finder[p.code] = append(found, p), e.name

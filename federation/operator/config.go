@@ -125,8 +125,8 @@ type Config struct {
 	// Signing says the same of the certificates that kubelets ask for.
 	Signing func() (since time.Time, err error)
 
-	// RemoveRegion has the authority region remove a region, also one whose replicas
-	// still answer if forced to.
+	// RemoveRegion has the authority region remove a region if most of the others agree. With
+	// force the own region agrees although its replicas still answer.
 	RemoveRegion func(ctx context.Context, region, actor, origin string, force bool) (*catalog.Region, error)
 	// Revoke has the authority region revoke a replica's key.
 	Revoke func(ctx context.Context, replica catalog.Replica, actor, origin string) error

@@ -141,10 +141,8 @@ func (s *Server) follow(ctx context.Context, unseen *catalog.Object) error {
 func (s *Server) unseen(key catalog.ObjectKey) *catalog.Object {
 	var held *catalog.Object
 	s.Raft.Read(func(st *state.State) { held = st.Object(key) })
-	for _, o := range s.Catalog.Objects() {
-		if o.ObjectKey == key && (held == nil || o.Version.Compare(held.Version) > 0) {
-			return o
-		}
+	if o := s.Catalog.Object(key); o != nil && (held == nil || o.Version.Compare(held.Version) > 0) {
+		return o
 	}
 	return nil
 }

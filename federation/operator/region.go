@@ -31,7 +31,7 @@ func (s *Server) RemoveRegion(ctx context.Context, r *pb.RemoveRegionRequest) (*
 		return nil, unmet("OTHER_EPOCH", "region %s is in epoch %d now, not %d: it was founded or recovered anew since", name, record.Epoch, r.GetEpoch())
 	}
 	if !r.GetForce() && s.answeringRegion(name) {
-		return nil, unmet("STILL_ANSWERS", "the replicas of region %s still answer: stop them first, or remove it all the same with --force; it can come back only by joining anew", name)
+		return nil, unmet("STILL_ANSWERS", "the replicas of region %s still answer: stop them first, or confirm with --force in most of the other regions; it can come back only by joining anew", name)
 	}
 	removed, err := s.Config.RemoveRegion(ctx, name, s.actor(ctx), s.origin(ctx), r.GetForce())
 	if err != nil {

@@ -62,6 +62,9 @@ func (s *Server) checkPurpose(p JoinPurpose) error {
 	if err := p.Validate(); err != nil {
 		return invalid("%v", err)
 	}
+	if trust, known := s.Catalog.RegionTrust(p.Region); known && p.Region != s.Self.Region && !trust.Has(s.Self.Region) {
+		return invalid("region %s does not trust region %s, and would refuse the token; create it in %[1]s", p.Region, s.Self.Region)
+	}
 	if owner := s.Catalog.Conditions().ClusterRegion[p.Cluster]; p.Region != "" && owner != "" && owner != p.Region {
 		return invalid("cluster %s belongs to region %s, and a cluster is of one region only; name another cluster for region %s, or leave one of them out", p.Cluster, owner, p.Region)
 	}

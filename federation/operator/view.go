@@ -50,6 +50,9 @@ type view struct {
 	imports  *Imports // nil where there is no Kubernetes cluster
 	rights   []MissingRight
 
+	regionTrust    map[string]catalog.RegionTrust // of the regions whose state is known
+	unsignedCopies []catalog.Copy
+
 	unreached []Unreached
 	xds       *pb.XDSServer // with its clients
 
@@ -120,6 +123,7 @@ func (s *Server) look() *view {
 		drills: s.Catalog.Drills(), gates: s.Catalog.Gates(), known: s.Known.Regions(),
 		renewal: s.Renewal(), trust: s.Trust.List(), ca: s.Rotations.Status(), caFault: s.Rotations.Fault(),
 	}
+	v.regionTrust, v.unsignedCopies = s.regionTrust(), s.Catalog.UnsignedCopies()
 	if s.EndpointFault != nil {
 		v.endpointFault = s.EndpointFault()
 	}

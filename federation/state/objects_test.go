@@ -199,3 +199,18 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 		}
 	})
 }
+
+func TestADroppedVersionMakesRoomForAnOlderOne(t *testing.T) {
+	r := founded(t)
+	r.ok(&UpdateReplica{newer("a")})
+	void, good := object("default", "eu-central", 9, epoch0), object("default", "asia-east", 1, epoch0)
+	r.merge(three, void)
+	r.ok(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})
+	if r.s.Object(void.ObjectKey) == nil || r.s.About().Protocol != TrustProtocol {
+		t.Fatalf("expected another version than the named one to stay, and protocol %d; found %d", TrustProtocol, r.s.About().Protocol)
+	}
+	r.ok(&DropObjects{Objects: []HeldObject{{void.ObjectKey, void.Version}}})
+	if r.merge(three, good); r.s.Object(good.ObjectKey).Version != good.Version {
+		t.Errorf("expected the older version, found %+v", r.s.Object(good.ObjectKey))
+	}
+}

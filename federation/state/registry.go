@@ -39,6 +39,9 @@ const (
 	// Since protocol 7.
 	TypeReplaceKey    Type = "replace-key"
 	TypeMoveAuthority Type = "move-authority"
+
+	// Since protocol 8.
+	TypeDropObjects Type = "drop-objects"
 )
 
 // newCommand returns an empty command of the type, or nil if it is unknown.
@@ -62,7 +65,7 @@ func allCommands() []Command {
 		&PutSecrets{}, &PutTrust{},
 		&RegisterRegion{}, &ClaimCluster{}, &SetIntermediate{}, &RemoveRegion{}, &NextEpoch{},
 		&StartDrill{}, &AdvanceDrill{}, &CastBallot{}, &MarkBallot{}, &PutSamples{},
-		&ReplaceKey{}, &MoveAuthority{},
+		&ReplaceKey{}, &MoveAuthority{}, &DropObjects{},
 	}
 }
 
@@ -85,6 +88,9 @@ const IdentitiesProtocol = 6
 // RotationProtocol is the protocol that came with the rotation of keys.
 const RotationProtocol = 7
 
+// TrustProtocol is the protocol that came with the bounds between regions.
+const TrustProtocol = 8
+
 // versionOf returns the protocol that a command needs. Most came with the first;
 // a new command raises it, and so does a new field of an old one where it is set.
 func versionOf(cmd Command) int {
@@ -96,6 +102,8 @@ func versionOf(cmd Command) int {
 		return DrillProtocol
 	case TypeReplaceKey, TypeMoveAuthority:
 		return RotationProtocol
+	case TypeDropObjects:
+		return TrustProtocol
 	}
 	return MinProtocol
 }

@@ -69,6 +69,7 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 		&FoldHealth{Cluster: cluster, Owner: name, UpTo: v, Changes: []catalog.HealthChange{{Service: service(name), Endpoint: "e1", Health: catalog.Health(n), Version: v}}},
 		&PutObject{ObjectKey: policy(name), Spec: spec(name + "<&>")}, &PutObject{ObjectKey: policy(name), Deleted: true},
 		&MergeObjects{Objects: []catalog.Object{object(name, region, uint64(n), now.Add(time.Duration(n)*2*time.Minute)), deleted}, Regions: three[:n]},
+		&DropObjects{Objects: []HeldObject{{policy(name), deleted.Version}}},
 		&MergeObjects{Regions: []string{"us-west"}, Replace: n == 3},
 		&CreateToken{ID: name, Hash: sum(name), Purpose: "join", Expires: now.Add(time.Minute)}, &RevokeToken{ID: name},
 		&RedeemToken{ID: name, SecretHash: sum(name), CSRKey: sum(cluster), Purpose: "join", Admit: &AdmitReplica{b}, Register: []*RegisterRegion{nil, register(region, name)}[n%2]},

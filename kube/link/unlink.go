@@ -30,7 +30,7 @@ type Unlink struct {
 	From *laptop.Cluster
 	// Uninstall deletes what was installed, its disks included.
 	Uninstall bool
-	// Force takes it out though its replicas answer, and without a drain.
+	// Force takes it out without a drain, and confirms that for the region of From if its replicas answer.
 	Force bool
 	// Drain is how long clients have to go elsewhere. 0 means 30 s.
 	Drain time.Duration
@@ -133,7 +133,11 @@ func (u *Unlink) Run(ctx context.Context) error {
 		case partWait:
 			return why, nil
 		}
-		return again, u.do(ctx, what, l)
+		err = u.do(ctx, what, l)
+		if reason := reasonOf(err); reason == "STILL_ANSWERS" || reason == "NOT_AGREED" { // others hear of its end a little later
+			return "the other regions to agree: " + status.Convert(err).Message(), nil
+		}
+		return again, err
 	}, u.Progress)
 }
 
@@ -158,9 +162,6 @@ func (u *Unlink) do(ctx context.Context, what parting, l *leaving) error {
 		u.Progress("removing region " + l.region)
 		return u.asking(ctx, func(client pb.OperatorClient) error {
 			_, err := client.RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: l.region, Epoch: l.from.region(l.region).GetEpoch(), Force: u.Force})
-			if reasonOf(err) == "STILL_ANSWERS" { // to the authority region, which hears of its end a little later
-				return nil
-			}
 			return err
 		})
 	case partSettle:

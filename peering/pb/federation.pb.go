@@ -425,7 +425,7 @@ type RemoveRegionRequest struct {
 	Epoch  uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Actor  string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
 	Origin string                 `protobuf:"bytes,4,opt,name=origin,proto3" json:"origin,omitempty"`
-	// Remove it though its replicas still answer.
+	// The operator confirms, for the own region, that it may go though its replicas still answer.
 	Force         bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -541,6 +541,105 @@ func (x *RemoveRegionResponse) GetRegion() *Region {
 	return nil
 }
 
+// VoteOnRemovalRequest names the region that is to go.
+type VoteOnRemovalRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VoteOnRemovalRequest) Reset() {
+	*x = VoteOnRemovalRequest{}
+	mi := &file_federator_v1_federation_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VoteOnRemovalRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VoteOnRemovalRequest) ProtoMessage() {}
+
+func (x *VoteOnRemovalRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_federation_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VoteOnRemovalRequest.ProtoReflect.Descriptor instead.
+func (*VoteOnRemovalRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *VoteOnRemovalRequest) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *VoteOnRemovalRequest) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+// VoteOnRemovalResponse is the vote of the called region.
+type VoteOnRemovalResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It finds that region silent, or one of its operators has confirmed.
+	Agrees        bool `protobuf:"varint,1,opt,name=agrees,proto3" json:"agrees,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VoteOnRemovalResponse) Reset() {
+	*x = VoteOnRemovalResponse{}
+	mi := &file_federator_v1_federation_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VoteOnRemovalResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VoteOnRemovalResponse) ProtoMessage() {}
+
+func (x *VoteOnRemovalResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_federation_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VoteOnRemovalResponse.ProtoReflect.Descriptor instead.
+func (*VoteOnRemovalResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *VoteOnRemovalResponse) GetAgrees() bool {
+	if x != nil {
+		return x.Agrees
+	}
+	return false
+}
+
 // RevokeRequest says whose identity ends: a replica ("region/name") or, with an
 // empty name, a whole region.
 type RevokeRequest struct {
@@ -559,7 +658,7 @@ type RevokeRequest struct {
 
 func (x *RevokeRequest) Reset() {
 	*x = RevokeRequest{}
-	mi := &file_federator_v1_federation_proto_msgTypes[8]
+	mi := &file_federator_v1_federation_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -571,7 +670,7 @@ func (x *RevokeRequest) String() string {
 func (*RevokeRequest) ProtoMessage() {}
 
 func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[8]
+	mi := &file_federator_v1_federation_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -584,7 +683,7 @@ func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{8}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RevokeRequest) GetRegion() string {
@@ -639,7 +738,7 @@ type RevokeResponse struct {
 
 func (x *RevokeResponse) Reset() {
 	*x = RevokeResponse{}
-	mi := &file_federator_v1_federation_proto_msgTypes[9]
+	mi := &file_federator_v1_federation_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +750,7 @@ func (x *RevokeResponse) String() string {
 func (*RevokeResponse) ProtoMessage() {}
 
 func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[9]
+	mi := &file_federator_v1_federation_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +763,7 @@ func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeResponse.ProtoReflect.Descriptor instead.
 func (*RevokeResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{9}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RevokeResponse) GetTrustList() []byte {
@@ -687,7 +786,7 @@ type AdmitReplicaRequest struct {
 
 func (x *AdmitReplicaRequest) Reset() {
 	*x = AdmitReplicaRequest{}
-	mi := &file_federator_v1_federation_proto_msgTypes[10]
+	mi := &file_federator_v1_federation_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +798,7 @@ func (x *AdmitReplicaRequest) String() string {
 func (*AdmitReplicaRequest) ProtoMessage() {}
 
 func (x *AdmitReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[10]
+	mi := &file_federator_v1_federation_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +811,7 @@ func (x *AdmitReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitReplicaRequest.ProtoReflect.Descriptor instead.
 func (*AdmitReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{10}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AdmitReplicaRequest) GetCsr() []byte {
@@ -753,7 +852,7 @@ type AdmitReplicaResponse struct {
 
 func (x *AdmitReplicaResponse) Reset() {
 	*x = AdmitReplicaResponse{}
-	mi := &file_federator_v1_federation_proto_msgTypes[11]
+	mi := &file_federator_v1_federation_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +864,7 @@ func (x *AdmitReplicaResponse) String() string {
 func (*AdmitReplicaResponse) ProtoMessage() {}
 
 func (x *AdmitReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[11]
+	mi := &file_federator_v1_federation_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +877,7 @@ func (x *AdmitReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitReplicaResponse.ProtoReflect.Descriptor instead.
 func (*AdmitReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{11}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AdmitReplicaResponse) GetAdmission() *EnrollResponse {
@@ -803,7 +902,7 @@ type CheckAdmissionRequest struct {
 
 func (x *CheckAdmissionRequest) Reset() {
 	*x = CheckAdmissionRequest{}
-	mi := &file_federator_v1_federation_proto_msgTypes[12]
+	mi := &file_federator_v1_federation_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +914,7 @@ func (x *CheckAdmissionRequest) String() string {
 func (*CheckAdmissionRequest) ProtoMessage() {}
 
 func (x *CheckAdmissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[12]
+	mi := &file_federator_v1_federation_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +927,7 @@ func (x *CheckAdmissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAdmissionRequest.ProtoReflect.Descriptor instead.
 func (*CheckAdmissionRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{12}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CheckAdmissionRequest) GetRegion() string {
@@ -880,7 +979,7 @@ type CheckAdmissionResponse struct {
 
 func (x *CheckAdmissionResponse) Reset() {
 	*x = CheckAdmissionResponse{}
-	mi := &file_federator_v1_federation_proto_msgTypes[13]
+	mi := &file_federator_v1_federation_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -892,7 +991,7 @@ func (x *CheckAdmissionResponse) String() string {
 func (*CheckAdmissionResponse) ProtoMessage() {}
 
 func (x *CheckAdmissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[13]
+	mi := &file_federator_v1_federation_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -905,7 +1004,7 @@ func (x *CheckAdmissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAdmissionResponse.ProtoReflect.Descriptor instead.
 func (*CheckAdmissionResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{13}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CheckAdmissionResponse) GetCode() string {
@@ -939,7 +1038,7 @@ type GetKeyringRequest struct {
 
 func (x *GetKeyringRequest) Reset() {
 	*x = GetKeyringRequest{}
-	mi := &file_federator_v1_federation_proto_msgTypes[14]
+	mi := &file_federator_v1_federation_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -951,7 +1050,7 @@ func (x *GetKeyringRequest) String() string {
 func (*GetKeyringRequest) ProtoMessage() {}
 
 func (x *GetKeyringRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[14]
+	mi := &file_federator_v1_federation_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -964,7 +1063,7 @@ func (x *GetKeyringRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeyringRequest.ProtoReflect.Descriptor instead.
 func (*GetKeyringRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{14}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetKeyringRequest) GetRecipients() []string {
@@ -985,7 +1084,7 @@ type GetKeyringResponse struct {
 
 func (x *GetKeyringResponse) Reset() {
 	*x = GetKeyringResponse{}
-	mi := &file_federator_v1_federation_proto_msgTypes[15]
+	mi := &file_federator_v1_federation_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -997,7 +1096,7 @@ func (x *GetKeyringResponse) String() string {
 func (*GetKeyringResponse) ProtoMessage() {}
 
 func (x *GetKeyringResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[15]
+	mi := &file_federator_v1_federation_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1010,7 +1109,7 @@ func (x *GetKeyringResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeyringResponse.ProtoReflect.Descriptor instead.
 func (*GetKeyringResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{15}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetKeyringResponse) GetSealedKeyring() []byte {
@@ -1037,7 +1136,7 @@ type GetDirectoryRequest struct {
 
 func (x *GetDirectoryRequest) Reset() {
 	*x = GetDirectoryRequest{}
-	mi := &file_federator_v1_federation_proto_msgTypes[16]
+	mi := &file_federator_v1_federation_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1148,7 @@ func (x *GetDirectoryRequest) String() string {
 func (*GetDirectoryRequest) ProtoMessage() {}
 
 func (x *GetDirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[16]
+	mi := &file_federator_v1_federation_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1161,7 @@ func (x *GetDirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDirectoryRequest.ProtoReflect.Descriptor instead.
 func (*GetDirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{16}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetDirectoryRequest) GetRegions() []string {
@@ -1086,7 +1185,7 @@ type GetDirectoryResponse struct {
 
 func (x *GetDirectoryResponse) Reset() {
 	*x = GetDirectoryResponse{}
-	mi := &file_federator_v1_federation_proto_msgTypes[17]
+	mi := &file_federator_v1_federation_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1197,7 @@ func (x *GetDirectoryResponse) String() string {
 func (*GetDirectoryResponse) ProtoMessage() {}
 
 func (x *GetDirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_federation_proto_msgTypes[17]
+	mi := &file_federator_v1_federation_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1210,7 @@ func (x *GetDirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDirectoryResponse.ProtoReflect.Descriptor instead.
 func (*GetDirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_federation_proto_rawDescGZIP(), []int{17}
+	return file_federator_v1_federation_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetDirectoryResponse) GetReplicas() []*Replica {
@@ -1190,7 +1289,12 @@ const file_federator_v1_federation_proto_rawDesc = "" +
 	"\x06origin\x18\x04 \x01(\tR\x06origin\x12\x14\n" +
 	"\x05force\x18\x05 \x01(\bR\x05force\"D\n" +
 	"\x14RemoveRegionResponse\x12,\n" +
-	"\x06region\x18\x01 \x01(\v2\x14.federator.v1.RegionR\x06region\"\x9c\x01\n" +
+	"\x06region\x18\x01 \x01(\v2\x14.federator.v1.RegionR\x06region\"D\n" +
+	"\x14VoteOnRemovalRequest\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"/\n" +
+	"\x15VoteOnRemovalResponse\x12\x16\n" +
+	"\x06agrees\x18\x01 \x01(\bR\x06agrees\"\x9c\x01\n" +
 	"\rRevokeRequest\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
@@ -1235,13 +1339,14 @@ const file_federator_v1_federation_proto_rawDesc = "" +
 	"\x10authority_region\x18\x03 \x01(\tR\x0fauthorityRegion\x12\x1d\n" +
 	"\n" +
 	"trust_list\x18\x04 \x01(\fR\ttrustList\x12.\n" +
-	"\x04time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\xab\a\n" +
+	"\x04time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\x85\b\n" +
 	"\n" +
 	"Federation\x12[\n" +
 	"\x0eRegisterRegion\x12#.federator.v1.RegisterRegionRequest\x1a$.federator.v1.RegisterRegionResponse\x12L\n" +
 	"\tNextEpoch\x12\x1e.federator.v1.NextEpochRequest\x1a\x1f.federator.v1.NextEpochResponse\x12U\n" +
 	"\fClaimCluster\x12!.federator.v1.ClaimClusterRequest\x1a\".federator.v1.ClaimClusterResponse\x12U\n" +
-	"\fRemoveRegion\x12!.federator.v1.RemoveRegionRequest\x1a\".federator.v1.RemoveRegionResponse\x12C\n" +
+	"\fRemoveRegion\x12!.federator.v1.RemoveRegionRequest\x1a\".federator.v1.RemoveRegionResponse\x12X\n" +
+	"\rVoteOnRemoval\x12\".federator.v1.VoteOnRemovalRequest\x1a#.federator.v1.VoteOnRemovalResponse\x12C\n" +
 	"\x06Revoke\x12\x1b.federator.v1.RevokeRequest\x1a\x1c.federator.v1.RevokeResponse\x12C\n" +
 	"\x06Report\x12\x1b.federator.v1.ReportRequest\x1a\x1c.federator.v1.ReportResponse\x12^\n" +
 	"\x0fForwardCAChange\x12$.federator.v1.ForwardCAChangeRequest\x1a%.federator.v1.ForwardCAChangeResponse\x12U\n" +
@@ -1263,7 +1368,7 @@ func file_federator_v1_federation_proto_rawDescGZIP() []byte {
 	return file_federator_v1_federation_proto_rawDescData
 }
 
-var file_federator_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_federator_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_federator_v1_federation_proto_goTypes = []any{
 	(*RegisterRegionRequest)(nil),   // 0: federator.v1.RegisterRegionRequest
 	(*RegisterRegionResponse)(nil),  // 1: federator.v1.RegisterRegionResponse
@@ -1273,61 +1378,65 @@ var file_federator_v1_federation_proto_goTypes = []any{
 	(*ClaimClusterResponse)(nil),    // 5: federator.v1.ClaimClusterResponse
 	(*RemoveRegionRequest)(nil),     // 6: federator.v1.RemoveRegionRequest
 	(*RemoveRegionResponse)(nil),    // 7: federator.v1.RemoveRegionResponse
-	(*RevokeRequest)(nil),           // 8: federator.v1.RevokeRequest
-	(*RevokeResponse)(nil),          // 9: federator.v1.RevokeResponse
-	(*AdmitReplicaRequest)(nil),     // 10: federator.v1.AdmitReplicaRequest
-	(*AdmitReplicaResponse)(nil),    // 11: federator.v1.AdmitReplicaResponse
-	(*CheckAdmissionRequest)(nil),   // 12: federator.v1.CheckAdmissionRequest
-	(*CheckAdmissionResponse)(nil),  // 13: federator.v1.CheckAdmissionResponse
-	(*GetKeyringRequest)(nil),       // 14: federator.v1.GetKeyringRequest
-	(*GetKeyringResponse)(nil),      // 15: federator.v1.GetKeyringResponse
-	(*GetDirectoryRequest)(nil),     // 16: federator.v1.GetDirectoryRequest
-	(*GetDirectoryResponse)(nil),    // 17: federator.v1.GetDirectoryResponse
-	(*Replica)(nil),                 // 18: federator.v1.Replica
-	(*Region)(nil),                  // 19: federator.v1.Region
-	(*EnrollResponse)(nil),          // 20: federator.v1.EnrollResponse
-	(*timestamppb.Timestamp)(nil),   // 21: google.protobuf.Timestamp
-	(*ReportRequest)(nil),           // 22: federator.v1.ReportRequest
-	(*ForwardCAChangeRequest)(nil),  // 23: federator.v1.ForwardCAChangeRequest
-	(*ReportResponse)(nil),          // 24: federator.v1.ReportResponse
-	(*ForwardCAChangeResponse)(nil), // 25: federator.v1.ForwardCAChangeResponse
+	(*VoteOnRemovalRequest)(nil),    // 8: federator.v1.VoteOnRemovalRequest
+	(*VoteOnRemovalResponse)(nil),   // 9: federator.v1.VoteOnRemovalResponse
+	(*RevokeRequest)(nil),           // 10: federator.v1.RevokeRequest
+	(*RevokeResponse)(nil),          // 11: federator.v1.RevokeResponse
+	(*AdmitReplicaRequest)(nil),     // 12: federator.v1.AdmitReplicaRequest
+	(*AdmitReplicaResponse)(nil),    // 13: federator.v1.AdmitReplicaResponse
+	(*CheckAdmissionRequest)(nil),   // 14: federator.v1.CheckAdmissionRequest
+	(*CheckAdmissionResponse)(nil),  // 15: federator.v1.CheckAdmissionResponse
+	(*GetKeyringRequest)(nil),       // 16: federator.v1.GetKeyringRequest
+	(*GetKeyringResponse)(nil),      // 17: federator.v1.GetKeyringResponse
+	(*GetDirectoryRequest)(nil),     // 18: federator.v1.GetDirectoryRequest
+	(*GetDirectoryResponse)(nil),    // 19: federator.v1.GetDirectoryResponse
+	(*Replica)(nil),                 // 20: federator.v1.Replica
+	(*Region)(nil),                  // 21: federator.v1.Region
+	(*EnrollResponse)(nil),          // 22: federator.v1.EnrollResponse
+	(*timestamppb.Timestamp)(nil),   // 23: google.protobuf.Timestamp
+	(*ReportRequest)(nil),           // 24: federator.v1.ReportRequest
+	(*ForwardCAChangeRequest)(nil),  // 25: federator.v1.ForwardCAChangeRequest
+	(*ReportResponse)(nil),          // 26: federator.v1.ReportResponse
+	(*ForwardCAChangeResponse)(nil), // 27: federator.v1.ForwardCAChangeResponse
 }
 var file_federator_v1_federation_proto_depIdxs = []int32{
-	18, // 0: federator.v1.RegisterRegionRequest.founder:type_name -> federator.v1.Replica
-	19, // 1: federator.v1.RegisterRegionResponse.region:type_name -> federator.v1.Region
-	18, // 2: federator.v1.NextEpochRequest.seed:type_name -> federator.v1.Replica
-	19, // 3: federator.v1.NextEpochResponse.region:type_name -> federator.v1.Region
-	19, // 4: federator.v1.RemoveRegionResponse.region:type_name -> federator.v1.Region
-	18, // 5: federator.v1.AdmitReplicaRequest.replica:type_name -> federator.v1.Replica
-	20, // 6: federator.v1.AdmitReplicaResponse.admission:type_name -> federator.v1.EnrollResponse
-	19, // 7: federator.v1.CheckAdmissionResponse.region:type_name -> federator.v1.Region
-	18, // 8: federator.v1.GetDirectoryResponse.replicas:type_name -> federator.v1.Replica
-	19, // 9: federator.v1.GetDirectoryResponse.regions:type_name -> federator.v1.Region
-	21, // 10: federator.v1.GetDirectoryResponse.time:type_name -> google.protobuf.Timestamp
+	20, // 0: federator.v1.RegisterRegionRequest.founder:type_name -> federator.v1.Replica
+	21, // 1: federator.v1.RegisterRegionResponse.region:type_name -> federator.v1.Region
+	20, // 2: federator.v1.NextEpochRequest.seed:type_name -> federator.v1.Replica
+	21, // 3: federator.v1.NextEpochResponse.region:type_name -> federator.v1.Region
+	21, // 4: federator.v1.RemoveRegionResponse.region:type_name -> federator.v1.Region
+	20, // 5: federator.v1.AdmitReplicaRequest.replica:type_name -> federator.v1.Replica
+	22, // 6: federator.v1.AdmitReplicaResponse.admission:type_name -> federator.v1.EnrollResponse
+	21, // 7: federator.v1.CheckAdmissionResponse.region:type_name -> federator.v1.Region
+	20, // 8: federator.v1.GetDirectoryResponse.replicas:type_name -> federator.v1.Replica
+	21, // 9: federator.v1.GetDirectoryResponse.regions:type_name -> federator.v1.Region
+	23, // 10: federator.v1.GetDirectoryResponse.time:type_name -> google.protobuf.Timestamp
 	0,  // 11: federator.v1.Federation.RegisterRegion:input_type -> federator.v1.RegisterRegionRequest
 	2,  // 12: federator.v1.Federation.NextEpoch:input_type -> federator.v1.NextEpochRequest
 	4,  // 13: federator.v1.Federation.ClaimCluster:input_type -> federator.v1.ClaimClusterRequest
 	6,  // 14: federator.v1.Federation.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	8,  // 15: federator.v1.Federation.Revoke:input_type -> federator.v1.RevokeRequest
-	22, // 16: federator.v1.Federation.Report:input_type -> federator.v1.ReportRequest
-	23, // 17: federator.v1.Federation.ForwardCAChange:input_type -> federator.v1.ForwardCAChangeRequest
-	10, // 18: federator.v1.Federation.AdmitReplica:input_type -> federator.v1.AdmitReplicaRequest
-	12, // 19: federator.v1.Federation.CheckAdmission:input_type -> federator.v1.CheckAdmissionRequest
-	14, // 20: federator.v1.Federation.GetKeyring:input_type -> federator.v1.GetKeyringRequest
-	16, // 21: federator.v1.Federation.GetDirectory:input_type -> federator.v1.GetDirectoryRequest
-	1,  // 22: federator.v1.Federation.RegisterRegion:output_type -> federator.v1.RegisterRegionResponse
-	3,  // 23: federator.v1.Federation.NextEpoch:output_type -> federator.v1.NextEpochResponse
-	5,  // 24: federator.v1.Federation.ClaimCluster:output_type -> federator.v1.ClaimClusterResponse
-	7,  // 25: federator.v1.Federation.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	9,  // 26: federator.v1.Federation.Revoke:output_type -> federator.v1.RevokeResponse
-	24, // 27: federator.v1.Federation.Report:output_type -> federator.v1.ReportResponse
-	25, // 28: federator.v1.Federation.ForwardCAChange:output_type -> federator.v1.ForwardCAChangeResponse
-	11, // 29: federator.v1.Federation.AdmitReplica:output_type -> federator.v1.AdmitReplicaResponse
-	13, // 30: federator.v1.Federation.CheckAdmission:output_type -> federator.v1.CheckAdmissionResponse
-	15, // 31: federator.v1.Federation.GetKeyring:output_type -> federator.v1.GetKeyringResponse
-	17, // 32: federator.v1.Federation.GetDirectory:output_type -> federator.v1.GetDirectoryResponse
-	22, // [22:33] is the sub-list for method output_type
-	11, // [11:22] is the sub-list for method input_type
+	8,  // 15: federator.v1.Federation.VoteOnRemoval:input_type -> federator.v1.VoteOnRemovalRequest
+	10, // 16: federator.v1.Federation.Revoke:input_type -> federator.v1.RevokeRequest
+	24, // 17: federator.v1.Federation.Report:input_type -> federator.v1.ReportRequest
+	25, // 18: federator.v1.Federation.ForwardCAChange:input_type -> federator.v1.ForwardCAChangeRequest
+	12, // 19: federator.v1.Federation.AdmitReplica:input_type -> federator.v1.AdmitReplicaRequest
+	14, // 20: federator.v1.Federation.CheckAdmission:input_type -> federator.v1.CheckAdmissionRequest
+	16, // 21: federator.v1.Federation.GetKeyring:input_type -> federator.v1.GetKeyringRequest
+	18, // 22: federator.v1.Federation.GetDirectory:input_type -> federator.v1.GetDirectoryRequest
+	1,  // 23: federator.v1.Federation.RegisterRegion:output_type -> federator.v1.RegisterRegionResponse
+	3,  // 24: federator.v1.Federation.NextEpoch:output_type -> federator.v1.NextEpochResponse
+	5,  // 25: federator.v1.Federation.ClaimCluster:output_type -> federator.v1.ClaimClusterResponse
+	7,  // 26: federator.v1.Federation.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	9,  // 27: federator.v1.Federation.VoteOnRemoval:output_type -> federator.v1.VoteOnRemovalResponse
+	11, // 28: federator.v1.Federation.Revoke:output_type -> federator.v1.RevokeResponse
+	26, // 29: federator.v1.Federation.Report:output_type -> federator.v1.ReportResponse
+	27, // 30: federator.v1.Federation.ForwardCAChange:output_type -> federator.v1.ForwardCAChangeResponse
+	13, // 31: federator.v1.Federation.AdmitReplica:output_type -> federator.v1.AdmitReplicaResponse
+	15, // 32: federator.v1.Federation.CheckAdmission:output_type -> federator.v1.CheckAdmissionResponse
+	17, // 33: federator.v1.Federation.GetKeyring:output_type -> federator.v1.GetKeyringResponse
+	19, // 34: federator.v1.Federation.GetDirectory:output_type -> federator.v1.GetDirectoryResponse
+	23, // [23:35] is the sub-list for method output_type
+	11, // [11:23] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
 	11, // [11:11] is the sub-list for extension extendee
 	0,  // [0:11] is the sub-list for field type_name
@@ -1347,7 +1456,7 @@ func file_federator_v1_federation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_federation_proto_rawDesc), len(file_federator_v1_federation_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

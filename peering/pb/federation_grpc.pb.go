@@ -23,6 +23,7 @@ const (
 	Federation_NextEpoch_FullMethodName       = "/federator.v1.Federation/NextEpoch"
 	Federation_ClaimCluster_FullMethodName    = "/federator.v1.Federation/ClaimCluster"
 	Federation_RemoveRegion_FullMethodName    = "/federator.v1.Federation/RemoveRegion"
+	Federation_VoteOnRemoval_FullMethodName   = "/federator.v1.Federation/VoteOnRemoval"
 	Federation_Revoke_FullMethodName          = "/federator.v1.Federation/Revoke"
 	Federation_Report_FullMethodName          = "/federator.v1.Federation/Report"
 	Federation_ForwardCAChange_FullMethodName = "/federator.v1.Federation/ForwardCAChange"
@@ -47,8 +48,10 @@ type FederationClient interface {
 	NextEpoch(ctx context.Context, in *NextEpochRequest, opts ...grpc.CallOption) (*NextEpochResponse, error)
 	// ClaimCluster records which region owns a cluster name.
 	ClaimCluster(ctx context.Context, in *ClaimClusterRequest, opts ...grpc.CallOption) (*ClaimClusterResponse, error)
-	// RemoveRegion removes a region for good.
+	// RemoveRegion removes a region for good, if most of the others agree.
 	RemoveRegion(ctx context.Context, in *RemoveRegionRequest, opts ...grpc.CallOption) (*RemoveRegionResponse, error)
+	// VoteOnRemoval is how the authority region asks each of them. It may take a few seconds.
+	VoteOnRemoval(ctx context.Context, in *VoteOnRemovalRequest, opts ...grpc.CallOption) (*VoteOnRemovalResponse, error)
 	// Revoke ends a replica's or a region's identity.
 	Revoke(ctx context.Context, in *RevokeRequest, opts ...grpc.CallOption) (*RevokeResponse, error)
 	// Report tells the authority region how far the caller's region is with the rotations.
@@ -109,6 +112,16 @@ func (c *federationClient) RemoveRegion(ctx context.Context, in *RemoveRegionReq
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RemoveRegionResponse)
 	err := c.cc.Invoke(ctx, Federation_RemoveRegion_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *federationClient) VoteOnRemoval(ctx context.Context, in *VoteOnRemovalRequest, opts ...grpc.CallOption) (*VoteOnRemovalResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(VoteOnRemovalResponse)
+	err := c.cc.Invoke(ctx, Federation_VoteOnRemoval_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -200,8 +213,10 @@ type FederationServer interface {
 	NextEpoch(context.Context, *NextEpochRequest) (*NextEpochResponse, error)
 	// ClaimCluster records which region owns a cluster name.
 	ClaimCluster(context.Context, *ClaimClusterRequest) (*ClaimClusterResponse, error)
-	// RemoveRegion removes a region for good.
+	// RemoveRegion removes a region for good, if most of the others agree.
 	RemoveRegion(context.Context, *RemoveRegionRequest) (*RemoveRegionResponse, error)
+	// VoteOnRemoval is how the authority region asks each of them. It may take a few seconds.
+	VoteOnRemoval(context.Context, *VoteOnRemovalRequest) (*VoteOnRemovalResponse, error)
 	// Revoke ends a replica's or a region's identity.
 	Revoke(context.Context, *RevokeRequest) (*RevokeResponse, error)
 	// Report tells the authority region how far the caller's region is with the rotations.
@@ -239,6 +254,9 @@ func (UnimplementedFederationServer) ClaimCluster(context.Context, *ClaimCluster
 }
 func (UnimplementedFederationServer) RemoveRegion(context.Context, *RemoveRegionRequest) (*RemoveRegionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveRegion not implemented")
+}
+func (UnimplementedFederationServer) VoteOnRemoval(context.Context, *VoteOnRemovalRequest) (*VoteOnRemovalResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method VoteOnRemoval not implemented")
 }
 func (UnimplementedFederationServer) Revoke(context.Context, *RevokeRequest) (*RevokeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Revoke not implemented")
@@ -350,6 +368,24 @@ func _Federation_RemoveRegion_Handler(srv interface{}, ctx context.Context, dec 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(FederationServer).RemoveRegion(ctx, req.(*RemoveRegionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Federation_VoteOnRemoval_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(VoteOnRemovalRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FederationServer).VoteOnRemoval(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Federation_VoteOnRemoval_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FederationServer).VoteOnRemoval(ctx, req.(*VoteOnRemovalRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -502,6 +538,10 @@ var Federation_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveRegion",
 			Handler:    _Federation_RemoveRegion_Handler,
+		},
+		{
+			MethodName: "VoteOnRemoval",
+			Handler:    _Federation_VoteOnRemoval_Handler,
 		},
 		{
 			MethodName: "Revoke",

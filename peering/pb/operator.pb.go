@@ -9609,6 +9609,291 @@ func (x *ListXDSClientsResponse) GetGaps() []string {
 	return nil
 }
 
+// RegionTrustInfo says whose word a region takes for joining, operators and foreign trust domains.
+type RegionTrustInfo struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Region string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	// False while the answering replica has heard nothing of the region.
+	Known bool `protobuf:"varint,2,opt,name=known,proto3" json:"known,omitempty"`
+	All   bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
+	// The other regions, unless all.
+	Trusted []string `protobuf:"bytes,4,rep,name=trusted,proto3" json:"trusted,omitempty"`
+	// It signs the objects that it writes.
+	Signs         bool `protobuf:"varint,5,opt,name=signs,proto3" json:"signs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegionTrustInfo) Reset() {
+	*x = RegionTrustInfo{}
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegionTrustInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegionTrustInfo) ProtoMessage() {}
+
+func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegionTrustInfo.ProtoReflect.Descriptor instead.
+func (*RegionTrustInfo) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
+}
+
+func (x *RegionTrustInfo) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *RegionTrustInfo) GetKnown() bool {
+	if x != nil {
+		return x.Known
+	}
+	return false
+}
+
+func (x *RegionTrustInfo) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *RegionTrustInfo) GetTrusted() []string {
+	if x != nil {
+		return x.Trusted
+	}
+	return nil
+}
+
+func (x *RegionTrustInfo) GetSigns() bool {
+	if x != nil {
+		return x.Signs
+	}
+	return false
+}
+
+// SetRegionTrustRequest replaces what was said before. Neither all nor regions: no other region.
+type SetRegionTrustRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	All     bool                   `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
+	Regions []string               `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty"`
+	// Also if operators or foreign trust domains no longer count here then.
+	Force         bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRegionTrustRequest) Reset() {
+	*x = SetRegionTrustRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRegionTrustRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRegionTrustRequest) ProtoMessage() {}
+
+func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRegionTrustRequest.ProtoReflect.Descriptor instead.
+func (*SetRegionTrustRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
+}
+
+func (x *SetRegionTrustRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *SetRegionTrustRequest) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *SetRegionTrustRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+// SetRegionTrustResponse has what is in force now.
+type SetRegionTrustResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Trust         *RegionTrustInfo       `protobuf:"bytes,1,opt,name=trust,proto3" json:"trust,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRegionTrustResponse) Reset() {
+	*x = SetRegionTrustResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRegionTrustResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRegionTrustResponse) ProtoMessage() {}
+
+func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRegionTrustResponse.ProtoReflect.Descriptor instead.
+func (*SetRegionTrustResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
+}
+
+func (x *SetRegionTrustResponse) GetTrust() *RegionTrustInfo {
+	if x != nil {
+		return x.Trust
+	}
+	return nil
+}
+
+// ListRegionTrustRequest asks for that of every region.
+type ListRegionTrustRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Page          *Page                  `protobuf:"bytes,1,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRegionTrustRequest) Reset() {
+	*x = ListRegionTrustRequest{}
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRegionTrustRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRegionTrustRequest) ProtoMessage() {}
+
+func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRegionTrustRequest.ProtoReflect.Descriptor instead.
+func (*ListRegionTrustRequest) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
+}
+
+func (x *ListRegionTrustRequest) GetPage() *Page {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+// ListRegionTrustResponse is sorted by region.
+type ListRegionTrustResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Regions       []*RegionTrustInfo     `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"`
+	NextPage      string                 `protobuf:"bytes,2,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRegionTrustResponse) Reset() {
+	*x = ListRegionTrustResponse{}
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRegionTrustResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRegionTrustResponse) ProtoMessage() {}
+
+func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRegionTrustResponse.ProtoReflect.Descriptor instead.
+func (*ListRegionTrustResponse) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
+}
+
+func (x *ListRegionTrustResponse) GetRegions() []*RegionTrustInfo {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *ListRegionTrustResponse) GetNextPage() string {
+	if x != nil {
+		return x.NextPage
+	}
+	return ""
+}
+
 var File_federator_v1_operator_proto protoreflect.FileDescriptor
 
 const file_federator_v1_operator_proto_rawDesc = "" +
@@ -10338,7 +10623,24 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x16ListXDSClientsResponse\x121\n" +
 	"\aclients\x18\x01 \x03(\v2\x17.federator.v1.XDSClientR\aclients\x12\x1b\n" +
 	"\tnext_page\x18\x02 \x01(\tR\bnextPage\x12\x12\n" +
-	"\x04gaps\x18\x03 \x03(\tR\x04gaps2\x9a+\n" +
+	"\x04gaps\x18\x03 \x03(\tR\x04gaps\"\x81\x01\n" +
+	"\x0fRegionTrustInfo\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x14\n" +
+	"\x05known\x18\x02 \x01(\bR\x05known\x12\x10\n" +
+	"\x03all\x18\x03 \x01(\bR\x03all\x12\x18\n" +
+	"\atrusted\x18\x04 \x03(\tR\atrusted\x12\x14\n" +
+	"\x05signs\x18\x05 \x01(\bR\x05signs\"Y\n" +
+	"\x15SetRegionTrustRequest\x12\x10\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\x12\x18\n" +
+	"\aregions\x18\x02 \x03(\tR\aregions\x12\x14\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\"M\n" +
+	"\x16SetRegionTrustResponse\x123\n" +
+	"\x05trust\x18\x01 \x01(\v2\x1d.federator.v1.RegionTrustInfoR\x05trust\"@\n" +
+	"\x16ListRegionTrustRequest\x12&\n" +
+	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"o\n" +
+	"\x17ListRegionTrustResponse\x127\n" +
+	"\aregions\x18\x01 \x03(\v2\x1d.federator.v1.RegionTrustInfoR\aregions\x12\x1b\n" +
+	"\tnext_page\x18\x02 \x01(\tR\bnextPage2\xd7,\n" +
 	"\bOperator\x12F\n" +
 	"\aVersion\x12\x1c.federator.v1.VersionRequest\x1a\x1d.federator.v1.VersionResponse\x12C\n" +
 	"\x06Status\x12\x1b.federator.v1.StatusRequest\x1a\x1c.federator.v1.StatusResponse\x12@\n" +
@@ -10408,7 +10710,9 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x0eListXDSClients\x12#.federator.v1.ListXDSClientsRequest\x1a$.federator.v1.ListXDSClientsResponse\x12O\n" +
 	"\fGetXDSConfig\x12\x1e.federator.v1.XDSConfigRequest\x1a\x1f.federator.v1.XDSConfigResponse\x12@\n" +
 	"\x05Leave\x12\x1a.federator.v1.LeaveRequest\x1a\x1b.federator.v1.LeaveResponse\x12U\n" +
-	"\fRemoveRegion\x12!.federator.v1.RemoveRegionRequest\x1a\".federator.v1.RemoveRegionResponse\x12E\n" +
+	"\fRemoveRegion\x12!.federator.v1.RemoveRegionRequest\x1a\".federator.v1.RemoveRegionResponse\x12[\n" +
+	"\x0eSetRegionTrust\x12#.federator.v1.SetRegionTrustRequest\x1a$.federator.v1.SetRegionTrustResponse\x12^\n" +
+	"\x0fListRegionTrust\x12$.federator.v1.ListRegionTrustRequest\x1a%.federator.v1.ListRegionTrustResponse\x12E\n" +
 	"\x06Backup\x12\x1b.federator.v1.BackupRequest\x1a\x1c.federator.v1.BackupResponse0\x01\x12X\n" +
 	"\rKeyringStatus\x12\".federator.v1.KeyringStatusRequest\x1a#.federator.v1.KeyringStatusResponse\x12X\n" +
 	"\rRotateKeyring\x12\".federator.v1.RotateKeyringRequest\x1a#.federator.v1.KeyringStatusResponse\x12I\n" +
@@ -10427,7 +10731,7 @@ func file_federator_v1_operator_proto_rawDescGZIP() []byte {
 	return file_federator_v1_operator_proto_rawDescData
 }
 
-var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 146)
+var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 151)
 var file_federator_v1_operator_proto_goTypes = []any{
 	(*VersionRequest)(nil),             // 0: federator.v1.VersionRequest
 	(*VersionResponse)(nil),            // 1: federator.v1.VersionResponse
@@ -10571,34 +10875,39 @@ var file_federator_v1_operator_proto_goTypes = []any{
 	(*ListXDSServersResponse)(nil),     // 139: federator.v1.ListXDSServersResponse
 	(*ListXDSClientsRequest)(nil),      // 140: federator.v1.ListXDSClientsRequest
 	(*ListXDSClientsResponse)(nil),     // 141: federator.v1.ListXDSClientsResponse
-	nil,                                // 142: federator.v1.EndpointInfo.PortsEntry
-	nil,                                // 143: federator.v1.ApplyServicesRequest.FilesEntry
-	nil,                                // 144: federator.v1.RequireMTLSRequest.RedirectEntry
-	nil,                                // 145: federator.v1.MTLSInfo.RedirectEntry
-	(*Replica)(nil),                    // 146: federator.v1.Replica
-	(*timestamppb.Timestamp)(nil),      // 147: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 148: google.protobuf.Duration
-	(*structpb.Value)(nil),             // 149: google.protobuf.Value
-	(*Region)(nil),                     // 150: federator.v1.Region
-	(*XDSServer)(nil),                  // 151: federator.v1.XDSServer
-	(*XDSClient)(nil),                  // 152: federator.v1.XDSClient
-	(*IssueJWTRequest)(nil),            // 153: federator.v1.IssueJWTRequest
-	(*GetBundlesRequest)(nil),          // 154: federator.v1.GetBundlesRequest
-	(*XDSConfigRequest)(nil),           // 155: federator.v1.XDSConfigRequest
-	(*RemoveRegionRequest)(nil),        // 156: federator.v1.RemoveRegionRequest
-	(*CAStatusRequest)(nil),            // 157: federator.v1.CAStatusRequest
-	(*ChangeCARequest)(nil),            // 158: federator.v1.ChangeCARequest
-	(*IssueJWTResponse)(nil),           // 159: federator.v1.IssueJWTResponse
-	(*GetBundlesResponse)(nil),         // 160: federator.v1.GetBundlesResponse
-	(*XDSConfigResponse)(nil),          // 161: federator.v1.XDSConfigResponse
-	(*RemoveRegionResponse)(nil),       // 162: federator.v1.RemoveRegionResponse
-	(*CAStatusResponse)(nil),           // 163: federator.v1.CAStatusResponse
-	(*ChangeCAResponse)(nil),           // 164: federator.v1.ChangeCAResponse
+	(*RegionTrustInfo)(nil),            // 142: federator.v1.RegionTrustInfo
+	(*SetRegionTrustRequest)(nil),      // 143: federator.v1.SetRegionTrustRequest
+	(*SetRegionTrustResponse)(nil),     // 144: federator.v1.SetRegionTrustResponse
+	(*ListRegionTrustRequest)(nil),     // 145: federator.v1.ListRegionTrustRequest
+	(*ListRegionTrustResponse)(nil),    // 146: federator.v1.ListRegionTrustResponse
+	nil,                                // 147: federator.v1.EndpointInfo.PortsEntry
+	nil,                                // 148: federator.v1.ApplyServicesRequest.FilesEntry
+	nil,                                // 149: federator.v1.RequireMTLSRequest.RedirectEntry
+	nil,                                // 150: federator.v1.MTLSInfo.RedirectEntry
+	(*Replica)(nil),                    // 151: federator.v1.Replica
+	(*timestamppb.Timestamp)(nil),      // 152: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 153: google.protobuf.Duration
+	(*structpb.Value)(nil),             // 154: google.protobuf.Value
+	(*Region)(nil),                     // 155: federator.v1.Region
+	(*XDSServer)(nil),                  // 156: federator.v1.XDSServer
+	(*XDSClient)(nil),                  // 157: federator.v1.XDSClient
+	(*IssueJWTRequest)(nil),            // 158: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),          // 159: federator.v1.GetBundlesRequest
+	(*XDSConfigRequest)(nil),           // 160: federator.v1.XDSConfigRequest
+	(*RemoveRegionRequest)(nil),        // 161: federator.v1.RemoveRegionRequest
+	(*CAStatusRequest)(nil),            // 162: federator.v1.CAStatusRequest
+	(*ChangeCARequest)(nil),            // 163: federator.v1.ChangeCARequest
+	(*IssueJWTResponse)(nil),           // 164: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),         // 165: federator.v1.GetBundlesResponse
+	(*XDSConfigResponse)(nil),          // 166: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),       // 167: federator.v1.RemoveRegionResponse
+	(*CAStatusResponse)(nil),           // 168: federator.v1.CAStatusResponse
+	(*ChangeCAResponse)(nil),           // 169: federator.v1.ChangeCAResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
-	146, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
-	147, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	148, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
+	151, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
+	152, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	153, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
 	5,   // 3: federator.v1.StatusResponse.raft:type_name -> federator.v1.RaftStatus
 	6,   // 4: federator.v1.StatusResponse.regions:type_name -> federator.v1.RegionStatus
 	55,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
@@ -10607,53 +10916,53 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	1,   // 8: federator.v1.StatusResponse.build:type_name -> federator.v1.VersionResponse
 	69,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
 	4,   // 10: federator.v1.StatusResponse.imports:type_name -> federator.v1.ImportsStatus
-	147, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
-	148, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
-	147, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
-	148, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
-	148, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
-	148, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
-	147, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
-	147, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
-	147, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
-	147, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
-	147, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
-	147, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
+	152, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
+	153, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
+	152, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
+	153, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
+	153, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
+	153, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
+	152, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
+	152, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
+	152, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
+	152, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
+	152, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
+	152, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
 	11,  // 23: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
-	147, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	152, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
 	12,  // 25: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
 	15,  // 26: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
-	146, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
-	148, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
-	147, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
+	151, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
+	153, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
+	152, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
 	12,  // 30: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
 	18,  // 31: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
 	19,  // 32: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
 	20,  // 33: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
 	12,  // 34: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
 	23,  // 35: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
-	142, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
-	147, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
+	147, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
+	152, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
 	26,  // 38: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
 	29,  // 39: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
 	27,  // 40: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
 	28,  // 41: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
-	148, // 42: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
-	147, // 43: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
+	153, // 42: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
+	152, // 43: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
 	12,  // 44: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
 	32,  // 45: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
-	147, // 46: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	147, // 47: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
+	152, // 46: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	152, // 47: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
 	33,  // 48: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
-	149, // 49: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
+	154, // 49: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
 	12,  // 50: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
 	34,  // 51: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
 	37,  // 52: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
-	147, // 53: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
-	149, // 54: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
+	152, // 53: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
+	154, // 54: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
 	34,  // 55: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
 	33,  // 56: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
-	149, // 57: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
+	154, // 57: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
 	12,  // 58: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
 	43,  // 59: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
 	43,  // 60: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
@@ -10662,217 +10971,224 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	50,  // 63: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
 	50,  // 64: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
 	50,  // 65: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
-	147, // 66: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
-	148, // 67: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
-	147, // 68: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
-	148, // 69: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
+	152, // 66: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
+	153, // 67: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
+	152, // 68: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
+	153, // 69: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
 	33,  // 70: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 71: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
 	55,  // 72: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	148, // 73: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
-	148, // 74: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	153, // 73: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
+	153, // 74: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
 	12,  // 75: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
 	69,  // 76: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	147, // 77: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	147, // 78: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	147, // 79: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	148, // 80: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	148, // 81: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	148, // 82: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	148, // 83: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	148, // 84: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	148, // 85: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	152, // 77: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	152, // 78: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	152, // 79: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	153, // 80: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	153, // 81: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	153, // 82: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	153, // 83: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	153, // 84: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	153, // 85: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
 	70,  // 86: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	148, // 87: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	148, // 88: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	153, // 87: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	153, // 88: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
 	71,  // 89: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	147, // 90: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	148, // 91: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	152, // 90: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	153, // 91: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
 	12,  // 92: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
 	79,  // 93: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	147, // 94: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	152, // 94: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
 	33,  // 95: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
 	86,  // 96: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
 	12,  // 97: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
 	86,  // 98: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
 	33,  // 99: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	147, // 100: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	149, // 101: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	143, // 102: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
+	152, // 100: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	154, // 101: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	148, // 102: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
 	92,  // 103: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
-	148, // 104: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	153, // 104: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
 	97,  // 105: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	147, // 106: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	147, // 107: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	147, // 108: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	152, // 106: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	152, // 107: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	152, // 108: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
 	12,  // 109: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
 	97,  // 110: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	148, // 111: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	147, // 112: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	153, // 111: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	152, // 112: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
 	33,  // 113: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 114: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
 	104, // 115: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	150, // 116: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	155, // 116: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
 	115, // 117: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	147, // 118: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	148, // 119: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
-	148, // 120: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
+	152, // 118: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	153, // 119: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	153, // 120: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
 	123, // 121: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
-	147, // 122: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
+	152, // 122: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
 	33,  // 123: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 124: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
 	123, // 125: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
-	147, // 126: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
-	147, // 127: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
+	152, // 126: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
+	152, // 127: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
 	33,  // 128: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
 	127, // 129: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
-	144, // 130: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
-	145, // 131: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	149, // 130: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	150, // 131: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
 	33,  // 132: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 133: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
 	133, // 134: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
-	151, // 135: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	156, // 135: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
 	12,  // 136: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
-	152, // 137: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
-	0,   // 138: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 139: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 140: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 141: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 142: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 143: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 144: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	30,  // 145: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	117, // 146: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	35,  // 147: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
-	38,  // 148: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
-	39,  // 149: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
-	41,  // 150: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
-	44,  // 151: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
-	46,  // 152: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
-	47,  // 153: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
-	51,  // 154: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
-	53,  // 155: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	56,  // 156: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
-	58,  // 157: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
-	59,  // 158: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
-	61,  // 159: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	63,  // 160: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	64,  // 161: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	65,  // 162: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	66,  // 163: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	68,  // 164: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	72,  // 165: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	74,  // 166: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
-	75,  // 167: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	76,  // 168: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	77,  // 169: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	80,  // 170: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
-	82,  // 171: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
-	84,  // 172: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	87,  // 173: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
-	89,  // 174: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	90,  // 175: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
-	93,  // 176: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
-	95,  // 177: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	98,  // 178: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	100, // 179: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	102, // 180: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	105, // 181: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	107, // 182: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	119, // 183: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
-	153, // 184: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
-	154, // 185: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
-	121, // 186: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
-	124, // 187: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
-	100, // 188: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
-	126, // 189: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
-	128, // 190: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
-	130, // 191: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
-	132, // 192: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
-	134, // 193: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
-	136, // 194: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
-	138, // 195: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
-	140, // 196: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
-	155, // 197: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
-	109, // 198: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	156, // 199: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	111, // 200: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	113, // 201: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	116, // 202: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	157, // 203: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
-	158, // 204: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
-	1,   // 205: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 206: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 207: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 208: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 209: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 210: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 211: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	31,  // 212: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	118, // 213: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	36,  // 214: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	34,  // 215: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	40,  // 216: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	42,  // 217: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	45,  // 218: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	43,  // 219: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	48,  // 220: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	52,  // 221: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	54,  // 222: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	57,  // 223: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	55,  // 224: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	60,  // 225: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	62,  // 226: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	69,  // 227: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	69,  // 228: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	69,  // 229: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	67,  // 230: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	69,  // 231: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	73,  // 232: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	79,  // 233: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	79,  // 234: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	79,  // 235: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	78,  // 236: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	81,  // 237: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	83,  // 238: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	85,  // 239: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	88,  // 240: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	69,  // 241: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	91,  // 242: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	94,  // 243: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	96,  // 244: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	99,  // 245: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	101, // 246: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	103, // 247: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	106, // 248: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	108, // 249: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	120, // 250: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	159, // 251: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
-	160, // 252: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
-	122, // 253: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
-	125, // 254: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
-	101, // 255: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
-	127, // 256: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
-	129, // 257: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
-	131, // 258: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
-	133, // 259: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	135, // 260: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	137, // 261: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	139, // 262: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	141, // 263: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	161, // 264: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	110, // 265: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	162, // 266: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	112, // 267: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	114, // 268: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	114, // 269: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	163, // 270: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
-	164, // 271: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
-	205, // [205:272] is the sub-list for method output_type
-	138, // [138:205] is the sub-list for method input_type
-	138, // [138:138] is the sub-list for extension type_name
-	138, // [138:138] is the sub-list for extension extendee
-	0,   // [0:138] is the sub-list for field type_name
+	157, // 137: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	142, // 138: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
+	12,  // 139: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
+	142, // 140: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
+	0,   // 141: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 142: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 143: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 144: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 145: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 146: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 147: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	30,  // 148: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	117, // 149: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	35,  // 150: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
+	38,  // 151: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
+	39,  // 152: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
+	41,  // 153: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
+	44,  // 154: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
+	46,  // 155: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
+	47,  // 156: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
+	51,  // 157: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
+	53,  // 158: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	56,  // 159: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
+	58,  // 160: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
+	59,  // 161: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
+	61,  // 162: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	63,  // 163: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	64,  // 164: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	65,  // 165: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	66,  // 166: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	68,  // 167: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	72,  // 168: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	74,  // 169: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
+	75,  // 170: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	76,  // 171: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	77,  // 172: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	80,  // 173: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
+	82,  // 174: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
+	84,  // 175: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	87,  // 176: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
+	89,  // 177: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	90,  // 178: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
+	93,  // 179: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
+	95,  // 180: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	98,  // 181: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	100, // 182: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	102, // 183: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	105, // 184: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	107, // 185: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	119, // 186: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	158, // 187: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
+	159, // 188: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
+	121, // 189: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
+	124, // 190: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
+	100, // 191: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
+	126, // 192: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
+	128, // 193: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
+	130, // 194: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
+	132, // 195: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	134, // 196: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	136, // 197: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	138, // 198: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	140, // 199: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	160, // 200: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	109, // 201: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	161, // 202: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	143, // 203: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
+	145, // 204: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
+	111, // 205: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	113, // 206: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	116, // 207: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	162, // 208: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	163, // 209: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 210: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 211: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 212: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 213: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 214: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 215: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 216: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	31,  // 217: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	118, // 218: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	36,  // 219: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
+	34,  // 220: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
+	40,  // 221: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
+	42,  // 222: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
+	45,  // 223: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
+	43,  // 224: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
+	48,  // 225: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
+	52,  // 226: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
+	54,  // 227: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	57,  // 228: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
+	55,  // 229: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
+	60,  // 230: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
+	62,  // 231: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	69,  // 232: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	69,  // 233: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	69,  // 234: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	67,  // 235: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	69,  // 236: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	73,  // 237: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	79,  // 238: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
+	79,  // 239: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	79,  // 240: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	78,  // 241: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	81,  // 242: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
+	83,  // 243: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
+	85,  // 244: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	88,  // 245: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
+	69,  // 246: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	91,  // 247: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
+	94,  // 248: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
+	96,  // 249: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	99,  // 250: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	101, // 251: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	103, // 252: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	106, // 253: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	108, // 254: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	120, // 255: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	164, // 256: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
+	165, // 257: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
+	122, // 258: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
+	125, // 259: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
+	101, // 260: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
+	127, // 261: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
+	129, // 262: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
+	131, // 263: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
+	133, // 264: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	135, // 265: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	137, // 266: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	139, // 267: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	141, // 268: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	166, // 269: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	110, // 270: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	167, // 271: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	144, // 272: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
+	146, // 273: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
+	112, // 274: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	114, // 275: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	114, // 276: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	168, // 277: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	169, // 278: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	210, // [210:279] is the sub-list for method output_type
+	141, // [141:210] is the sub-list for method input_type
+	141, // [141:141] is the sub-list for extension type_name
+	141, // [141:141] is the sub-list for extension extendee
+	0,   // [0:141] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }
@@ -10891,7 +11207,7 @@ func file_federator_v1_operator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_operator_proto_rawDesc), len(file_federator_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   146,
+			NumMessages:   151,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

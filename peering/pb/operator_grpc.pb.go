@@ -81,6 +81,8 @@ const (
 	Operator_GetXDSConfig_FullMethodName       = "/federator.v1.Operator/GetXDSConfig"
 	Operator_Leave_FullMethodName              = "/federator.v1.Operator/Leave"
 	Operator_RemoveRegion_FullMethodName       = "/federator.v1.Operator/RemoveRegion"
+	Operator_SetRegionTrust_FullMethodName     = "/federator.v1.Operator/SetRegionTrust"
+	Operator_ListRegionTrust_FullMethodName    = "/federator.v1.Operator/ListRegionTrust"
 	Operator_Backup_FullMethodName             = "/federator.v1.Operator/Backup"
 	Operator_KeyringStatus_FullMethodName      = "/federator.v1.Operator/KeyringStatus"
 	Operator_RotateKeyring_FullMethodName      = "/federator.v1.Operator/RotateKeyring"
@@ -179,6 +181,9 @@ type OperatorClient interface {
 	// Leave takes a replica of this region out for good.
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error)
 	RemoveRegion(ctx context.Context, in *RemoveRegionRequest, opts ...grpc.CallOption) (*RemoveRegionResponse, error)
+	// SetRegionTrust says whose word the answering replica's region takes.
+	SetRegionTrust(ctx context.Context, in *SetRegionTrustRequest, opts ...grpc.CallOption) (*SetRegionTrustResponse, error)
+	ListRegionTrust(ctx context.Context, in *ListRegionTrustRequest, opts ...grpc.CallOption) (*ListRegionTrustResponse, error)
 	// Backup streams an archive of the region's state; secrets in it stay sealed.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupResponse], error)
 	KeyringStatus(ctx context.Context, in *KeyringStatusRequest, opts ...grpc.CallOption) (*KeyringStatusResponse, error)
@@ -819,6 +824,26 @@ func (c *operatorClient) RemoveRegion(ctx context.Context, in *RemoveRegionReque
 	return out, nil
 }
 
+func (c *operatorClient) SetRegionTrust(ctx context.Context, in *SetRegionTrustRequest, opts ...grpc.CallOption) (*SetRegionTrustResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetRegionTrustResponse)
+	err := c.cc.Invoke(ctx, Operator_SetRegionTrust_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) ListRegionTrust(ctx context.Context, in *ListRegionTrustRequest, opts ...grpc.CallOption) (*ListRegionTrustResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListRegionTrustResponse)
+	err := c.cc.Invoke(ctx, Operator_ListRegionTrust_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Operator_ServiceDesc.Streams[0], Operator_Backup_FullMethodName, cOpts...)
@@ -969,6 +994,9 @@ type OperatorServer interface {
 	// Leave takes a replica of this region out for good.
 	Leave(context.Context, *LeaveRequest) (*LeaveResponse, error)
 	RemoveRegion(context.Context, *RemoveRegionRequest) (*RemoveRegionResponse, error)
+	// SetRegionTrust says whose word the answering replica's region takes.
+	SetRegionTrust(context.Context, *SetRegionTrustRequest) (*SetRegionTrustResponse, error)
+	ListRegionTrust(context.Context, *ListRegionTrustRequest) (*ListRegionTrustResponse, error)
 	// Backup streams an archive of the region's state; secrets in it stay sealed.
 	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupResponse]) error
 	KeyringStatus(context.Context, *KeyringStatusRequest) (*KeyringStatusResponse, error)
@@ -1174,6 +1202,12 @@ func (UnimplementedOperatorServer) Leave(context.Context, *LeaveRequest) (*Leave
 }
 func (UnimplementedOperatorServer) RemoveRegion(context.Context, *RemoveRegionRequest) (*RemoveRegionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveRegion not implemented")
+}
+func (UnimplementedOperatorServer) SetRegionTrust(context.Context, *SetRegionTrustRequest) (*SetRegionTrustResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetRegionTrust not implemented")
+}
+func (UnimplementedOperatorServer) ListRegionTrust(context.Context, *ListRegionTrustRequest) (*ListRegionTrustResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListRegionTrust not implemented")
 }
 func (UnimplementedOperatorServer) Backup(*BackupRequest, grpc.ServerStreamingServer[BackupResponse]) error {
 	return status.Error(codes.Unimplemented, "method Backup not implemented")
@@ -2327,6 +2361,42 @@ func _Operator_RemoveRegion_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_SetRegionTrust_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetRegionTrustRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).SetRegionTrust(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_SetRegionTrust_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).SetRegionTrust(ctx, req.(*SetRegionTrustRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_ListRegionTrust_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListRegionTrustRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ListRegionTrust(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ListRegionTrust_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ListRegionTrust(ctx, req.(*ListRegionTrustRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_Backup_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(BackupRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -2664,6 +2734,14 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveRegion",
 			Handler:    _Operator_RemoveRegion_Handler,
+		},
+		{
+			MethodName: "SetRegionTrust",
+			Handler:    _Operator_SetRegionTrust_Handler,
+		},
+		{
+			MethodName: "ListRegionTrust",
+			Handler:    _Operator_ListRegionTrust_Handler,
 		},
 		{
 			MethodName: "KeyringStatus",

@@ -21,6 +21,7 @@ type Conn struct {
 	net.Conn
 	protocol string
 	peer     identity.ID
+	issuer   string
 	close    func() error
 }
 
@@ -37,6 +38,7 @@ func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*C
 			return nil, err
 		}
 		conn.peer = id
+		conn.issuer, _, _ = identity.RegionOf(state.PeerCertificates[1]) // the handshake has checked it
 		leave, err := gate.enter(conn, func() { _ = c.NetConn().Close() })
 		if err != nil {
 			return nil, err
@@ -60,6 +62,9 @@ func (c *Conn) Protocol() string { return c.protocol }
 // Peer is the proven identity of the other end; false if it showed no
 // certificate, as clients of [Enroll] do.
 func (c *Conn) Peer() (identity.ID, bool) { return c.peer, c.peer != identity.ID{} }
+
+// Issuer is the region whose CA certified the other end; "" if it showed no certificate.
+func (c *Conn) Issuer() string { return c.issuer }
 
 // Close closes the connection; further calls do nothing.
 func (c *Conn) Close() error { return c.close() }

@@ -25,6 +25,8 @@ type Access struct {
 	Region string
 	// Role looks up what an operator of the name may do, now; false if nothing.
 	Role func(name string) (catalog.Role, bool)
+	// Trusts reports whether the word of a region is taken for who is an operator; nil: of all.
+	Trusts func(region string) bool
 	// Refused is told of each request for a certificate that is refused. It must not block, and
 	// may be nil.
 	Refused func(actor, origin, call, reason string)
@@ -75,6 +77,10 @@ func (a *Access) operator(p Peer, need catalog.Role) error {
 	}
 	if err := identity.AllowOperator(a.TrustDomain)(p.ID); err != nil {
 		return denied(err.Error())
+	}
+	// The CA of every region can sign any operator's name.
+	if a.Trusts != nil && !a.Trusts(p.Issuer) {
+		return denied(fmt.Sprintf("region %s does not trust region %s, which certified operator %q; an admin here makes one with `federator operator create`", a.Region, p.Issuer, p.ID.Name))
 	}
 	role, ok := a.Role(p.ID.Name)
 	if !ok {

@@ -18,6 +18,8 @@ type Peer struct {
 	Protocol string
 	// ID is the zero value for a peer without a certificate.
 	ID identity.ID
+	// Issuer is the region whose CA certified it.
+	Issuer string
 	// Local is set on the local socket only.
 	Local *Local
 }
@@ -76,7 +78,7 @@ func peerOf(c any) (Peer, bool) {
 	switch c := c.(type) {
 	case *port.Conn:
 		id, _ := c.Peer()
-		return Peer{CommonAuthInfo: secure, Protocol: c.Protocol(), ID: id}, true
+		return Peer{CommonAuthInfo: secure, Protocol: c.Protocol(), ID: id, Issuer: c.Issuer()}, true
 	case *port.LocalConn:
 		return Peer{CommonAuthInfo: secure, Local: &Local{UID: c.UID, PID: c.PID}}, true
 	}

@@ -207,3 +207,37 @@ func TestEveryCommandThatReadsSpeaksJSONAndCheckSpeaksByItsExitCode(t *testing.T
 		return nil
 	})
 }
+
+func TestARegionSaysWhomItTrusts(t *testing.T) {
+	f := newFleet(t)
+	west := f.Init("west")
+	east := f.Join(west, "east", "east-0")
+	says := func(r *fleet.Replica, words string, args ...string) {
+		t.Helper()
+		f.Until(20*time.Second, fmt.Sprint(args, " to say ", words), func() error {
+			if said := r.CLI(args...); !strings.Contains(strings.Join(strings.Fields(said.Out), " "), words) {
+				return fmt.Errorf("found %s%s", said.Out, said.Err)
+			}
+			return nil
+		})
+	}
+	ada := filepath.Join(f.Dir, "ada")
+	east.CLI("operator", "create", "ada", "--role", "admin", "--out", ada).OK(t)
+	says(west, "ada admin", "operator", "list")
+	says(west, "whom region west trusts: all regions", "check")
+
+	west.CLI("region", "trust", "set").Fails(t, 2, "--all or --none")
+	west.CLI("region", "trust", "set", "").Fails(t, 2, "empty text")
+	west.CLI("region", "trust", "set", "eats").Fails(t, 1, "east")
+	west.CLI("region", "trust", "set", "--none").Fails(t, 1, "operator/ada of east", "--force")
+	says(west, "region west trusts no other region", "region", "trust", "set", "--none", "--force")
+	west.Stop()
+	west.Start()
+	says(east, "east all regions yes west no other region yes", "region", "trust", "list")
+	f.Run("status", "--address", west.Peer, "--identity", ada).Fails(t, 1, "does not trust region east")
+	east.CLI("token", "create", "--region", "west").Fails(t, 2, "create it in west")
+
+	says(west, "region west trusts east", "region", "trust", "set", "east,west")
+	f.Run("status", "--address", west.Peer, "--identity", ada).OK(t)
+	audited(t, west, "uid:", "put-object", "regiontrust/west", "west-0")
+}

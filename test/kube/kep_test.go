@@ -267,6 +267,7 @@ func leaving(x *scene) {
 	x.imported(west, "both", eu, asia)
 	x.imported(west, "alone", asia)
 	x.stage.Replicas(asia)[0].Stop()
+	x.stage.Replicas(eu)[0].CLI("region", "remove", asia, "--force") // confirms, whether west finds it silent yet or not
 	x.stage.Replicas(west)[0].CLI("region", "remove", asia, "--force").OK(x)
 	x.imported(west, "both", eu)
 	x.lists(west, "both", "eu-central 10.1.0.1")

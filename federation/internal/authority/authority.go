@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/certificates"
@@ -19,11 +18,9 @@ import (
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
-	"github.com/federator/federator/peering/rpc"
 )
 
 // Authority is what the authority region decides for all: which regions there are, their
@@ -36,6 +33,7 @@ type Authority struct {
 	Verifier *identity.Verifier
 	Certs    *certificates.Certificates
 	Answers  func(region string) bool // whether its replicas are known to be there
+	Silent   func(region string) bool // whether they are known not to be
 	Log      *slog.Logger
 }
 
@@ -155,55 +153,6 @@ func (a *Authority) ClaimCluster(ctx context.Context, cluster string) error {
 	return nil
 }
 
-// Remove has the authority region remove a region. Without force it is
-// refused while the region's replicas answer.
-func (a *Authority) Remove(ctx context.Context, region, actor, origin string, force bool) (*catalog.Region, error) {
-	if !force && a.Answers(region) {
-		return nil, errAnswers(region)
-	}
-	if a.IsOurs() {
-		return a.removeHere(ctx, region, state.Meta{Actor: actor, From: origin})
-	}
-	answer, err := Ask(ctx, a, 10*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.RemoveRegionResponse, error) {
-		return pb.NewFederationClient(c).RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: region, Actor: actor, Origin: origin, Force: force})
-	})
-	if err != nil {
-		return nil, fmt.Errorf("the authority region %s has to remove it: %w", a.Members.Authority(), err)
-	}
-	return replication.RegionFromPB(answer.GetRegion())
-}
-
-func errAnswers(region string) error {
-	return fmt.Errorf("the replicas of region %s still answer: stop them first, or remove it all the same with --force; it cannot come back but by joining anew", region)
-}
-
-// silenceWait is how much later than the region that asks the authority region may
-// notice that a third one is silent.
-const silenceWait = 3 * time.Second
-
-// awaitSilence reports whether a region is silent, waiting a moment for it to become so.
-func (a *Authority) awaitSilence(ctx context.Context, region string) bool {
-	for deadline := time.Now().Add(silenceWait); a.Answers(region); {
-		if time.Now().After(deadline) || !wait.For(ctx, 100*time.Millisecond) {
-			return false
-		}
-	}
-	return true
-}
-
-func (a *Authority) removeHere(ctx context.Context, region string, meta state.Meta) (*catalog.Region, error) {
-	if _, err := a.Region.Propose(ctx, meta, &state.RemoveRegion{Region: region}); err != nil {
-		return nil, err
-	}
-	record := a.Region.Record(region)
-	if a.HoldsRoot() {
-		if err := a.publishTrustNow(ctx); err != nil {
-			return record, err
-		}
-	}
-	return record, nil
-}
-
 // RegisterFor registers a region for the replica that redeemed its founder's token.
 func (a *Authority) RegisterFor(ctx context.Context, id identity.ID, req *pb.RegisterRegionRequest) (*pb.RegisterRegionResponse, error) {
 	meta := state.Meta{Actor: id.String(), From: fmt.Sprintf("token %s of %s", req.GetTokenId(), req.GetIssuingRegion())}
@@ -219,18 +168,6 @@ func (a *Authority) RegisterFor(ctx context.Context, id identity.ID, req *pb.Reg
 func (a *Authority) ClaimFor(ctx context.Context, id identity.ID, req *pb.ClaimClusterRequest) (*pb.ClaimClusterResponse, error) {
 	_, err := a.Region.Propose(ctx, state.Meta{Actor: id.String()}, &state.ClaimCluster{Region: req.GetRegion(), Cluster: req.GetCluster()})
 	return &pb.ClaimClusterResponse{Region: req.GetRegion()}, err
-}
-
-// RemoveFor removes a region for good, for an operator of the caller's region.
-func (a *Authority) RemoveFor(ctx context.Context, id identity.ID, req *pb.RemoveRegionRequest) (*pb.RemoveRegionResponse, error) {
-	if !req.GetForce() && !a.awaitSilence(ctx, req.GetRegion()) {
-		return nil, rpc.Error(codes.FailedPrecondition, "STILL_ANSWERS", errAnswers(req.GetRegion()).Error())
-	}
-	record, err := a.removeHere(ctx, req.GetRegion(), state.Meta{Actor: OnBehalf(id, req.GetActor()), From: req.GetOrigin()})
-	if err != nil {
-		return nil, err
-	}
-	return &pb.RemoveRegionResponse{Region: replication.RegionToPB(record)}, nil
 }
 
 // OnBehalf names the actor in the audit trail when a replica acts for somebody whom only

@@ -67,6 +67,7 @@ func (c *Certificates) Open(metrics prometheus.Registerer) {
 	}
 	c.Ledger = OpenLedger(c.Dir.HoldersFile(), c.Log)
 	c.readPlan()
+	c.tellSigners()
 	if err := c.chooseSigner(); err != nil {
 		c.Log.Warn("the region's CA could not be renewed", "error", err)
 	}

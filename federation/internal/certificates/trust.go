@@ -38,6 +38,7 @@ func (c *Certificates) Learn(t *pb.SignedTrust) {
 		return
 	}
 	c.readPlan()
+	c.tellSigners()
 	if err := c.Verifier.SaveList(c.Dir.TrustList()); err != nil {
 		c.Log.Error("the trust list could not be saved; it will be fetched again after a restart", "error", err)
 	}
@@ -66,6 +67,12 @@ func (c *Certificates) readPlan() {
 	}
 	c.plan.Store(plan)
 	c.Members.Catalog.SetAuthority(plan.Authority)
+}
+
+// tellSigners gives the catalog the keys by which it judges the signatures of objects.
+func (c *Certificates) tellSigners() {
+	cas, tainted := c.Plan().Signers(c.Verifier.List())
+	c.Members.Catalog.SetSigners(catalog.Signers{CAs: cas, Tainted: tainted, Verify: identity.RegionObjects.SignedBy})
 }
 
 // Plan returns the newest plan of rotations known here, to read only; an empty one before the first.

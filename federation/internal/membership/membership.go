@@ -151,11 +151,17 @@ func (m *Members) Regions() []string {
 // as there are regions that hold it.
 func (m *Members) ForeignObjects() (out []catalog.Object) {
 	for _, region := range m.Others() {
-		m.Catalog.Records(region, catalog.RecordObject, func(rec *catalog.Record) bool {
-			out = append(out, *rec.Object)
-			return true
-		})
+		out = append(out, m.ObjectsOf(region)...)
 	}
+	return out
+}
+
+// ObjectsOf returns those that one region holds, whether they count or not.
+func (m *Members) ObjectsOf(region string) (out []catalog.Object) {
+	m.Catalog.Records(region, catalog.RecordObject, func(rec *catalog.Record) bool {
+		out = append(out, *rec.Object)
+		return true
+	})
 	return out
 }
 

@@ -114,6 +114,7 @@ func (p *Plan) Taint(o Order, now time.Time) []string {
 		l.taint(Prepared, Published, Active, Old, Removed)
 		p.begin(l, o)
 	}
+	said = append(said, p.taintSignatures(o.Region))
 	said = append(said, p.taintJWT(o.Region)...)
 	p.Root.taint(Active, Old)
 	if o.Region == p.Authority { // its voters hold the next root too

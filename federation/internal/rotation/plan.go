@@ -149,6 +149,8 @@ type Plan struct {
 	Root      Line   `json:"root"`
 	Spare     Line   `json:"spare"`
 	Regions   []Line `json:"regions"`
+	// Former are regions that were removed, the oldest first.
+	Former []Former `json:"former,omitempty"`
 	// JWT has a line for each region that signs JWT SVIDs.
 	JWT []Line `json:"jwt,omitempty"`
 	// Beneath: another CA has to certify each next root.
@@ -288,7 +290,7 @@ func (p *Plan) Successor() *Plan {
 	next := *p
 	next.Version++
 	next.Successions, next.Withdrawn, next.Regions = slices.Clip(p.Successions), slices.Clip(p.Withdrawn), slices.Clone(p.Regions)
-	next.JWT = slices.Clone(p.JWT)
+	next.JWT, next.Former = slices.Clone(p.JWT), slices.Clone(p.Former)
 	for _, l := range next.All() {
 		l.Keys = slices.Clone(l.Keys)
 	}

@@ -89,6 +89,7 @@ func (p *Plan) Apply(s Step, now time.Time) {
 			p.begin(l, Order{})
 		}
 	case Adopt, Forget:
+		p.keepFormer(l)
 		its := func(l Line) bool { return l.Region == s.Region }
 		p.Regions, p.JWT = slices.DeleteFunc(p.Regions, its), slices.DeleteFunc(p.JWT, its)
 		if s.Key.Phase, s.Key.Since = Active, now; s.Action == Adopt {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -88,11 +87,11 @@ func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (token.M
 // machine returns the zero value unless the newest version of a token is of this region. The catalog
 // knows first of what another region revoked, and after a restart.
 func (w *Workloads) machine(id string) (m token.Machine, version catalog.ObjectVersion) {
-	key, objects := token.MachineKey(id), w.Members.Catalog.Objects()
+	key := token.MachineKey(id)
 	var newest *catalog.Object
 	w.Region.Read(func(s *state.State) { newest = s.Object(key) })
-	if i := slices.IndexFunc(objects, func(o *catalog.Object) bool { return o.ObjectKey == key }); i >= 0 && (newest == nil || objects[i].Version.Compare(newest.Version) > 0) {
-		newest = objects[i]
+	if o := w.Members.Catalog.Object(key); o != nil && (newest == nil || o.Version.Compare(newest.Version) > 0) {
+		newest = o
 	}
 	if newest == nil || newest.Deleted || newest.Version.Region != w.Members.Self.Region || json.Unmarshal(newest.Spec, &m) != nil {
 		return token.Machine{}, version

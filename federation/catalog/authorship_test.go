@@ -1,0 +1,203 @@
+package catalog
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/json"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// keyOf is the CA of a name. The catalog does not know how signatures are made.
+func keyOf(name string) ed25519.PrivateKey {
+	seed := sha256.Sum256([]byte(name))
+	return ed25519.NewKeyFromSeed(seed[:])
+}
+
+func signers(tainted ...string) Signers {
+	s := Signers{CAs: map[[sha256.Size]byte]string{}, Tainted: map[string]bool{}}
+	s.Verify = func(message, signature, key []byte) bool { return ed25519.Verify(key, message, signature) }
+	for _, region := range []string{"west", "east", "south", "gone"} {
+		if slices.Contains(tainted, region) {
+			s.Tainted[region] = true
+		} else {
+			s.CAs[sha256.Sum256(keyOf(region).Public().(ed25519.PublicKey))] = region
+		}
+	}
+	return s
+}
+
+func wrote(region string, kind ObjectKind, name string, generation uint64, spec string) *Object {
+	return &Object{ObjectKey: ObjectKey{kind, name}, Version: ObjectVersion{Generation: generation, Region: region}, Spec: json.RawMessage(spec), Actor: "ada"}
+}
+
+// signatures are those of a region in its first epoch, made with the key of a name.
+func signatures(region, key string, generation uint64, objects ...*Object) (all []*Object) {
+	for part, digests := range Digests(region, objects) {
+		if part > 0 && len(digests) == 0 {
+			continue
+		}
+		o := &Object{ObjectKey: SignatureKey(region, part), Version: ObjectVersion{Generation: generation, Region: region}}
+		s := Signature{Epoch: 1, Digests: digests, Key: keyOf(key).Public().(ed25519.PublicKey)}
+		s.Value = ed25519.Sign(keyOf(key), s.Message(o))
+		o.Spec, _ = json.Marshal(s) // bytes and a number
+		all = append(all, o)
+	}
+	return all
+}
+
+// threeRegions is the catalog of west, the authority, before it has heard of east and south.
+func threeRegions(s Signers) *Catalog {
+	c := New("west", "west")
+	c.SetSigners(s)
+	registry := Snapshot{Region: "west", Version: Version{Epoch: 1, Seq: 1}}
+	for _, name := range []string{"west", "east", "south", "gone"} {
+		registry.Records = append(registry.Records, Record{Region: &Region{Name: name, Epoch: 1, Removed: name == "gone"}})
+	}
+	_ = c.Reset(registry, time.Time{}) // it has no error
+	return c
+}
+
+// hold lets a region publish objects, one change each.
+func (c *Catalog) hold(region string, objects ...*Object) {
+	_ = c.Reset(Snapshot{Region: region, Version: Version{Epoch: 1, Seq: 1}}, time.Time{}) // unless it is known
+	for _, o := range objects {
+		v := c.Version(region)
+		v.Seq++
+		_ = c.Apply(Delta{Region: region, Version: v, Upserts: []Record{{Object: o}}}, time.Time{}) // there is no gap
+	}
+}
+
+func TestWhichCopiesCount(t *testing.T) {
+	policy, admin := wrote("east", KindPolicy, "default", 2, `{}`), wrote("east", KindOperator, "ada", 2, `{"role":"admin"}`)
+	changed := func(change func(*Object)) *Object { o := *policy; change(&o); return &o }
+	signed, ofGone := signatures("east", "east", 1, policy, admin), wrote("gone", KindPolicy, "default", 2, `{}`)
+	eastSigns := signatures("east", "east", 1)
+	for name, c := range map[string]struct {
+		holder         string
+		o              *Object
+		beside         []*Object // what south holds
+		trust, tainted string
+		want           Verdict
+	}{
+		"at first hand":                      {holder: "east", o: policy, beside: eastSigns},
+		"passed on with its signature":       {holder: "south", o: policy, beside: signed},
+		"without":                            {holder: "south", o: policy, beside: eastSigns, want: Unsigned},
+		"signed by another region":           {holder: "south", o: policy, beside: append(signatures("east", "south", 2, policy), eastSigns...), want: Unsigned},
+		"with another spec":                  {holder: "south", o: changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }), beside: signed, want: Unsigned},
+		"with another actor":                 {holder: "south", o: changed(func(o *Object) { o.Actor = "eve" }), beside: signed, want: Unsigned},
+		"with a later version":               {holder: "south", o: changed(func(o *Object) { o.Version.Generation++ }), beside: signed, want: Unsigned},
+		"as a deletion":                      {holder: "south", o: changed(func(o *Object) { o.Deleted = true }), beside: signed, want: Unsigned},
+		"with acknowledgements":              {holder: "south", o: changed(func(o *Object) { o.Acks = []string{"south"} }), beside: signed},
+		"of a region that does not sign":     {holder: "south", o: policy},
+		"and from one that is not trusted":   {holder: "south", o: policy, trust: `{"regions":["east"]}`, want: Unsigned},
+		"of a region that never was":         {holder: "south", o: wrote("mars", KindPolicy, "default", 2, `{}`), want: Unsigned},
+		"the last write of a removed region": {holder: "south", o: ofGone, beside: signatures("gone", "gone", 1)},
+		"what a removed region signed":       {holder: "south", o: ofGone, beside: signatures("gone", "gone", 1, ofGone), trust: `{}`},
+		"not after its taint":                {holder: "south", o: ofGone, beside: signatures("gone", "gone", 1, ofGone), tainted: "gone", want: Unsigned},
+		"adopted":                            {holder: "west", o: policy, beside: eastSigns},
+		"adopted before a taint":             {holder: "west", o: policy, beside: signed, tainted: "east", want: Unsigned},
+		"at first hand after a taint":        {holder: "east", o: policy, beside: signed, tainted: "east"},
+		"an operator of a trusted region":    {holder: "south", o: admin, beside: signed, trust: `{"regions":["east"]}`},
+		"of another":                         {holder: "east", o: admin, trust: `{"regions":["south"]}`, want: Untrusted},
+		"a foreign bundle of another":        {holder: "east", o: wrote("east", "bundle", "x@east", 1, `{}`), trust: `{}`, want: Untrusted},
+		"a policy of another":                {holder: "east", o: policy, trust: `{}`},
+		"a list that cannot be read":         {holder: "east", o: admin, trust: `[]`, want: Untrusted},
+		"whom another region trusts":         {holder: "east", o: wrote("east", KindRegionTrust, "west", 9, `{"all":true}`), want: Unsigned},
+	} {
+		view := threeRegions(signers(c.tainted))
+		view.hold(c.holder, c.o) // before what it is judged by
+		view.hold("south", c.beside...)
+		if c.trust != "" {
+			view.hold("west", wrote("west", KindRegionTrust, "west", 1, c.trust))
+		}
+		if got, inForce := view.Verdict(c.holder, c.o), view.Object(c.o.ObjectKey) == c.o; got != c.want || inForce != (c.want == Counts) {
+			t.Errorf("%s: expected verdict %d, found %d, and in force: %t", name, c.want, got, inForce)
+		}
+		if void := slices.Contains(view.Void(), c.o); void != (c.holder == "west" && c.want != Counts) {
+			t.Errorf("%s: to be dropped: %t", name, void)
+		}
+	}
+}
+
+func TestWhatItsRegionNoLongerListsIsNotBroughtBack(t *testing.T) {
+	admin := wrote("east", KindOperator, "ada", 1, `{"role":"admin"}`)
+	view := threeRegions(signers())
+	view.hold("south", append(signatures("east", "east", 1, admin), admin)...)
+	if view.Object(admin.ObjectKey) != admin || len(view.UnsignedCopies()) > 0 {
+		t.Fatal("expected it in force while east lists it")
+	}
+	beside := wrote("east", KindOperator, "bob", 1, `{}`)
+	for beside.part() != admin.part() {
+		beside.Name += "b"
+	}
+	view.hold("east", signatures("east", "east", 2, beside)...) // its tombstone has come and gone
+	if got := view.UnsignedCopies(); view.Object(admin.ObjectKey) != nil || !slices.Equal(got, []Copy{{"south", admin}}) {
+		t.Errorf("expected the old copy to be named and not in force, found %v", got)
+	}
+}
+
+func TestNobodyIsTrustedBeforeTheOwnStateIsKnown(t *testing.T) {
+	view := New("west", "east")
+	view.SetSigners(signers())
+	admin := wrote("east", KindOperator, "ada", 1, `{"role":"admin"}`)
+	view.hold("east", admin)
+	if view.Trusts("east") || view.Object(admin.ObjectKey) != nil {
+		t.Error("expected that east does not count yet")
+	}
+	if view.hold("west"); !view.Trusts("east") || view.Object(admin.ObjectKey) != admin {
+		t.Error("expected that a region without a list trusts all")
+	}
+}
+
+// What is in force depends on what is held and on the keys, and not on the order of their arrival.
+func TestJudgingStepByStepEqualsJudgingAll(t *testing.T) {
+	regions := []string{"west", "east", "south"}
+	rapid.Check(t, func(t *rapid.T) {
+		view := threeRegions(signers())
+		var written []*Object
+		for step := range uint64(rapid.IntRange(1, 25).Draw(t, "steps")) {
+			holder, writer := rapid.SampledFrom(regions).Draw(t, "holder"), rapid.SampledFrom(regions).Draw(t, "writer")
+			switch rapid.IntRange(0, 7).Draw(t, "what") {
+			case 0:
+				view.SetSigners(signers(writer))
+			case 1:
+				view.hold("west", wrote("west", KindRegionTrust, "west", step+1, `{"regions":["`+writer+`"]}`))
+			case 2, 3:
+				view.hold(holder, signatures(writer, writer, step+1, written[len(written)/2:]...)...)
+			default:
+				written = append(written, wrote(writer, rapid.SampledFrom([]ObjectKind{KindPolicy, KindOperator}).Draw(t, "kind"), "x", step+1, `{}`))
+				view.hold(holder, written[len(written)-1])
+			}
+			for _, o := range written {
+				var want ObjectVersion
+				for holder, held := range view.copies(o.ObjectKey) {
+					if view.verdict(holder, held) == Counts && held.Version.Compare(want) > 0 {
+						want = held.Version
+					}
+				}
+				if got := view.Object(o.ObjectKey); (got == nil) != (want == ObjectVersion{}) || got != nil && got.Version != want {
+					t.Fatalf("%s: expected version %v, found %v", o.ObjectKey, want, got)
+				}
+			}
+		}
+	})
+}
+
+func FuzzSignature(f *testing.F) {
+	genuine := signatures("east", "east", 1)[0]
+	f.Add(genuine.Name, []byte(genuine.Spec))
+	f.Add("east.-1", []byte(`{"digests":"AAAA"}`))
+	f.Fuzz(func(t *testing.T, name string, spec []byte) {
+		o := *genuine
+		o.Name, o.Spec = name, spec
+		view := threeRegions(signers())
+		view.hold("south", &o)
+		if s := view.signatures[o.ObjectKey]; s != nil && (name != genuine.Name || s.epoch != 1 || len(s.digests) > 0) {
+			t.Errorf("%q %q counts, and east did not sign it", name, spec)
+		}
+	})
+}

@@ -1,0 +1,130 @@
+package catalog
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// KindSignature is the kind of a [Signature]. It is an object of its own, and not a field of the
+// others, so that builds which know no signatures pass it on and can run the log that has it.
+const KindSignature ObjectKind = "signature"
+
+const (
+	// SignatureParts is how many signatures a region's objects are spread over, so that a write
+	// changes a short one.
+	SignatureParts = 16
+	// digestSize is half of a SHA-256. That is enough against a second preimage, and only the
+	// writer could use a collision.
+	digestSize = 16
+)
+
+// Signature lists a part of the objects whose newest version a region wrote. One that was replaced
+// or deleted leaves the list, so that nobody can bring it back.
+type Signature struct {
+	// Epoch is that of the region when it signed.
+	Epoch   uint64 `json:"epoch"`
+	Digests []byte `json:"digests,omitempty"`
+	// Key is the SubjectPublicKeyInfo of the region's CA, and Value its signature of the Message.
+	Key   []byte `json:"key"`
+	Value []byte `json:"value"`
+}
+
+// SignatureKey names a signature of a region.
+func SignatureKey(region string, part int) ObjectKey {
+	return ObjectKey{KindSignature, region + "." + strconv.Itoa(part)}
+}
+
+// Message is what is signed, given the object that the signature is the spec of.
+func (s *Signature) Message(o *Object) []byte {
+	return append(fmt.Appendf(o.header(), "%d\n", s.Epoch), s.Digests...)
+}
+
+// Digests returns what each signature of a region is to list, of objects ordered by key.
+func Digests(region string, objects []*Object) (parts [SignatureParts][]byte) {
+	for _, o := range objects {
+		if o.Version.Region == region && o.Kind != KindSignature {
+			parts[o.part()] = append(parts[o.part()], o.digest()...)
+		}
+	}
+	return parts
+}
+
+func (k ObjectKey) part() int { return int(sha256.Sum256([]byte(k.String()))[0]) % SignatureParts }
+
+// header leaves out the acknowledgements, which others add.
+func (o *Object) header() []byte {
+	actor := strings.Map(func(r rune) rune { // as it is sent
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, o.Actor)
+	return fmt.Appendf(nil, "%x %x %d %d %x %t %x\n", string(o.Kind), o.Name, o.Version.Generation, o.Version.HLC, o.Version.Region, o.Deleted, actor)
+}
+
+func (o *Object) digest() []byte {
+	sum := sha256.Sum256(append(o.header(), o.Spec...))
+	return sum[:digestSize]
+}
+
+// signed is a signature that was verified.
+type signed struct {
+	*Object
+	epoch   uint64
+	digests map[[digestSize]byte]bool
+}
+
+func (s *signed) lists(o *Object) bool { return s != nil && s.digests[[digestSize]byte(o.digest())] }
+
+// verified reads a signature; nil unless a CA of its region made it.
+func (c *Catalog) verified(o *Object) *signed {
+	if s := c.signatures[o.ObjectKey]; s != nil && bytes.Equal(s.header(), o.header()) && bytes.Equal(s.Spec, o.Spec) {
+		return s
+	}
+	var s Signature
+	part, _ := strconv.Atoi(strings.TrimPrefix(o.Name, o.Version.Region+"."))
+	if part < 0 || part >= SignatureParts || o.ObjectKey != SignatureKey(o.Version.Region, part) || json.Unmarshal(o.Spec, &s) != nil ||
+		len(s.Digests)%digestSize != 0 || c.signers.CAs[sha256.Sum256(s.Key)] != o.Version.Region || !c.signers.Verify(s.Message(o), s.Value, s.Key) {
+		return nil
+	}
+	out := &signed{Object: o, epoch: s.Epoch, digests: map[[digestSize]byte]bool{}}
+	for digest := range slices.Chunk(s.Digests, digestSize) {
+		out.digests[[digestSize]byte(digest)] = true
+	}
+	return out
+}
+
+// readSignatures finds the newest valid version of each signature that was written, and has the
+// objects judged again that hang on one.
+func (c *Catalog) readSignatures(d *dirty) {
+	changed := false
+	for k := range d.objects {
+		if k.Kind != KindSignature || c.signers.Verify == nil {
+			continue
+		}
+		var best *signed
+		for _, o := range c.copies(k) {
+			if best != nil && !o.newer(best.Object) {
+				continue
+			}
+			if s := c.verified(o); s != nil {
+				best = s
+			}
+		}
+		changed = changed || best != c.signatures[k]
+		if c.signatures[k] = best; best == nil {
+			delete(c.signatures, k)
+		}
+	}
+	if changed {
+		for k := range c.objects.secondHand {
+			d.objects[k] = struct{}{}
+		}
+	}
+}

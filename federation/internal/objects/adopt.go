@@ -1,0 +1,153 @@
+package objects
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+)
+
+// Adopt brings the objects that other regions wrote into the own Raft, so
+// that each region holds all of them and passes them on.
+func (d *Duties) Adopt(ctx context.Context) error {
+	self, members, synced := d.Members.Self.Region, d.Members.Regions(), d.allSynced()
+	epoch, now := d.Members.Catalog.Version(self).Epoch, time.Now()
+	merge := &state.MergeObjects{Regions: members}
+	var due, suspect bool
+	d.Region.Read(func(s *state.State) { due, suspect = s.SweepDue(members, now), s.About().ObjectsSuspect })
+	switch {
+	case suspect && len(members) == 1:
+		merge.Trusted = true
+	case suspect && synced:
+		merge.Objects, merge.Replace = d.refill(), true
+	default:
+		news := d.news(members, now)
+		if synced && !slices.ContainsFunc(news, func(o catalog.Object) bool { return o.Version.Region == self }) {
+			d.complete.Store(epoch)
+		}
+		if len(news) == 0 && !due {
+			return nil
+		}
+		merge.Objects = firstObjects(news) // the others next time
+	}
+	return d.Region.Write(ctx, merge)
+}
+
+// news are the copies of other regions that change what the own one holds, and may.
+func (d *Duties) news(members []string, now time.Time) (news []catalog.Object) {
+	for _, holder := range d.Members.Others() {
+		copies, trusted := d.Members.ObjectsOf(holder), d.Members.Catalog.Trusts(holder)
+		d.Region.Read(func(s *state.State) {
+			if !trusted {
+				ownAcksOnly(s, holder, copies)
+			}
+			copies, _ = s.Adoptable(copies, members, now)
+		})
+		for _, o := range copies {
+			if d.mayAdopt(holder, o) {
+				news = append(news, o)
+			}
+		}
+	}
+	return news
+}
+
+// ownAcksOnly takes a holder's word for itself only: by acknowledging for a region that is away, it could
+// keep a deletion from that one. A tombstone that was dropped here keeps all, or it would come back for ever.
+func ownAcksOnly(s *state.State, holder string, copies []catalog.Object) {
+	for i, o := range copies {
+		if dropped := s.HasTombstone(o) && s.Object(o.ObjectKey) == nil; o.Deleted && !dropped {
+			copies[i].Acks = []string{holder}
+		}
+	}
+}
+
+func (d *Duties) mayAdopt(holder string, o catalog.Object) bool {
+	var known bool
+	d.Region.Read(func(s *state.State) { known = s.HasTombstone(o) })
+	view, self := d.Members.Catalog, d.Members.Self.Region
+	switch verdict := view.Verdict(holder, &o); {
+	case known: // it brings acknowledgements, also when its writer has forgotten it
+		return true
+	case o.Version.Region == self && view.Signs(self): // what a stolen key signed would be signed again with the next
+		return false
+	case verdict == catalog.Untrusted: // a deletion of nothing is acknowledged, or the others would keep it for ever
+		return o.Deleted && view.Object(o.ObjectKey) == nil
+	default:
+		return verdict == catalog.Counts
+	}
+}
+
+// refill is all that a restored region is to hold. Whom it trusts is never taken away: the only
+// other region could do that by leaving it out.
+func (d *Duties) refill() (all []catalog.Object) {
+	for _, holder := range d.Members.Others() {
+		all = append(all, slices.DeleteFunc(d.Members.ObjectsOf(holder), func(o catalog.Object) bool {
+			return d.Members.Catalog.Verdict(holder, &o) != catalog.Counts
+		})...)
+	}
+	d.Region.Read(func(s *state.State) {
+		if trust := s.Object(catalog.ObjectKey{Kind: catalog.KindRegionTrust, Name: d.Members.Self.Region}); trust != nil {
+			all = append(all, *trust)
+		}
+	})
+	return newestObjects(all)
+}
+
+// dropAtOnce is how many objects one entry of the audit trail names.
+const dropAtOnce = 20
+
+// DropVoid gives up what the region adopted from one that it no longer trusts, or by a key that is
+// tainted now. Until all replicas can, that stays in Raft and does not count.
+func (d *Duties) DropVoid(ctx context.Context) error {
+	if d.Region.About().ObjectsSuspect || !d.Region.Understands(state.TrustProtocol) {
+		return nil
+	}
+	for void := range slices.Chunk(d.Members.Catalog.Void(), dropAtOnce) {
+		drop := &state.DropObjects{}
+		for _, o := range void {
+			drop.Objects = append(drop.Objects, state.HeldObject{ObjectKey: o.ObjectKey, Version: o.Version})
+		}
+		if err := d.Region.Write(ctx, drop); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// allSynced reports whether all that the other regions announced since this
+// replica started is held. What was cached before is not enough.
+func (d *Duties) allSynced() bool {
+	return !slices.ContainsFunc(d.Members.Others(), func(region string) bool { return !d.Synced(region) })
+}
+
+// newestObjects keeps the highest version of each object.
+func newestObjects(objects []catalog.Object) []catalog.Object {
+	at := map[catalog.ObjectKey]int{}
+	var out []catalog.Object
+	for _, o := range objects {
+		i, known := at[o.ObjectKey]
+		switch {
+		case !known:
+			at[o.ObjectKey] = len(out)
+			out = append(out, o)
+		case o.Version.Compare(out[i].Version) > 0:
+			out[i] = o
+		}
+	}
+	return out
+}
+
+// firstObjects is what one command can hold of the objects.
+func firstObjects(objects []catalog.Object) []catalog.Object {
+	const limit = state.MaxCommandBytes / 4 // JSON and base64 need room
+	size := 0
+	for i, o := range objects {
+		if size += len(o.Spec) + 256; i > 0 && size > limit {
+			return objects[:i]
+		}
+	}
+	return objects[:min(len(objects), state.MaxObjects)]
+}

@@ -1,0 +1,105 @@
+package objects
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+)
+
+// SignEvery is how long a write waits for its signature at most. Only regions that hear of it
+// through a third one wait as long.
+const SignEvery = 200 * time.Millisecond
+
+// Sign is the leader's duty to keep the region's signatures in step with what it wrote, and with its CA.
+func (d *Duties) Sign() func(context.Context) error {
+	var seen *catalog.Conditions // every write of an object makes new ones
+	var key identity.KeyID
+	return func(ctx context.Context) error {
+		now := d.Members.Catalog.Conditions()
+		ca, ok := d.Signer()
+		if !ok || now == seen && ca.KeyID() == key || !d.maySign() {
+			return nil
+		}
+		merge, err := d.signatures(ca)
+		if err == nil && len(merge.Objects) > 0 {
+			err = d.Region.Write(ctx, merge) // a PutObject would choose the version, which is signed too
+		}
+		if err == nil {
+			seen, key = now, ca.KeyID()
+		}
+		return err
+	}
+}
+
+// maySign holds the first signature of a later epoch back until the region has got back what it wrote
+// before: afterwards nobody believes what it does not list.
+func (d *Duties) maySign() bool {
+	about := d.Region.About()
+	if about.ObjectsSuspect || about.NeedsEpoch || len(d.Members.Others()) == 0 {
+		return false
+	}
+	if about.Epoch == 1 || d.complete.Load() == about.Epoch {
+		return true
+	}
+	var first catalog.Signature
+	d.Region.Read(func(s *state.State) { first = read(s.Object(catalog.SignatureKey(about.Region, 0))) })
+	return first.Epoch == about.Epoch
+}
+
+// signatures returns those that are out of date, signed anew. The first is there even if it lists
+// nothing: it tells the others that the region signs.
+func (d *Duties) signatures(ca *identity.Intermediate) (*state.MergeObjects, error) {
+	var objects []*catalog.Object
+	var held [catalog.SignatureParts]*catalog.Object
+	var epoch uint64
+	d.Region.Read(func(s *state.State) {
+		objects, epoch = s.Objects(), s.About().Epoch
+		for part := range held {
+			held[part] = s.Object(catalog.SignatureKey(ca.Region, part))
+		}
+	})
+	merge := &state.MergeObjects{}
+	for part, digests := range catalog.Digests(ca.Region, objects) {
+		next, last := catalog.Signature{Epoch: epoch, Digests: digests, Key: ca.Certificate.RawSubjectPublicKeyInfo}, read(held[part])
+		if held[part] == nil && part > 0 && len(digests) == 0 || last.Epoch == epoch && bytes.Equal(last.Digests, digests) && bytes.Equal(last.Key, next.Key) {
+			continue
+		}
+		o, err := sign(ca, part, next, held[part], time.Now())
+		if err != nil {
+			return nil, err
+		}
+		merge.Objects = append(merge.Objects, o)
+	}
+	return merge, nil
+}
+
+// sign counts generations by the clock, so that a signature also follows one that was dropped here
+// and is still held elsewhere. It has no HLC, so that a clock that was once ahead does not keep it out.
+func sign(ca *identity.Intermediate, part int, s catalog.Signature, last *catalog.Object, now time.Time) (o catalog.Object, err error) {
+	o.ObjectKey = catalog.SignatureKey(ca.Region, part)
+	o.Version = catalog.ObjectVersion{Generation: uint64(max(1, now.UnixMilli())), Region: ca.Region}
+	if last != nil {
+		o.Version.Generation = max(o.Version.Generation, last.Version.Generation+1)
+	}
+	if s.Value, err = identity.RegionObjects.Sign(s.Message(&o), ca.Signer()); err != nil {
+		return o, err
+	}
+	if o.Spec, err = json.Marshal(s); err == nil && len(o.Spec) > catalog.MaxSpec {
+		err = fmt.Errorf("expected a signature of at most %d bytes, found %d: the region has written more than about 45,000 objects; delete some", catalog.MaxSpec, len(o.Spec))
+	}
+	return o, err
+}
+
+// read returns the zero value for none, and for one that cannot be read: it is replaced then.
+func read(o *catalog.Object) (s catalog.Signature) {
+	if o != nil {
+		_ = json.Unmarshal(o.Spec, &s)
+	}
+	return s
+}

@@ -1,0 +1,325 @@
+package federation
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/bundle"
+	"github.com/federator/federator/peering/enroll"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/port"
+	"github.com/federator/federator/peering/token"
+)
+
+// The threat model of docs/security.md. The intruder has the only voter of south: its keys, and
+// any command of its Raft.
+
+func signing(t *testing.T, all ...*agent) {
+	t.Helper()
+	eventually(t, patience, "all know that all sign", func() bool {
+		for _, a := range all {
+			for _, b := range all {
+				if !a.catalog.Signs(b.card.Replica.Region) {
+					return false
+				}
+			}
+		}
+		return true
+	})
+}
+
+func (a *agent) holds(key catalog.ObjectKey) (o *catalog.Object) {
+	a.region.Read(func(s *state.State) { o = s.Object(key) })
+	return o
+}
+
+func policyKey(name string) catalog.ObjectKey {
+	return catalog.ObjectKey{Kind: catalog.KindPolicy, Name: "shop/" + name}
+}
+
+func operatorKey(name string) catalog.ObjectKey {
+	return catalog.ObjectKey{Kind: catalog.KindOperator, Name: name}
+}
+
+const adminRole = `{"role":"admin"}`
+
+// writes makes an object the region's own, and waits until the others have adopted it.
+func (a *agent) writes(t *testing.T, key catalog.ObjectKey, spec string, others ...*agent) {
+	t.Helper()
+	version := got(state.Value[catalog.ObjectVersion](got(a.region.Propose(deadline(t, patience), a.region.Meta(),
+		&state.PutObject{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == ""}))(t)))(t)
+	for _, b := range others {
+		eventually(t, patience, b.card.Replica.Region+" adopts "+key.String(), func() bool { o := b.holds(key); return o != nil && o.Version == version })
+	}
+}
+
+func inTheNameOf(region string, key catalog.ObjectKey, spec string) catalog.Object {
+	return catalog.Object{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == "", Version: catalog.ObjectVersion{Generation: 1 << 50, HLC: time.Now().UnixNano(), Region: region}}
+}
+
+// forges publishes objects, and fails if one of them counts at the victim. A genuine write behind them
+// shows that it has looked at them.
+func (a *agent) forges(t *testing.T, victim *agent, objects ...catalog.Object) {
+	t.Helper()
+	got(a.region.Propose(deadline(t, patience), a.region.Meta(), &state.MergeObjects{Objects: objects}))(t)
+	a.writes(t, policyKey("behind"), `{}`, victim)
+	for _, o := range objects {
+		for _, there := range []*catalog.Object{victim.catalog.Object(o.ObjectKey), victim.holds(o.ObjectKey)} {
+			if there != nil && there.Version == o.Version {
+				t.Errorf("%s in the name of %s counts in %s", o.ObjectKey, o.Version.Region, victim.card.Replica.Region)
+			}
+		}
+	}
+}
+
+// callsAs signs itself the certificate of an operator, and uses it for what takes an admin.
+func (a *agent) callsAs(t *testing.T, name string, at *agent) error {
+	t.Helper()
+	ca, _ := a.keystore.Signer()
+	source := got(identity.NewSource())(t)
+	if err := source.Replace(got(ca.SignOperator(identity.OperatorRequest{Name: name, PublicKey: source.Signer().Public()}, time.Now()))(t)); err != nil {
+		t.Fatal(err)
+	}
+	config := identity.TLS{Source: source, Verifier: a.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(a.card.TrustDomain))
+	c := got(grpc.NewClient(at.card.Replica.PeerAddress, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithNoProxy()))(t)
+	defer c.Close()
+	_, err := pb.NewOperatorClient(c).CreateToken(deadline(t, patience), &pb.CreateTokenRequest{})
+	return err
+}
+
+// admitsWithoutToken asks a region to admit a replica that nobody invited.
+func (a *agent) admitsWithoutToken(t *testing.T, to *agent, name string) error {
+	t.Helper()
+	region, source := to.card.Replica.Region, got(identity.NewSource())(t)
+	replica := to.card.Replica
+	replica.Name, replica.DiskID, replica.PeerAddress, replica.GossipAddress = name, "d"+replica.DiskID[1:], freeAddress(t), freeAddress(t)
+	_, err := a.federation(t, to).AdmitReplica(deadline(t, patience), &pb.AdmitReplicaRequest{
+		Csr: got(source.Request(identity.ReplicaID(a.card.TrustDomain, region, name), nil, nil))(t), Replica: enroll.ReplicaToWire(&replica), IssuingRegion: a.card.Replica.Region, TokenId: "none",
+	})
+	return err
+}
+
+func (a *agent) invitesInVain(t *testing.T, region string) {
+	t.Helper()
+	if _, err := Join(deadline(t, patience), JoinOptions{Place: place(t, region, "y"), Token: a.invite(t)}); !errors.Is(err, enroll.ErrRestricted) {
+		t.Errorf("a token of %s for %s: expected a refusal, found %v", a.card.Replica.Region, region, err)
+	}
+}
+
+func (a *agent) trusts(t *testing.T, regions ...string) {
+	t.Helper()
+	got(a.operatorServer().SetRegionTrust(deadline(t, patience), &pb.SetRegionTrustRequest{Regions: regions, Force: true}))(t)
+	eventually(t, patience, "the list is in force", func() bool { trust, _ := a.catalog.RegionTrust(a.card.Replica.Region); return !trust.All })
+}
+
+func refusedWith(t *testing.T, err error, words string) {
+	t.Helper()
+	if !strings.Contains(fmt.Sprint(err), words) {
+		t.Errorf("expected a refusal with %q, found %v", words, err)
+	}
+}
+
+func TestAnIntruder(t *testing.T) {
+	t.Parallel()
+	west, _ := founded(t, time.Now())
+	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
+	signing(t, west, east, south)
+	east.writes(t, operatorKey("ada"), adminRole, west, south)
+
+	t.Run("is-admin-where-trusted", func(t *testing.T) {
+		south.writes(t, operatorKey("eve"), adminRole, west)
+		works(t, "its own operator, and another's", func() error { return errors.Join(south.callsAs(t, "eve", west), south.callsAs(t, "ada", west)) })
+	})
+	t.Run("joins-where-trusted", func(t *testing.T) {
+		if err := south.admitsWithoutToken(t, west, "x"); err != nil {
+			t.Error(err)
+		}
+		west.audited(t, "token none of south")
+	})
+	t.Run("writes-in-no-other-name", func(t *testing.T) {
+		ballot := catalog.ObjectKey{Kind: catalog.KindBallot, Name: catalog.BallotName("d", "east")}
+		for _, victim := range []*agent{west, east} {
+			south.forges(t, victim, inTheNameOf("east", ballot, `{"drill":"d","region":"east","granted":true}`), inTheNameOf("east", token.MachineKey("m"), `{}`))
+		}
+		west.waitsFor(t, "machine/m of east")
+	})
+
+	west.trusts(t, "east")
+	west.waitsFor(t, "it trusts south")
+	east.trusts(t, "west")
+
+	t.Run("joins-nowhere-else", func(t *testing.T) {
+		refusedWith(t, south.admitsWithoutToken(t, west, "y"), "does not trust region south")
+		_, err := south.federation(t, west).RegisterRegion(deadline(t, patience), &pb.RegisterRegionRequest{Region: "mars", IssuingRegion: "south"})
+		refusedWith(t, err, "does not trust region south")
+		south.invitesInVain(t, "east")
+		south.invitesInVain(t, "mars")
+		east.join(t, place(t, "west", "z"))
+	})
+	t.Run("is-admin-nowhere-else", func(t *testing.T) {
+		refusedWith(t, south.callsAs(t, "ada", west), "does not trust region south")
+		refusedWith(t, east.callsAs(t, "eve", west), "has no role")
+		eventually(t, patience, "what was adopted before is dropped", func() bool { return west.holds(operatorKey("eve")) == nil })
+		south.forges(t, west, inTheNameOf("south", operatorKey("ada"), ""), inTheNameOf("east", operatorKey("mallory"), adminRole))
+		if err := east.callsAs(t, "ada", west); err != nil {
+			t.Error(err)
+		}
+		south.writes(t, operatorKey("eve"), "", west) // acknowledged, so that its tombstone can go
+	})
+	t.Run("hides-no-deletion", func(t *testing.T) {
+		west.writes(t, operatorKey("bob"), adminRole)
+		west.writes(t, operatorKey("bob"), "", south)
+		tombstone := *south.holds(operatorKey("bob"))
+		tombstone.Acks = append(slices.Clone(tombstone.Acks), "away")
+		got(south.region.Propose(deadline(t, patience), south.region.Meta(), &state.MergeObjects{Objects: []catalog.Object{tombstone}}))(t)
+		south.writes(t, policyKey("behind"), `{}`, west)
+		if acks := west.holds(tombstone.ObjectKey).Acks; slices.Contains(acks, "away") || !slices.Contains(acks, "south") {
+			t.Errorf("expected south to acknowledge for itself only, found %v", acks)
+		}
+	})
+	t.Run("adds-no-trust-domain", func(t *testing.T) {
+		south.forges(t, west, inTheNameOf("south", catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: "evil.example"}, `{}`),
+			inTheNameOf("south", bundle.FetchedKey("partner.example", "south"), `{}`))
+	})
+	t.Run("widens-no-trust", func(t *testing.T) {
+		list := catalog.ObjectKey{Kind: catalog.KindRegionTrust, Name: "west"}
+		south.forges(t, west, inTheNameOf("south", list, ""))
+		forged := inTheNameOf("west", list, `{"all":true}`)
+		forged.Version.Generation++
+		if south.forges(t, west, forged); west.catalog.Trusts("south") {
+			t.Error("west trusts south")
+		}
+	})
+	t.Run("steers-traffic", func(t *testing.T) {
+		south.writes(t, policyKey("checkout"), `{"regionOrder":["south"]}`, west)
+		if order := west.catalog.Conditions().Policies["shop/checkout"].RegionOrder; len(order) != 1 {
+			t.Errorf("expected its policy in force, found %v", order)
+		}
+	})
+	t.Run("is-any-workload", func(t *testing.T) {
+		if err := byBundle(t, west, south.svid(t, "payments").GetChain()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAnIntruderRemovesNoRegionByItself(t *testing.T) {
+	t.Parallel()
+	west, _ := founded(t, time.Now())
+	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
+	signing(t, west, east, south)
+	remove := func(by *agent) error {
+		_, err := by.authority.Remove(deadline(t, patience), "east", "tester", "test", true)
+		return err
+	}
+	refusedWith(t, remove(south), "expected 2 of 2 other regions to agree that east is removed, found 1; it is not found silent in west")
+	west.trusts(t)
+	refusedWith(t, remove(south), "does not trust region south")
+	if west.region.Record("east").Removed {
+		t.Fatal("east is removed")
+	}
+	works(t, "a removal that both have confirmed", func() error { return remove(west) })
+}
+
+func TestSilentRegionsAreRemovedAndPassedOver(t *testing.T) {
+	t.Parallel()
+	west, _ := founded(t, time.Now())
+	east, south, north := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", ""), west.admit(t, "north", "a", "")
+	signing(t, west, east, south, north)
+	remove := func(by *agent, region string, force bool) error {
+		_, err := by.authority.Remove(deadline(t, patience), region, "tester", "test", force)
+		return err
+	}
+	_, _ = south.stop(), north.stop()
+	works(t, "two of three that agree by themselves", func() error { return remove(east, "north", false) })
+	_ = east.stop()
+	eventually(t, patience, "both are silent", func() bool { return west.silent("east") && west.silent("south") })
+	refusedWith(t, remove(west, "south", false), "nothing is heard of east")
+	works(t, "a removal without the silent one", func() error { return remove(west, "south", true) })
+}
+
+func TestASignatureOutlivesItsCAUntilATaint(t *testing.T) {
+	t.Parallel()
+	west, _ := founded(t, time.Now())
+	east := west.admit(t, "east", "a", "")
+	settled(t, west, east)
+	signing(t, west, east)
+	east.writes(t, policyKey("genuine"), `{"regionOrder":["<east>"]}`, west)
+	stolen, _ := east.keystore.Signer()
+	counts := func(o *catalog.Object) bool { return o != nil && west.catalog.Verdict("south", o) == catalog.Counts } // if a third region passes it on
+	first := west.catalog.Object(catalog.SignatureKey("east", 0))
+	west.rotate(t, "intermediate")
+	settled(t, west, east)
+	if west.verifier.List().Lists(stolen.KeyID()) || !counts(first) {
+		t.Fatal("expected the first CA to be gone, and its signature to count")
+	}
+
+	// A thief signs in the name of east, and another region passes that on.
+	forged := inTheNameOf("east", policyKey("forged"), `{}`)
+	loot := []catalog.Object{forged}
+	for part, digests := range catalog.Digests("east", []*catalog.Object{&forged}) {
+		if len(digests) > 0 {
+			o, s := inTheNameOf("east", catalog.SignatureKey("east", part), "{}"), catalog.Signature{Epoch: 1, Digests: digests, Key: stolen.Certificate.RawSubjectPublicKeyInfo}
+			s.Value = got(identity.RegionObjects.Sign(s.Message(&o), stolen.Signer()))(t)
+			o.Spec = got(json.Marshal(s))(t)
+			loot = append(loot, o)
+		}
+	}
+	got(west.region.Propose(deadline(t, patience), west.region.Meta(), &state.MergeObjects{Objects: loot}))(t)
+	west.writes(t, policyKey("behind"), `{}`, east)
+	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
+	settled(t, west, east)
+	eventually(t, patience, "the thief's policy is gone, and that of east is signed anew", func() bool {
+		if west.catalog.Object(policyKey("genuine")) == nil {
+			t.Fatal("the policy of east was out of force meanwhile")
+		}
+		return !counts(first) && west.holds(forged.ObjectKey) == nil && east.holds(forged.ObjectKey) == nil && counts(west.holds(policyKey("genuine")))
+	})
+
+	eventually(t, patience, "west holds all signatures of east", func() bool {
+		var adopt []catalog.Object
+		copies := west.members.ObjectsOf("east")
+		west.region.Read(func(s *state.State) { adopt, _ = s.Adoptable(copies, nil, time.Now()) })
+		return len(adopt) == 0
+	})
+	_ = east.stop()
+	works(t, "the removal", func() error { _, err := west.authority.Remove(t.Context(), "east", "tester", "test", true); return err })
+	south := west.admit(t, "south", "a", "")
+	eventually(t, patience, "a region that never met east has its policy", func() bool { return south.holds(policyKey("genuine")) != nil })
+	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
+	eventually(t, patience, "the taint of a removed region drops it", func() bool {
+		return west.holds(policyKey("genuine")) == nil && south.holds(policyKey("genuine")) == nil && south.catalog.Object(policyKey("genuine")) == nil
+	})
+}
+
+func TestARestoredRegionGetsBackWhatItWroteAndWhomItTrusts(t *testing.T) {
+	t.Parallel()
+	west, recovery := founded(t, time.Now())
+	east := west.admit(t, "east", "a", "")
+	signing(t, west, east)
+	backup := got(os.ReadFile(east.backup(t, recovery.Recipient())))(t)
+	east.trusts(t)
+	east.writes(t, policyKey("later"), `{}`, west)
+	_ = east.stop()
+
+	p := place(t, "east", "z")
+	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
+	east = start(t, p, "")
+	eventually(t, patience, "it signs in its new epoch", func() bool { return west.catalog.Version("east").Epoch == 2 && west.catalog.Signs("east") })
+	if east.holds(policyKey("later")) == nil || east.catalog.Trusts("west") {
+		t.Errorf("expected the later policy, and that west is not trusted; found %v", east.holds(policyKey("later")))
+	}
+}

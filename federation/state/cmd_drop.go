@@ -1,0 +1,58 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// DropObjects gives up versions of objects that no longer count in this region. Unlike a deletion
+// that is not passed on, and any version may be adopted afterwards.
+type DropObjects struct {
+	Objects []HeldObject `json:"objects"`
+}
+
+// HeldObject names one version. If the region holds another by now, that stays.
+type HeldObject struct {
+	catalog.ObjectKey
+	Version catalog.ObjectVersion `json:"version"`
+}
+
+func (*DropObjects) kind() Type { return TypeDropObjects }
+
+func (d *DropObjects) audit() (string, string) {
+	names := make([]string, len(d.Objects))
+	for i, o := range d.Objects {
+		names[i] = o.ObjectKey.String() + " of " + o.Version.Region
+	}
+	return "objects", strings.Join(names, ", ")
+}
+
+func (d *DropObjects) validate() error {
+	if len(d.Objects) == 0 || len(d.Objects) > MaxObjects {
+		return ErrInvalid.withf("expected 1 to %d objects, found %d", MaxObjects, len(d.Objects))
+	}
+	return nil
+}
+
+func (d *DropObjects) apply(c *change) (any, error) {
+	for _, o := range d.Objects {
+		if held := c.Object(o.ObjectKey); held != nil && held.Version == o.Version {
+			c.drop(objectKey(o.ObjectKey))
+			c.then(func() {
+				delete(c.acked, o.ObjectKey)
+				delete(c.history, o.ObjectKey)
+			})
+		}
+	}
+	return nil, nil
+}
+
+// HasTombstone reports whether the region holds this very deletion, or has held it until all had.
+func (s *State) HasTombstone(o catalog.Object) bool {
+	if held := s.Object(o.ObjectKey); held != nil {
+		return o.Deleted && held.Deleted && held.Version == o.Version
+	}
+	grave, ok := s.graves.get(o.ObjectKey)
+	return o.Deleted && ok && grave == o.Version
+}
