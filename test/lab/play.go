@@ -198,6 +198,8 @@ func since(r, before checker.Report) checker.Report {
 const (
 	maxConnections = 18
 	perConnection  = 7 // goroutines, at both ends together
+	// maxBytes is the checker's usual 32 MiB, and one for the stacks and buffers of each connection.
+	maxBytes = (32 + maxConnections) << 20
 )
 
 // growthWatch looks at the agents for as long as the world lasts.
@@ -208,7 +210,7 @@ type growthWatch struct {
 
 func (w *World) watchGrowth() *growthWatch {
 	w.Helper()
-	g := checker.NewGrowth(checker.GrowthOptions{Targets: w.Targets(""), Bounds: checker.GrowthBounds{Goroutines: maxConnections * perConnection}})
+	g := checker.NewGrowth(checker.GrowthOptions{Targets: w.Targets(""), Bounds: checker.GrowthBounds{Goroutines: maxConnections * perConnection, Bytes: maxBytes}})
 	watch := &growthWatch{g, sync.OnceValue(checker.Together(context.Background(), g))}
 	w.Cleanup(func() { watch.stop() })
 	return watch
