@@ -10,4 +10,6 @@
 // The package does no I/O and has no clock: time is always an argument. Merging
 // depends only on what was received and never on the order, loss or repetition
 // of messages, so two replicas that received the same facts hold equal views.
+// They differ only in which copy of an [Object] counts: that goes by the [Signers]
+// that they know, and by the [RegionTrust] of their regions.
 package catalog

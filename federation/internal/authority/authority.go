@@ -1,5 +1,6 @@
 // Package authority is what the authority region decides for all: which regions there are,
-// their epochs and cluster names, and the trust list.
+// their epochs and cluster names, and the trust list. It removes a region only by the vote of
+// the others, and the own region's vote is here too.
 package authority
 
 import (
