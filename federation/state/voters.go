@@ -201,9 +201,15 @@ func (b *ballot) step(target []Candidate) (Action, string) {
 		}
 	}
 	for _, c := range target {
-		if !c.Voter {
-			return ActPromote, c.ID
+		if c.Voter {
+			continue
 		}
+		// It gives no vote while its former self is a member (see mayVote). If both
+		// counted for the quorum, the next election could never end.
+		if former := slices.IndexFunc(b.voters, func(v Candidate) bool { return v.Name == c.Name }); former >= 0 {
+			return b.dismiss(b.voters[former], wanted)
+		}
+		return ActPromote, c.ID
 	}
 	return b.shed(wanted)
 }
@@ -231,7 +237,11 @@ func (b *ballot) shed(wanted map[string]bool) (Action, string) {
 	if len(surplus) == 0 {
 		return ActNone, ""
 	}
-	c := surplus[0]
+	return b.dismiss(surplus[0], wanted)
+}
+
+// dismiss returns how to lose a voter, if the quorum can spare it.
+func (b *ballot) dismiss(c Candidate, wanted map[string]bool) (Action, string) {
 	live := b.live
 	if c.Alive {
 		live--

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/federator/federator/federation/catalog"
 )
 
 // roster reads candidates written as "name@cluster:flags"; the flags are V voter,
@@ -18,7 +20,7 @@ func roster(spec string) []Candidate {
 		name, cluster, _ := strings.Cut(who, "@")
 		has := func(f string) bool { return strings.Contains(flags, f) }
 		out = append(out, Candidate{
-			ID: name, Name: name, Cluster: cluster, Voter: has("V"), Leader: has("L"), Member: has("V") || has("m"),
+			ID: name, Name: catalog.ReplicaName(name), Cluster: cluster, Voter: has("V"), Leader: has("L"), Member: has("V") || has("m"),
 			Alive: has("A"), Ready: has("R"), Gone: has("G"), Expired: has("X"),
 		})
 	}
@@ -54,7 +56,9 @@ func TestWhoVotes(t *testing.T) {
 		"a long dead standby is taken out":            {"a@1:VLA b@2:mX", "a", "remove b"},
 		"a long dead voter is not":                    {"a@1:VLA b@2:VA c@3:VX", "a b c", " "},
 		"without a quorum nothing is done":            {"a@1:VA b@2:V c@3:V d@1:mAR", "a b d", " "},
-		"a voter of an emptied disk is replaced":      {"a@1:VLA b@2:VA c-old@3:VG c-new@3:mAR", "a b c-new", "promote c-new"},
+		"a voter of an emptied disk goes first":       {"a@1:VLA b@2:VA c.old@3:VG c.new@3:mAR", "a b c.new", "remove c.old"},
+		"also if its name answers":                    {"a@1:VLA b@2:VA c.old@3:VAG c.new@3:mAR", "a b c.new", "remove c.old"},
+		"and then the new disk votes":                 {"a@1:VLA b@2:VA c.new@3:mAR", "a b c.new", "promote c.new"},
 		"a pair shrinks when the other was removed":   {"a@1:VLA b@2:VG", "a", "remove b"},
 	} {
 		t.Run(name, func(t *testing.T) {

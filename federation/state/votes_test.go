@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -151,6 +152,42 @@ func TestTwoOfThreeElectALeaderThoughOneMissedAPromotion(t *testing.T) {
 	b.putBack()
 	r.write(0)
 	r.holds(r.nodes["b"], 1)
+}
+
+func TestALeaderIsElectedThoughAVoterThatLostItsLogMissedItsPromotion(t *testing.T) {
+	var lost, cut atomic.Bool
+	r, c := plugged(t, "c", nil)
+	again := replica("c", "west-c")
+	again.DiskID = "new"
+	r.hooks = func(h *VoterHooks) {
+		h.Prove = func(_ context.Context, s catalog.Replica) error {
+			if s.DiskID == again.DiskID && !cut.Swap(true) { // it is promoted when this returns
+				c.pull()
+			}
+			return nil
+		}
+	}
+	plugs := r.tweak
+	r.tweak = func(o *Options) {
+		plugs(o)
+		if o.RaftID == "c.dc" && lost.Load() {
+			r.addr[again.RaftID()] = r.addr[o.RaftID]
+			delete(r.addr, o.RaftID)
+			o.RaftID, o.Dir = again.RaftID(), t.TempDir()
+		}
+	}
+	r.three()
+	r.stop("c")
+	lost.Store(true)
+	r.start("c", false)
+	r.do(&AdmitReplica{again})
+	r.until("c votes again, as far as a knows", func() bool {
+		return slices.ContainsFunc(r.nodes["a"].Servers(), func(s Server) bool { return s.ID == again.RaftID() && s.Voter })
+	})
+	r.stop("a")
+	r.start("a", false)
+	c.putBack()
+	r.write(0)
 }
 
 func TestWhoMayStandForElection(t *testing.T) {
