@@ -160,7 +160,7 @@ func (s *State) startOver(opts OfflineOptions) error {
 		clear(s.acked)
 	}
 	s.about.NeedsEpoch, s.about.ObjectsSuspect = true, true
-	s.ring, s.ringLen = nil, 0
+	s.ring, s.ringSize = nil, 0
 	return nil
 }
 

@@ -50,18 +50,16 @@ func (s *State) DeltasSince(v catalog.Version) ([]catalog.Delta, bool) {
 // remember keeps a delta for streams to resume from.
 func (s *State) remember(d catalog.Delta) {
 	s.ring = append(s.ring, d)
-	s.ringLen += weightOf(d)
-	for len(s.ring) > ringDeltas || (s.ringLen > ringRecords && len(s.ring) > 1) {
-		s.ringLen -= weightOf(s.ring[0])
+	s.ringSize += d.Footprint()
+	for len(s.ring) > ringDeltas || (s.ringSize > ringBytes && len(s.ring) > 1) {
+		s.ringSize -= s.ring[0].Footprint()
 		s.ring[0] = catalog.Delta{}
 		s.ring = s.ring[1:]
 	}
 }
 
-func weightOf(d catalog.Delta) int { return len(d.Upserts) + len(d.Deletes) }
-
 // restart begins an epoch: the sequence starts over and streams cannot resume.
 func (s *State) restart(epoch uint64) {
 	s.about.Epoch, s.seq = epoch, 0
-	s.ring, s.ringLen = nil, 0
+	s.ring, s.ringSize = nil, 0
 }

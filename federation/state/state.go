@@ -23,9 +23,9 @@ const (
 	tokenLimit = 10_000
 	// gravesLimit bounds the memory of dropped tombstones.
 	gravesLimit = 4096
-	// ringDeltas and ringRecords bound what a stream can resume from.
-	ringDeltas  = 4096
-	ringRecords = 100_000
+	// ringDeltas and ringBytes bound what a stream can resume from.
+	ringDeltas = 4096
+	ringBytes  = 32 << 20
 )
 
 // MaxClockSkew is how far ahead a clock may be and still be believed.
@@ -73,8 +73,8 @@ type State struct {
 	auditSeq uint64
 	seen     fifo[string, Result]
 
-	ring    []catalog.Delta
-	ringLen int // records in ring
+	ring     []catalog.Delta
+	ringSize int // the footprints of its deltas
 }
 
 // registryNote is what the authority region remembers of a region beside its
@@ -119,7 +119,7 @@ func (s *State) clone() *State {
 	c.acked, c.secrets = maps.Clone(s.acked), maps.Clone(s.secrets)
 	c.tokens, c.registry = maps.Clone(s.tokens), maps.Clone(s.registry)
 	c.audit, c.formerKeys = slices.Clone(s.audit), maps.Clone(s.formerKeys)
-	c.ring, c.ringLen = nil, 0
+	c.ring, c.ringSize = nil, 0
 	return &c
 }
 

@@ -31,9 +31,9 @@ type State interface {
 
 // The bounds of what a feed remembers of each region, and returns at once.
 const (
-	feedDeltas  = 2048
-	feedRecords = 32768
-	feedBatch   = 64
+	feedDeltas = 2048
+	feedBytes  = 32 << 20
+	feedBatch  = 64
 )
 
 // Feed remembers the last changes of each region, and tells who waits for the
@@ -49,7 +49,7 @@ type Feed struct {
 type history struct {
 	version catalog.Version
 	deltas  []catalog.Delta
-	records int
+	bytes   int // the footprints of the deltas
 	changed chan struct{}
 }
 
@@ -72,9 +72,9 @@ func (f *Feed) Publish(d catalog.Delta) {
 	}
 	h.version = d.Version
 	h.deltas = append(h.deltas, d)
-	h.records += size(d)
-	for len(h.deltas) > feedDeltas || h.records > feedRecords {
-		h.records -= size(h.deltas[0])
+	h.bytes += d.Footprint()
+	for len(h.deltas) > feedDeltas || h.bytes > feedBytes {
+		h.bytes -= h.deltas[0].Footprint()
 		h.deltas[0] = catalog.Delta{}
 		h.deltas = h.deltas[1:]
 	}
@@ -134,15 +134,12 @@ func (f *Feed) history(region string) *history {
 	return h
 }
 
-func (h *history) forget() { h.deltas, h.records = nil, 0 }
+func (h *history) forget() { h.deltas, h.bytes = nil, 0 }
 
 func (h *history) wake() {
 	close(h.changed)
 	h.changed = make(chan struct{})
 }
-
-// size counts what a delta holds on to.
-func size(d catalog.Delta) int { return 1 + len(d.Upserts) + len(d.Deletes) }
 
 // follows reports whether next is the version right after v.
 func follows(next, v catalog.Version) bool {

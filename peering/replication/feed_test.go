@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
@@ -40,17 +41,22 @@ func TestAFeedResumesWhileItRemembersAndAsksForASnapshotBeyond(t *testing.T) {
 	}
 }
 
-func TestAFeedBoundsTheRecordsItHoldsOnTo(t *testing.T) {
-	o := newOrigin("eu", 1)
-	many := make([]catalog.Record, feedRecords/4)
-	for i := range many {
-		many[i] = set("web", i)
-	}
-	for range 10 {
-		o.publish(many)
-	}
-	if h := o.Feed.regions["eu"]; h.records > feedRecords || len(h.deltas) != 3 {
-		t.Fatalf("%d deltas with %d records remembered", len(h.deltas), h.records)
+func TestAFeedBoundsTheMemoryItHoldsOnTo(t *testing.T) {
+	large := set("web", 0)
+	large.Set.Endpoints = slices.Repeat(large.Set.Endpoints, 10_000)
+	for name, upserts := range map[string][]catalog.Record{
+		"many records": slices.Repeat([]catalog.Record{set("web", 0)}, 10_000),
+		"a large one":  {large},
+	} {
+		feed, d := newOrigin("eu", 1).Feed, catalog.Delta{Region: "eu", Upserts: upserts}
+		d.Version = feed.Version("eu")
+		for range 100 {
+			d.Version.Seq++
+			feed.Publish(d)
+		}
+		if kept, fit := len(feed.regions["eu"].deltas), feedBytes/d.Footprint(); kept != fit {
+			t.Errorf("%s: expected the %d deltas that fit, found %d", name, fit, kept)
+		}
 	}
 }
 

@@ -1,0 +1,76 @@
+package catalog
+
+// What the parts of a delta take in memory besides their texts, rounded up.
+const (
+	recordBytes   = 512
+	endpointBytes = 96
+	itemBytes     = 64  // of a list or a map
+	mapBytes      = 256 // however few its items
+)
+
+// Footprint estimates the bytes of memory that a delta keeps alive. Whoever remembers deltas
+// bounds their sum, since counting says little: one record may be a set of 10,000 endpoints.
+func (d *Delta) Footprint() int {
+	n := recordBytes + ofList(d.Deletes)
+	for _, r := range d.Upserts {
+		n += recordBytes + r.footprint()
+	}
+	return n
+}
+
+// footprint counts the parts that can be large.
+func (r *Record) footprint() int {
+	switch {
+	case r.Set != nil:
+		return r.Set.footprint()
+	case r.Health != nil:
+		return ofKeys(r.Health.Health)
+	case r.Cluster != nil:
+		return itemBytes*len(r.Cluster.Prefixes) + len(r.Cluster.SourceError)
+	case r.Object != nil:
+		return len(r.Object.Spec) + len(r.Object.Actor) + ofList(r.Object.Acks)
+	case r.Region != nil:
+		return len(r.Region.Intermediate) + ofList(r.Region.Clusters)
+	case r.Trust != nil:
+		return len(r.Trust.List)
+	}
+	return 0
+}
+
+func (s *EndpointSet) footprint() int {
+	n := itemBytes*len(s.Ports) + ofList(s.Identities)
+	if p := s.Properties; p != nil {
+		n += ofTexts(p.Labels) + ofTexts(p.Annotations)
+	}
+	for i := range s.Endpoints {
+		e := &s.Endpoints[i]
+		n += endpointBytes + len(e.ID) + len(e.Zone) + len(e.Hostname) + ofKeys(e.Ports)
+	}
+	return n
+}
+
+func ofList[T ~string](texts []T) (n int) {
+	for _, text := range texts {
+		n += itemBytes + len(text)
+	}
+	return n
+}
+
+func ofKeys[V any](m map[string]V) int {
+	if len(m) == 0 {
+		return 0
+	}
+	n := mapBytes
+	for key := range m {
+		n += itemBytes + len(key)
+	}
+	return n
+}
+
+func ofTexts(m map[string]string) int {
+	n := ofKeys(m)
+	for _, text := range m {
+		n += len(text)
+	}
+	return n
+}
