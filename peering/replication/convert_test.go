@@ -350,3 +350,21 @@ func FuzzRecordFromPB(f *testing.F) {
 		}
 	})
 }
+
+// An actor is made printable when it is sent, and its region has signed the object before.
+func TestAnObjectArrivesWithTheDigestThatWasSigned(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		sent := &catalog.Object{
+			ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy},
+			Version:   catalog.ObjectVersion{Generation: 1, HLC: 1, Region: "eu"},
+			Spec:      json.RawMessage(`{}`), Actor: rapid.StringN(0, -1, 512).Draw(t, "actor"),
+		}
+		got, err := ObjectFromPB(ObjectToPB(sent))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(catalog.Digests("eu", []*catalog.Object{got}), catalog.Digests("eu", []*catalog.Object{sent})) {
+			t.Fatalf("the actor %q arrived as %q, with another digest", sent.Actor, got.Actor)
+		}
+	})
+}
