@@ -5,13 +5,16 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/bundle"
 	"github.com/federator/federator/peering/pb"
 )
+
+// maxNamed is how many regions or objects a message names.
+const maxNamed = 10
 
 // SetRegionTrust says whose word the own region takes.
 func (s *Server) SetRegionTrust(ctx context.Context, r *pb.SetRegionTrustRequest) (*pb.SetRegionTrustResponse, error) {
@@ -28,7 +31,7 @@ func (s *Server) SetRegionTrust(ctx context.Context, r *pb.SetRegionTrustRequest
 		}
 	}
 	if lost := s.lostWith(trust); len(lost) > 0 && !r.GetForce() {
-		return nil, unmet("TAKES_AWAY", "these were written in regions that would not be trusted, and would no longer count here: %s; make them again in this region first, or say --force", someOf(lost))
+		return nil, unmet("TAKES_AWAY", "these were written in regions that would not be trusted, and would no longer count here: %s; make them again in this region first, or say --force", brief.List(lost, maxNamed))
 	}
 	var about state.About
 	s.Raft.Read(func(st *state.State) { about = st.About() })
@@ -51,15 +54,6 @@ func (s *Server) lostWith(trust catalog.RegionTrust) (lost []string) {
 		}
 	}
 	return lost
-}
-
-// someOf lists the first few.
-func someOf(names []string) string {
-	const few = 10
-	if len(names) > few {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
-	}
-	return strings.Join(names, ", ")
 }
 
 // ListRegionTrust tells it of every region.
@@ -85,7 +79,7 @@ func trustInWords(t catalog.RegionTrust) string {
 	if t.All {
 		return "all regions"
 	}
-	return cmp.Or(someOf(t.Regions), "no other region")
+	return cmp.Or(brief.List(t.Regions, maxNamed), "no other region")
 }
 
 // checkRegionTrust finds the ways around the own region's list: through a region that it trusts, through
@@ -106,12 +100,12 @@ func (v *view) checkRegionTrust() (out []problem) {
 		wider := slices.DeleteFunc(slices.Clone(v.known), func(other string) bool { return reliedOn(other) || !v.regionTrust[region].Has(other) })
 		if reliedOn(region) && len(wider) > 0 {
 			out = append(out, problem{severity: warning, code: "trust-wider", subject: "region " + region, expected: "trusts no region that " + v.self.Region + " does not, which relies on it",
-				found: "it trusts " + someOf(wider) + ", from where replicas can be let in there", action: "run federator region trust set in " + region})
+				found: "it trusts " + brief.List(wider, maxNamed) + ", from where replicas can be let in there", action: "run federator region trust set in " + region})
 		}
 	}
 	if gone := slices.DeleteFunc(slices.Clone(own.Regions), func(region string) bool { return slices.Contains(v.known, region) }); len(gone) > 0 {
 		out = append(out, problem{severity: warning, code: "trust-removed", subject: "region " + v.self.Region, expected: "trusts members only",
-			found: "it trusts whoever founds " + someOf(gone) + " anew", action: "run federator region trust set here with the others"})
+			found: "it trusts whoever founds " + brief.List(gone, maxNamed) + " anew", action: "run federator region trust set here with the others"})
 	}
 	return out
 }
@@ -123,7 +117,7 @@ func (v *view) checkSignatures() (out []problem) {
 		held[c.Holder] = append(held[c.Holder], c.ObjectKey.String()+" of "+c.Version.Region)
 	}
 	for holder, names := range held {
-		out = append(out, problem{severity: warning, code: "object-unsigned", subject: "region " + holder, expected: "passes on objects as their regions signed them", found: "not signed, and not in force here: " + someOf(names),
+		out = append(out, problem{severity: warning, code: "object-unsigned", subject: "region " + holder, expected: "passes on objects as their regions signed them", found: "not signed, and not in force here: " + brief.List(names, maxNamed),
 			action: "look again: a signature follows its write by a second, and after a restore or a taint old copies go by themselves. If it stays, write the object again; if nobody wrote it, see whether " + holder + " was broken into"})
 	}
 	return out

@@ -2,9 +2,10 @@ package operator
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/brief"
 )
 
 const (
@@ -22,12 +23,7 @@ func suggestion(kind, name string, known []string) string {
 	if near := nearest(name, known); len(near) > 0 {
 		return "did you mean " + strings.Join(near, ", ") + "?"
 	}
-	known = slices.Sorted(slices.Values(known))
-	rest := len(known) - maxSuggested
-	if rest <= 0 {
-		return fmt.Sprintf("known: %s", strings.Join(known, ", "))
-	}
-	return fmt.Sprintf("known: %s and %d more", strings.Join(known[:maxSuggested], ", "), rest)
+	return "known: " + brief.List(slices.Sorted(slices.Values(known)), maxSuggested)
 }
 
 // nearest returns the known names that differ from name by a third of its letters

@@ -1,8 +1,9 @@
-// Package brief writes values for people, with no more digits than they read.
+// Package brief writes values for people, with no more than they read.
 package brief
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -32,4 +33,12 @@ func Span(d time.Duration) string {
 		}
 	}
 	return d.String()
+}
+
+// List writes the first few of the names, and how many more there are.
+func List(names []string, few int) string {
+	if len(names) <= few {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
 }

@@ -14,3 +14,12 @@ func TestADurationHasTheDigitsThatPeopleRead(t *testing.T) {
 		}
 	}
 }
+
+func TestALongListEndsWithHowManyMore(t *testing.T) {
+	names := []string{"a", "b", "c", "d"}
+	for n, want := range []string{"", "a", "a, b", "a, b and 1 more", "a, b and 2 more"} {
+		if got := List(names[:n], 2); got != want {
+			t.Errorf("%d names: expected %q, found %q", n, want, got)
+		}
+	}
+}

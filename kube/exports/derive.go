@@ -11,6 +11,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 )
 
 // Origin is what [catalog.EndpointSet.Source] says of sets from Kubernetes.
@@ -153,7 +154,7 @@ func (l *leftOut) message() string {
 	note(l.total, "it has %d endpoints, expected at most %d: those with the highest addresses are left out", l.total, maxEndpoints)
 	note(l.protocols, "%d appProtocol(s) of more than %d bytes are left out", l.protocols, maxProtocol)
 	note(l.partial, "%d endpoint(s) do not listen on every port of the Service", l.partial)
-	note(len(l.keys), "not carried over: %s", named(l.keys))
+	note(len(l.keys), "not carried over: %s", brief.List(l.keys, namedKeys))
 	if l.local {
 		parts = append(parts, "its internalTrafficPolicy Local is said in ServiceImports only: the clusterset IP leads to endpoints on other nodes, too")
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
@@ -86,12 +85,4 @@ func (c *carrier) carry(kind string, pairs map[string]string, validate func(key,
 		c.room -= len(key) + len(value)
 	}
 	return out
-}
-
-// named lists keys that are left out, the first few by name.
-func named(keys []string) string {
-	if n := len(keys) - namedKeys; n > 0 {
-		return strings.Join(keys[:namedKeys], ", ") + fmt.Sprintf(" and %d more", n)
-	}
-	return strings.Join(keys, ", ")
 }

@@ -6,8 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/peering/pb"
 )
+
+// maxNamed is how many replicas or services a note names.
+const maxNamed = 10
 
 // parting is what comes next while a region is taken out.
 type parting int
@@ -79,21 +83,12 @@ func (l *leaving) hindrances() []*pb.Problem {
 		f.note(severe, "own-region", "a cluster of another region after --from", "it is of region "+l.region+" itself", "name a cluster that remains")
 	}
 	if len(l.others) > 0 {
-		f.note(severe, "others", "a region that is this cluster alone", "it has also "+some(l.others), "take those replicas out first, with federator leave")
+		f.note(severe, "others", "a region that is this cluster alone", "it has also "+brief.List(l.others, maxNamed), "take those replicas out first, with federator leave")
 	}
 	if len(l.only) > 0 {
-		f.note(warning, "only-there", "services that other regions serve, too", fmt.Sprintf("%d are served there only: %s", len(l.only), some(l.only)), "they are left with nothing; export them elsewhere first")
+		f.note(warning, "only-there", "services that other regions serve, too", fmt.Sprintf("%d are served there only: %s", len(l.only), brief.List(l.only, maxNamed)), "they are left with nothing; export them elsewhere first")
 	}
 	return f.problems
-}
-
-// some shows the first few of a list.
-func some(names []string) string {
-	const few = 10
-	if len(names) <= few {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
 }
 
 // next decides what comes next, and says why, or what is waited for.
