@@ -13,12 +13,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"golang.org/x/tools/go/packages"
 )
 
 // entries are the files of a tar, by name.
@@ -55,7 +58,8 @@ type manifest struct {
 // stored is a layout that was read from its tar.
 type stored struct {
 	*testing.T
-	files map[string][]byte
+	files   map[string][]byte
+	modules int // that the program has at least
 }
 
 // blob returns what a descriptor describes, after checking that it does.
@@ -81,9 +85,49 @@ const testName = "federator.dev/federator:test"
 
 func TestTheImage(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds federator for two architectures; run without -short")
+		t.Skip("builds federator; run without -short")
 	}
-	b := builder{source: "../..", name: testName, arches: []string{"amd64", "arm64"}, created: time.Unix(0, 0).UTC()}
+	arches := []string{runtime.GOARCH}
+	if os.Getenv("FEDERATOR_E2E_SLOW") != "" { // another architecture takes minutes to compile
+		arches = []string{"amd64", "arm64"}
+	}
+	checkImage(t, "../..", arches, 30)
+}
+
+func TestAnImageOfTwoArchitectures(t *testing.T) {
+	source := t.TempDir()
+	if err := os.CopyFS(source, fstest.MapFS{
+		"go.mod":                {Data: []byte("module example.test/small\n")},
+		"cmd/federator/main.go": {Data: []byte("package main\n\nfunc main() {}\n")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	checkImage(t, source, []string{"amd64", "arm64"}, 0)
+}
+
+// System calls and their types differ by architecture. This finds what the compiler would
+// refuse, in the program and all that it imports, in a fraction of the time.
+func TestTheProgramIsValidGoOnArm64(t *testing.T) {
+	if testing.Short() {
+		t.Skip("reads all that federator imports; run without -short")
+	}
+	program, err := packages.Load(&packages.Config{
+		Mode: packages.NeedName | packages.NeedImports | packages.NeedDeps | packages.NeedTypes | packages.NeedTypesSizes,
+		Dir:  "../..", Env: append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH=arm64"),
+	}, "./cmd/federator")
+	if err != nil || len(program) != 1 {
+		t.Fatalf("expected one program, found %d, %v", len(program), err)
+	}
+	packages.Visit(program, nil, func(p *packages.Package) {
+		for _, err := range p.Errors {
+			t.Error(err)
+		}
+	})
+}
+
+// checkImage builds the image of a program that has at least so many modules, and looks into it.
+func checkImage(t *testing.T, source string, arches []string, modules int) {
+	b := builder{source: source, name: testName, arches: arches, created: time.Unix(0, 0).UTC()}
 	first, second := filepath.Join(t.TempDir(), "first.tar"), filepath.Join(t.TempDir(), "second.tar")
 	digest, err := b.write(t.Context(), first)
 	if err != nil {
@@ -104,10 +148,10 @@ func TestTheImage(t *testing.T) {
 		}
 	})
 	files, _ := entries(t, bytes.NewReader(one))
-	s := stored{t, files}
+	s := stored{t, files, modules}
 	top := s.read(files["index.json"])
-	if !strings.Contains(string(files["oci-layout"]), "1.0.0") || len(top.Manifests) != 3 {
-		t.Fatalf("expected an image and two SBOMs in a layout, found %s", files["index.json"])
+	if !strings.Contains(string(files["oci-layout"]), "1.0.0") || len(top.Manifests) != 1+len(arches) {
+		t.Fatalf("expected an image and an SBOM for each architecture in a layout, found %s", files["index.json"])
 	}
 	named := slices.IndexFunc(top.Manifests, func(d v1.Descriptor) bool { return len(d.Annotations) > 0 })
 	main := top.Manifests[named]
@@ -115,8 +159,8 @@ func TestTheImage(t *testing.T) {
 		t.Errorf("expected the name of %s for containerd and others, found %v", digest, main)
 	}
 	index := s.read(s.blob(main))
-	if len(index.Manifests) != 2 {
-		t.Fatalf("expected two architectures, found %+v", index.Manifests)
+	if len(index.Manifests) != len(arches) {
+		t.Fatalf("expected %v, found %+v", arches, index.Manifests)
 	}
 	for i, arch := range b.arches {
 		t.Run("holds the binary and nothing else for "+arch, func(t *testing.T) {
@@ -124,7 +168,7 @@ func TestTheImage(t *testing.T) {
 			s.image(index.Manifests[i], arch, top.Manifests, strings.TrimSuffix(first, ".tar"))
 		})
 	}
-	t.Run("is imported by containerd", func(t *testing.T) { imported(t, first) })
+	t.Run("is imported by containerd", func(t *testing.T) { imported(t, first, arches) })
 }
 
 // image checks the image of one architecture and its SBOM.
@@ -211,7 +255,7 @@ func (s stored) sbom(image v1.Descriptor, all []v1.Descriptor, binary []byte, be
 			s.Errorf("the SBOM lacks %s %s", used.Path, used.Version)
 		}
 	}
-	if want := len(info.Deps) + 2; len(d.Packages) != want || len(d.Relationships) != want || len(info.Deps) < 30 {
+	if want := len(info.Deps) + 2; len(d.Packages) != want || len(d.Relationships) != want || len(info.Deps) < s.modules {
 		s.Errorf("expected the program, the standard library and %d modules, found %d packages and %d relationships", len(info.Deps), len(d.Packages), len(d.Relationships))
 	}
 	sum := sha256.Sum256(binary)
@@ -221,7 +265,7 @@ func (s stored) sbom(image v1.Descriptor, all []v1.Descriptor, binary []byte, be
 }
 
 // imported has a containerd of its own import the image.
-func imported(t *testing.T, path string) {
+func imported(t *testing.T, path string, arches []string) {
 	for _, tool := range []string{"containerd", "ctr"} {
 		if _, err := exec.LookPath(tool); err != nil || os.Geteuid() != 0 {
 			t.Skip("needs containerd and root")
@@ -267,7 +311,9 @@ func imported(t *testing.T, path string) {
 		t.Fatalf("import: %v\n%s", err, out)
 	}
 	out, err := ctr("images", "list", "name=="+testName)
-	if err != nil || !strings.Contains(out, testName) || !strings.Contains(out, "linux/amd64") || !strings.Contains(out, "linux/arm64") {
-		t.Errorf("expected the image for both architectures, found %v\n%s", err, out)
+	for _, arch := range arches {
+		if err != nil || !strings.Contains(out, testName) || !strings.Contains(out, "linux/"+arch) {
+			t.Errorf("expected the image for %s, found %v\n%s", arch, err, out)
+		}
 	}
 }
