@@ -233,6 +233,7 @@ func TestARegionSaysWhomItTrusts(t *testing.T) {
 	says(west, "region west trusts no other region", "region", "trust", "set", "--none", "--force")
 	west.Stop()
 	west.Start()
+	west.Ready()
 	says(east, "east all regions yes west no other region yes", "region", "trust", "list")
 	f.Run("status", "--address", west.Peer, "--identity", ada).Fails(t, 1, "does not trust region east")
 	east.CLI("token", "create", "--region", "west").Fails(t, 2, "create it in west")
