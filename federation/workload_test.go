@@ -47,7 +47,7 @@ type attesting struct {
 }
 
 func (s *apiServer) attends(a *agent) attesting {
-	core := fake.NewClientset()
+	core := fake.NewSimpleClientset()
 	core.PrependReactor("create", "tokenreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -67,7 +67,7 @@ func newCluster(t *testing.T, replicas int32) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{T: t, dir: dir, core: fake.NewClientset(
+	c := &cluster{T: t, dir: dir, core: fake.NewSimpleClientset(
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1", Labels: map[string]string{corev1.LabelTopologyZone: "west-a"}}},
 		&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "federator", Namespace: space}, Spec: appsv1.StatefulSetSpec{Replicas: &replicas}},
 	), log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))}

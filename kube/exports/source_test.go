@@ -38,7 +38,7 @@ type plumbed struct {
 // plumb starts a source; its informers start with the returned function.
 func plumb(t *testing.T, change ...func(*Options)) (*plumbed, func()) {
 	t.Helper()
-	core, custom := corefake.NewClientset(), mcsfake.NewSimpleClientset()
+	core, custom := corefake.NewSimpleClientset(), mcsfake.NewSimpleClientset()
 	p := &plumbed{
 		cluster: &kube.Cluster{Core: core, MCS: custom}, custom: custom,
 		link: newFakeLink(), metrics: prometheus.NewRegistry(), updates: make(chan source.Update, 64),

@@ -64,7 +64,8 @@ func newServer(t testing.TB) *server {
 	// The fake of sigs.k8s.io/mcs-api knows lists and watches, but no watches that
 	// begin with a list.
 	clientfeaturestesting.SetFeatureDuringTest(t, clientfeatures.WatchListClient, false)
-	s := &server{core: fake.NewClientset(), mcs: mcsfake.NewSimpleClientset(), applied: map[types.UID][]metav1.Condition{}}
+	// NewClientset maps all kinds anew for each write, which would be most of these tests' time.
+	s := &server{core: fake.NewSimpleClientset(), mcs: mcsfake.NewSimpleClientset(), applied: map[types.UID][]metav1.Condition{}}
 	s.core.PrependReactor("*", "*", s.react(s.core.Tracker()))
 	s.mcs.PrependReactor("*", "*", s.react(s.mcs.Tracker()))
 	s.create(t, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
