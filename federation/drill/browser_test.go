@@ -1,3 +1,6 @@
+// The race detector does not see into a browser, and would compile all of its protocol again.
+//go:build !race
+
 package drill
 
 import (

@@ -1,0 +1,28 @@
+// One goroutine writes 400,000 endpoints here, which takes the race detector half a minute.
+//go:build !race
+
+package state
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestTheRingKeepsFewChangesOfALargeService(t *testing.T) {
+	r := founded(t)
+	ids := make([]string, 10_000)
+	for i := range ids {
+		ids[i] = fmt.Sprint("e", i)
+	}
+	start := r.s.Version()
+	for i := range 40 {
+		r.ok(putSet("west-1", "file", "checkout", ids[i:]...))
+	}
+	held := 0
+	for _, d := range r.s.ring {
+		held += d.Footprint()
+	}
+	if _, resumes := r.s.DeltasSince(start); resumes || held > ringBytes || held < ringBytes*9/10 {
+		t.Errorf("expected nearly %d bytes and the first change forgotten, found %d bytes in %d deltas", ringBytes, held, len(r.s.ring))
+	}
+}
