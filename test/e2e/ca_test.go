@@ -19,7 +19,6 @@ func prints(f *fleet.Fleet, r *fleet.Replica, pattern string, args ...string) {
 	f.Helper()
 	f.Until(3*time.Minute, fmt.Sprintf("%v on %s to say %s", args, r, pattern), func() error {
 		if said := r.CLI(args...); !regexp.MustCompile(pattern).MatchString(said.Out) {
-			wait.For(f.Context(), 200*time.Millisecond)
 			return errors.New(said.Out + said.Err)
 		}
 		return nil

@@ -53,6 +53,7 @@ func (f *Fleet) Exec(cmd *exec.Cmd, input string) Result {
 
 // execOn is Exec with the start of the machine on which the command runs.
 func (f *Fleet) execOn(start func(*exec.Cmd) error, cmd *exec.Cmd, input string) Result {
+	f.commands.Add(1)
 	var out, errOut bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errOut
 	result := Result{Args: cmd.Args[1:], Code: -1}

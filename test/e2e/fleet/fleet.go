@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -42,6 +43,8 @@ type Fleet struct {
 	starter *child.Starter
 	block   string // of addresses, "127.x.y."
 	lock    net.Listener
+
+	commands atomic.Int64 // how many were run
 
 	recording sync.Once
 	record    *cpuwait.Record
@@ -143,10 +146,20 @@ func (f *Fleet) running() map[int]string {
 }
 
 // Until polls a condition until it holds and ends the test if it does not in
-// time. what completes "waiting for".
+// time. what completes "waiting for". One that runs commands is polled less often: each
+// takes 40 ms of a CPU, and a few such waits would leave none to the agents.
 func (f *Fleet) Until(within time.Duration, what string, try func() error) {
 	f.Helper()
-	if err := Await(within, try); err != nil {
+	began := time.Now()
+	err := Await(within, func() error {
+		before := f.commands.Load()
+		err := try()
+		if err != nil && f.commands.Load() != before && time.Since(began) < within {
+			time.Sleep(min(time.Since(began), 300*time.Millisecond))
+		}
+		return err
+	})
+	if err != nil {
 		f.Fatalf("waiting %v for %s: %v", within, what, err)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/beside"
 	"github.com/federator/federator/test/e2e/fleet"
@@ -87,11 +86,7 @@ func (s *story) until(what string, try func() error) error {
 		if s.failure() != nil {
 			return nil
 		}
-		err := try()
-		if err != nil {
-			wait.For(s.Context(), 300*time.Millisecond) // most tries start a process
-		}
-		return err
+		return try()
 	})
 	return s.failure()
 }
