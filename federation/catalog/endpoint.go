@@ -105,7 +105,10 @@ type EndpointSet struct {
 	Properties *Properties `json:"properties,omitempty"`
 	// Identities are the workloads that serve the set; see [ValidateIdentities]. A set with
 	// identities offers mTLS.
-	Identities []string   `json:"identities,omitempty"`
+	Identities []string `json:"identities,omitempty"`
+	// Unexported marks a set that is published only as a backend of its cluster's routes. Clients
+	// cannot look it up by name.
+	Unexported bool       `json:"unexported,omitempty"`
 	Endpoints  []Endpoint `json:"endpoints"`
 }
 

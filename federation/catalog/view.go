@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/federator/federator/internal/traffic"
 )
 
 // Reach is the reachability of another region from this replica.
@@ -53,6 +55,11 @@ type Service struct {
 	Properties *Properties
 	// Conflicts describes each property on which clusters disagreed.
 	Conflicts []Conflict
+	// Traffic holds the routes and traffic policies in effect. It is nil if there are none.
+	Traffic *traffic.Config
+	// Versions holds the endpoints of every usable backend and mirror in Traffic, including those
+	// of weight zero and the service itself. A version has no Traffic and no Versions of its own.
+	Versions map[traffic.Target]*Service
 }
 
 // Backend is one cluster's part of a service.

@@ -1,0 +1,122 @@
+package traffic
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Name is the name of a service. It converts to and from catalog.ServiceName.
+type Name struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+}
+
+// String returns "namespace/name".
+func (n Name) String() string { return n.Namespace + "/" + n.Name }
+
+// Compare orders names by namespace and name.
+func (n Name) Compare(o Name) int {
+	return cmp.Or(strings.Compare(n.Namespace, o.Namespace), strings.Compare(n.Name, o.Name))
+}
+
+// Kind is the value of "kind" in a document.
+type Kind string
+
+// The kinds that [Merge] reads.
+const (
+	HTTPRoute      Kind = "HTTPRoute"
+	GRPCRoute      Kind = "GRPCRoute"
+	ReferenceGrant Kind = "ReferenceGrant"
+	TrafficPolicy  Kind = "TrafficPolicy"
+)
+
+// clusterPrefix starts the stored kind of every object that comes from a Kubernetes cluster.
+const clusterPrefix = "cluster"
+
+// StoredAs returns the kind of the replicated objects that operators write. Their names are
+// NAMESPACE/NAME, and their spec is a [Route], [Grant] or [Policy].
+func (k Kind) StoredAs() string { return strings.ToLower(string(k)) }
+
+// StoredFromClusterAs returns the kind of the replicated objects that come from Kubernetes clusters.
+// Their names are CLUSTER/NAMESPACE/NAME, and their spec is a [FromCluster].
+func (k Kind) StoredFromClusterAs() string { return clusterPrefix + k.StoredAs() }
+
+// KindOf returns the kind of a replicated object, or false if [Merge] does not read it.
+func KindOf(storedAs string) (Kind, bool) {
+	for _, k := range [...]Kind{HTTPRoute, GRPCRoute, ReferenceGrant, TrafficPolicy} {
+		if strings.EqualFold(strings.TrimPrefix(storedAs, clusterPrefix), string(k)) {
+			return k, true
+		}
+	}
+	return "", false
+}
+
+// FromCluster is the stored form of an object that was read from a Kubernetes cluster.
+type FromCluster[T any] struct {
+	// CreatedAt is the creation time according to the cluster's API server.
+	CreatedAt time.Time `json:"createdAt"`
+	Spec      T         `json:"spec"`
+}
+
+// Origin identifies an object.
+type Origin struct {
+	Kind Kind `json:"kind"`
+	// Cluster is the Kubernetes cluster that the object comes from. It is empty for an operator's.
+	Cluster   string `json:"cluster,omitempty"`
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+}
+
+// String returns a name such as "httproute/shop/checkout in cluster west-1".
+func (o Origin) String() string {
+	name := o.Kind.StoredAs() + "/" + o.Namespace + "/" + o.Name
+	if o.Cluster != "" {
+		name += " in cluster " + o.Cluster
+	}
+	return name
+}
+
+// Compare orders origins by namespace, name, kind and cluster.
+func (o Origin) Compare(p Origin) int {
+	return cmp.Or(strings.Compare(o.Namespace, p.Namespace), strings.Compare(o.Name, p.Name), cmp.Compare(o.Kind, p.Kind), strings.Compare(o.Cluster, p.Cluster))
+}
+
+// Object is a decoded route, grant or policy. It is never changed.
+type Object struct {
+	Origin
+	// Region wrote this version of the object, at WrittenAt.
+	Region    string
+	WrittenAt time.Time
+	// CreatedAt is zero for an operator's object.
+	CreatedAt time.Time
+	// The field that belongs to the kind is set.
+	Route  *Route
+	Grant  *Grant
+	Policy *Policy
+	// Invalid says why the object has no effect. It is empty for a valid object.
+	Invalid string
+}
+
+// Duration is a time.Duration that is written like "1m30s".
+type Duration time.Duration
+
+// String returns the duration as it is written.
+func (d Duration) String() string { return time.Duration(d).String() }
+
+// MarshalJSON writes the duration as a string.
+func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(d.String()) }
+
+// UnmarshalJSON reads a string such as "1m30s".
+func (d *Duration) UnmarshalJSON(data []byte) error {
+	var text string
+	err := json.Unmarshal(data, &text)
+	parsed, parseErr := time.ParseDuration(text)
+	if err != nil || parseErr != nil {
+		return fmt.Errorf("expected a duration such as 500ms or 1m30s, found %.100s", data)
+	}
+	*d = Duration(parsed)
+	return nil
+}
