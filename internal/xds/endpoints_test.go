@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	"pgregory.net/rapid"
@@ -45,7 +46,7 @@ func input(backends ...catalog.Backend) locality.Input {
 }
 
 func assigned(in locality.Input) []*endpointv3.LocalityLbEndpoints {
-	return newService(in, trustDomain).endpoints(grpcPort, in.Client, trustDomain)
+	return newService(in, trustDomain).endpoints(grpcPort, in.Client, trustDomain, time.Time{})
 }
 
 func TestWhatHasAShareIsPriorityZeroAndBackupsFollow(t *testing.T) {

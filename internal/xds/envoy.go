@@ -53,6 +53,7 @@ func (o *serviceConfig) envoyCluster(p catalog.Port, secrets string) *clusterv3.
 	if o.mtls.Covers(p) {
 		c.TransportSocket = envoyClientTLS(secrets, o.servers)
 	}
+	applyEnvoyClusterPolicy(c, o.policy)
 	return c
 }
 
@@ -95,7 +96,7 @@ func envoyListener(name string, at netip.AddrPort, chains []*listenerv3.FilterCh
 
 func envoyHTTPListener(at netip.AddrPort) *resource {
 	return envoyListener(httpName, at, chain(&hcmv3.HttpConnectionManager{
-		StatPrefix: httpName, RouteSpecifier: routesByName(httpName), HttpFilters: []*hcmv3.HttpFilter{router()},
+		StatPrefix: httpName, RouteSpecifier: routesByName(httpName), HttpFilters: append(envoyClientFilters(), router()),
 		StripTrailingHostDot:  true,
 		StreamIdleTimeout:     durationpb.New(0),
 		StreamFlushTimeout:    durationpb.New(streamFlushTimeout),
@@ -121,14 +122,15 @@ func envoyRoutes(services []*service, zone string) *routev3.RouteConfiguration {
 	config := forAnyHost(httpName, &routev3.Route{Match: anyPath(), Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{
 		Status: http.StatusNotFound, Body: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: noSuchHost}},
 	}}})
-	retry := retryUnsent()
 	for _, s := range services {
 		domains := s.domains(zone)
 		for _, cluster := range slices.Sorted(maps.Keys(domains)) {
 			action := toCluster(cluster)
-			action.Timeout, action.RetryPolicy = durationpb.New(0), retry // deadlines are the caller's
+			action.Timeout, action.RetryPolicy = durationpb.New(0), retryUnsent() // deadlines are the caller's
+			route := &routev3.Route{Match: anyPath(), Action: &routev3.Route_Route{Route: action}}
+			applyEnvoyRoutePolicy(route, s.policy)
 			config.VirtualHosts = append(config.VirtualHosts, &routev3.VirtualHost{
-				Name: cluster, Domains: domains[cluster], Routes: []*routev3.Route{{Match: anyPath(), Action: &routev3.Route_Route{Route: action}}},
+				Name: cluster, Domains: domains[cluster], Routes: []*routev3.Route{route},
 			})
 		}
 	}

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/locality"
 )
 
@@ -13,6 +15,8 @@ import (
 type service struct {
 	serviceConfig
 	input locality.Input
+	// expires is when a part of a policy ends, or zero.
+	expires time.Time
 }
 
 // serviceConfig is the part of a service that listeners, routes and clusters depend on. A health change
@@ -24,10 +28,12 @@ type serviceConfig struct {
 	// servers are the SPIFFE IDs that clients accept. With a policy there is at least one,
 	// because clients take an empty list for "anybody".
 	servers []string
+	policy  traffic.Effective
 }
 
-func newService(in locality.Input, trustDomain string) *service {
+func newService(in locality.Input, trustDomain string, now time.Time) *service {
 	s := &service{input: in, serviceConfig: serviceConfig{name: in.Service.Name, mtls: in.Conditions.MTLS[in.Service.Name.String()]}}
+	s.policy, s.expires = activePolicy(in.Service.Traffic.ServicePolicy(), now)
 	for _, p := range in.Service.Ports {
 		if p.Protocol == catalog.TCP {
 			s.ports = append(s.ports, p)

@@ -2,7 +2,6 @@ package xds
 
 import (
 	"maps"
-	"net/netip"
 	"reflect"
 	"slices"
 	"sync"
@@ -32,17 +31,17 @@ type view struct {
 	catalog     *catalog.Catalog
 	follower    *follow.Follower
 	trustDomain string
-	ramping     map[catalog.ServiceName]time.Time // when each is due again
+	rebuildAt   map[catalog.ServiceName]time.Time // for the next step of a ramp, or when a policy expires
 
 	mu       sync.RWMutex
 	services map[catalog.ServiceName]*service
-	inbounds map[catalog.ServiceName]*inbound
+	inboundView
 }
 
 func newView(c *catalog.Catalog, trustDomain string) *view {
 	return &view{
 		catalog: c, follower: follow.New(c, follow.SameForClients), trustDomain: trustDomain,
-		ramping: map[catalog.ServiceName]time.Time{}, services: map[catalog.ServiceName]*service{}, inbounds: map[catalog.ServiceName]*inbound{},
+		rebuildAt: map[catalog.ServiceName]time.Time{}, services: map[catalog.ServiceName]*service{}, inboundView: newInboundView(),
 	}
 }
 
@@ -61,24 +60,17 @@ func (v *view) everyName() []catalog.ServiceName {
 	for name := range v.services {
 		names[name] = true
 	}
-	for name := range v.inbounds {
-		names[name] = true
-	}
 	for _, s := range v.catalog.Services() {
 		names[s.Name] = true
 	}
-	for written := range v.follower.Conditions().MTLS {
-		if name, err := catalog.ParseServiceName(written); err == nil {
-			names[name] = true
-		}
-	}
+	v.addInboundNames(names)
 	return slices.Collect(maps.Keys(names))
 }
 
-// stepRamps takes the next step of the ramps that are due.
+// stepRamps rebuilds the services whose ramp has a step due, or whose policy has expired.
 func (v *view) stepRamps(now time.Time) map[topic]bool {
 	var due []catalog.ServiceName
-	for name, at := range v.ramping {
+	for name, at := range v.rebuildAt {
 		if !now.Before(at) {
 			due = append(due, name)
 		}
@@ -90,28 +82,30 @@ func (v *view) update(names []catalog.ServiceName, now time.Time) map[topic]bool
 	changed := map[topic]bool{}
 	for _, name := range names {
 		in, again := v.follower.Input(name, now)
-		put(v.ramping, name, again)
 		var next *service
 		if in.Service != nil {
-			next = newService(in, v.trustDomain)
+			next = newService(in, v.trustDomain, now)
+			again = earliest(again, next.expires)
 		}
-		var guard *inbound
-		if policy := in.Conditions.MTLS[name.String()]; policy != nil {
-			guard = newInbound(policy, in.Service, v.trustDomain)
-		}
+		put(v.rebuildAt, name, again)
 		changed[topic{endpointsOf, name}] = true
 		if old := v.services[name]; old != next && (old == nil || next == nil || !reflect.DeepEqual(&old.serviceConfig, &next.serviceConfig)) {
 			changed[topic{configOf, name}], changed[topic{aspect: anyConfig}] = true, true
 		}
-		if !reflect.DeepEqual(v.inbounds[name], guard) || guard != nil && changed[topic{configOf, name}] {
-			changed[topic{aspect: anyInbound}] = true
-		}
 		v.mu.Lock()
 		put(v.services, name, next)
-		put(v.inbounds, name, guard)
 		v.mu.Unlock()
+		v.updateInbound(name, in, changed)
 	}
 	return changed
+}
+
+// earliest returns the earlier of two times. The zero time stands for never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
 }
 
 // put sets an entry of a map, or deletes it if the value is zero.
@@ -145,34 +139,4 @@ func (v *view) matching(patterns []string) []*service {
 	})
 	slices.SortFunc(all, func(a, b *service) int { return a.name.Compare(b.name) })
 	return all
-}
-
-// callers returns the callers that all policies of a server allow. It returns nil if no policy
-// applies, and the server then uses plaintext.
-func (v *view) callers(id string, at netip.AddrPort) (callers []string) {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	for _, in := range v.inbounds {
-		if !in.concerns(id, at) {
-			continue
-		}
-		if callers == nil {
-			callers = everyWorkload(v.trustDomain)
-		}
-		callers = sortedOrDenyAll(intersectCallers(callers, in.callers), v.trustDomain)
-	}
-	return callers
-}
-
-// rejectsServer reports whether a server belongs to a service whose clients do not accept its
-// identity. A service that is not exported at the moment rejects no server.
-func (v *view) rejectsServer(id string, at netip.AddrPort) bool {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	for name, in := range v.inbounds {
-		if s := v.services[name]; s != nil && in.concerns(id, at) && !slices.Contains(s.servers, id) {
-			return true
-		}
-	}
-	return false
 }
