@@ -1,0 +1,90 @@
+package traffic
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// MaxFaultDuration is the longest time for which one version of a policy can inject a fault.
+const MaxFaultDuration = 24 * time.Hour
+
+// The limits that gRPC clients get, whatever a policy says.
+const (
+	// MaxGRPCRetries follows gRFC A44, which grpc-go does not enforce.
+	MaxGRPCRetries = 4
+	// MaxGRPCEjectionPercent keeps a run of application errors from ejecting every endpoint. gRPC
+	// counts them as failures, and has no panic mode.
+	MaxGRPCEjectionPercent = 50
+)
+
+// Algorithm returns the load balancing algorithm, with the default filled in. The receiver may be nil.
+func (b *LoadBalancer) Algorithm() Algorithm {
+	switch {
+	case b == nil:
+		return RoundRobin
+	case b.ConsistentHash != nil:
+		return RingHash
+	}
+	return cmp.Or(b.Type, RoundRobin)
+}
+
+// BaseBackoff returns the backoff, with the default filled in. Clients reject one below a millisecond.
+func (r *Retry) BaseBackoff() time.Duration {
+	if r.Backoff == nil {
+		return 25 * time.Millisecond
+	}
+	return max(time.Duration(*r.Backoff), time.Millisecond)
+}
+
+// FaultEnd returns when the fault expires. It returns the zero time if there is no fault.
+func (e Effective) FaultEnd() time.Time {
+	written := e.Sources["fault"].WrittenAt
+	switch f := e.Fault; {
+	case f == nil:
+	case f.ExpiresAt != nil && !written.IsZero() && f.ExpiresAt.Sub(written) > MaxFaultDuration:
+		return written.Add(MaxFaultDuration)
+	case f.ExpiresAt != nil:
+		return *f.ExpiresAt
+	case f.Duration != nil:
+		return written.Add(time.Duration(*f.Duration))
+	}
+	return time.Time{}
+}
+
+// At returns the policy without a fault that has expired at a time.
+func (e Effective) At(now time.Time) Effective {
+	if e.Fault != nil && !now.Before(e.FaultEnd()) {
+		e.Fault = nil
+	}
+	return e
+}
+
+// GRPCStatusCode returns the number of a gRPC status such as "UNAVAILABLE", or zero if the name is
+// not that of an error.
+func GRPCStatusCode(name string) uint32 {
+	return uint32(1 + slices.Index([]string{
+		"CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND", "ALREADY_EXISTS", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED",
+		"FAILED_PRECONDITION", "ABORTED", "OUT_OF_RANGE", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS", "UNAUTHENTICATED",
+	}, name))
+}
+
+// Period returns the unit of the limit as a duration, or zero if the unit is unknown.
+func (l RateLimit) Period() time.Duration {
+	return map[string]time.Duration{"Second": time.Second, "Minute": time.Minute, "Hour": time.Hour}[l.Unit]
+}
+
+// CallerLimits returns the rate limits that the Envoy in front of each server enforces.
+func (s Settings) CallerLimits() []RateLimit { return s.rateLimits(true) }
+
+// ClientLimits returns the rate limits that each client's Envoy enforces.
+func (s Settings) ClientLimits() []RateLimit { return s.rateLimits(false) }
+
+func (s Settings) rateLimits(byCaller bool) (limits []RateLimit) {
+	for _, l := range s.RateLimits {
+		if byCaller == (l.Caller != "") {
+			limits = append(limits, l)
+		}
+	}
+	return limits
+}
