@@ -32,7 +32,10 @@ type Catalog struct {
 	reach    Reachability
 	behind   bool                              // see [Catalog.SetBehind]
 	byName   map[ServiceName]map[SetKey]string // the region of each set of a service
-	services map[ServiceName]*Service
+	// published has all accepted sets, also unexported ones. services has what clients see.
+	published, services map[ServiceName]*Service
+
+	traffic  trafficIndex
 	objects  objects
 	refusals refusals
 	rules    *ExportRules
@@ -79,7 +82,9 @@ func New(region, authority string) *Catalog {
 		overlays:  map[string]*overlay{},
 		probed:    map[SetKey]map[string]Health{},
 		byName:    map[ServiceName]map[SetKey]string{},
+		published: map[ServiceName]*Service{},
 		services:  map[ServiceName]*Service{},
+		traffic:   newTrafficIndex(),
 		refusals:  newRefusals(),
 		rules:     NewExportRules(nil),
 		written:   map[string]ExportRule{},

@@ -99,7 +99,7 @@ func (o *overlay) note(v HealthVersion) {
 // them.
 func (c *Catalog) rebuildExisting(d *dirty) {
 	for name := range d.services {
-		if c.services[name] == nil {
+		if c.services[name] == nil && c.published[name] == nil {
 			delete(d.services, name)
 		}
 	}

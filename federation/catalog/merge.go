@@ -144,19 +144,21 @@ func (c *Catalog) settle(d *dirty) {
 	for name := range d.services {
 		s, refused := c.buildService(name)
 		c.refusals.replace(name, refused)
-		c.places.move(c.services[name], s)
+		c.places.move(c.published[name], s)
 		if s != nil {
-			c.services[name] = s
+			c.published[name] = s
 		} else {
-			delete(c.services, name)
+			delete(c.published, name)
 			if len(c.byName[name]) == 0 {
 				delete(c.byName, name)
 			}
 		}
 	}
+	before := c.cond
 	if d.conditions {
 		c.cond = c.buildConditions()
 	}
+	c.serve(d, before)
 	if d.conditions || len(d.services) > 0 {
 		for w := range c.watches {
 			w.note(d)

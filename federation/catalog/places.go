@@ -56,7 +56,7 @@ func (c *Catalog) backends(region, cluster string) []Backend {
 	names := c.places[region][cluster]
 	out := make([]Backend, 0, len(names))
 	for name := range names {
-		for _, b := range c.services[name].Backends {
+		for _, b := range c.published[name].Backends {
 			if b.Region == region && b.Set.Cluster == cluster {
 				out = append(out, b)
 			}

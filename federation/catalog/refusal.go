@@ -60,7 +60,7 @@ func (c *Catalog) judge(name ServiceName) []Refusal {
 	}
 	var out []Refusal
 	for k, region := range c.byName[name] {
-		if rules := c.rules.refusing(naming, region, k.Cluster); rules != nil {
+		if rules := c.rules.refusing(naming, region, k.Cluster); rules != nil && !c.regions[region].records[key(RecordSet, k.String())].Set.Unexported {
 			out = append(out, Refusal{region, k, rules})
 		}
 	}

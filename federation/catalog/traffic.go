@@ -1,11 +1,172 @@
 package catalog
 
-import "github.com/federator/federator/internal/traffic"
+import (
+	"maps"
+	"slices"
 
-// TrafficStatuses returns what became of the routes and traffic policies, ordered by origin and
-// reference. A watch reports their changes as changes of the conditions or of services.
-func (c *Catalog) TrafficStatuses() []traffic.Status { return nil }
+	"github.com/federator/federator/internal/traffic"
+)
 
-// TrafficObjects returns the routes, grants and traffic policies that concern a service, ordered
-// by origin.
-func (c *Catalog) TrafficObjects(name ServiceName) []*traffic.Object { return nil }
+// This file derives the services that clients see from the published sets. It hides unexported
+// sets, and attaches routes, traffic policies and the endpoints of their backends.
+
+// serve rebuilds the services that a change affects, and adds them to d.services. before holds the
+// previous conditions.
+func (c *Catalog) serve(d *dirty, before *Conditions) {
+	for _, name := range c.changedBackends(d, before) {
+		addSubjects(c.traffic.byBackend[traffic.Name(name)], d.services)
+	}
+	if d.everyObject {
+		for k := range c.traffic.decoded {
+			d.objects[k] = struct{}{}
+		}
+	}
+	for k := range d.objects {
+		c.traffic.update(k, c.objects.find(k), d.services)
+	}
+	if d.ownership || d.rules {
+		for name := range c.traffic.bySubject {
+			d.services[ServiceName(name)] = struct{}{}
+		}
+	}
+	for name := range d.services {
+		if s := c.withTraffic(name, c.exported(name)); s != nil {
+			c.services[name] = s
+		} else {
+			delete(c.services, name)
+		}
+	}
+}
+
+// changedBackends returns the services whose changes may affect the routes that use them. It marks
+// the parents of routes as dirty if their mTLS requirement has changed.
+func (c *Catalog) changedBackends(d *dirty, before *Conditions) []ServiceName {
+	if len(c.traffic.decoded) == 0 {
+		return nil
+	}
+	names := slices.Collect(maps.Keys(d.services))
+	if before == c.cond {
+		return names
+	}
+	for _, pair := range [][2]map[string]*MTLS{{before.MTLS, c.cond.MTLS}, {c.cond.MTLS, before.MTLS}} {
+		for written, policy := range pair[0] {
+			if other := pair[1][written]; other != nil && slices.Equal(policy.Ports, other.Ports) {
+				continue
+			}
+			if name, err := ParseServiceName(written); err == nil {
+				names = append(names, name)
+				addSubjects(c.traffic.bySubject[traffic.Name(name)], d.services)
+			}
+		}
+	}
+	return names
+}
+
+// exported returns a service without its unexported sets, or nil if no set remains.
+func (c *Catalog) exported(name ServiceName) *Service {
+	s := c.published[name]
+	unexported := func(b Backend) bool { return b.Set.Unexported }
+	if s == nil || !slices.ContainsFunc(s.Backends, unexported) {
+		return s
+	}
+	return serviceOf(name, slices.DeleteFunc(slices.Clone(s.Backends), unexported))
+}
+
+// serviceOf merges the parts of a service. It returns nil if there are none.
+func serviceOf(name ServiceName, backends []Backend) *Service {
+	if len(backends) == 0 {
+		return nil
+	}
+	s := &Service{Name: name, Backends: backends}
+	mergeProperties(s)
+	return s
+}
+
+// withTraffic returns a service with its routes and policies, and records their statuses. s is nil
+// if the service is not exported.
+func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
+	objects := c.traffic.concerning(name)
+	if len(objects) == 0 {
+		delete(c.traffic.statuses, name)
+		return s
+	}
+	versions := map[traffic.Target]*Service{}
+	config, statuses := traffic.Merge(traffic.Input{
+		Name: traffic.Name(name), Service: c.describe(s), Objects: objects, Owns: c.mayWrite,
+		Grants: func(namespace string) []*traffic.Object {
+			return slices.Collect(maps.Keys(c.traffic.grants[namespace]))
+		},
+		Refuses: func(region, cluster string, service traffic.Name) []string {
+			return c.rules.refusing(c.rules.naming(ServiceName(service)), region, cluster)
+		},
+		Backend: func(t traffic.Target) *traffic.Service {
+			if _, known := versions[t]; !known {
+				versions[t] = c.version(s, t)
+			}
+			return c.describe(versions[t])
+		},
+	})
+	c.traffic.statuses[name] = statuses
+	if config == nil {
+		return s
+	}
+	routed := *s
+	routed.Traffic, routed.Versions = config, map[traffic.Target]*Service{}
+	if old := c.services[name]; old != nil && old.Traffic.Equal(config) {
+		routed.Traffic = old.Traffic // so that readers can compare pointers
+	}
+	for _, t := range config.Targets() {
+		routed.Versions[t] = versions[t]
+	}
+	return &routed
+}
+
+// version returns the endpoints of a backend that may serve on behalf of a parent, or nil.
+func (c *Catalog) version(parent *Service, t traffic.Target) *Service {
+	name := ServiceName(t.Service)
+	all := c.published[name]
+	if name == parent.Name {
+		all = parent
+	}
+	if all == nil {
+		return nil
+	}
+	var backends []Backend
+	for _, b := range all.Backends {
+		if t.Cluster != "" && t.Cluster != b.Set.Cluster {
+			continue
+		}
+		if b.Set.Unexported {
+			// It stands under the parent's export rule. To serve beyond its cluster's share of the
+			// parent, it must also pass the rules for its own name.
+			own := slices.IndexFunc(parent.Backends, func(p Backend) bool { return p.Set.Cluster == b.Set.Cluster })
+			if own < 0 || t.Cluster == "" && c.rules.refusing(c.rules.naming(name), b.Region, b.Set.Cluster) != nil {
+				continue
+			}
+			inheriting := *b.Set
+			inheriting.Identities = parent.Backends[own].Set.Identities
+			b.Set = &inheriting
+		}
+		backends = append(backends, b)
+	}
+	return serviceOf(name, backends)
+}
+
+// describe returns what package traffic needs to know about a service, or nil for nil.
+func (c *Catalog) describe(s *Service) *traffic.Service {
+	if s == nil {
+		return nil
+	}
+	out := &traffic.Service{}
+	policy := c.cond.MTLS[s.Name.String()]
+	for _, p := range s.Ports {
+		if p.Protocol == TCP {
+			out.Ports = append(out.Ports, traffic.Port{Number: p.Number, Name: p.Name, MTLS: policy.Covers(p)})
+		}
+	}
+	for _, b := range s.Backends {
+		out.Clusters = append(out.Clusters, b.Set.Cluster)
+		out.Identified = out.Identified || len(b.Set.Identities) > 0
+	}
+	return out
+}

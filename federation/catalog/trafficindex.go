@@ -1,0 +1,168 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/internal/traffic"
+)
+
+// objectIndex finds objects by a key.
+type objectIndex[K comparable] map[K]map[*traffic.Object]struct{}
+
+func (x objectIndex[K]) set(k K, o *traffic.Object, present bool) {
+	switch {
+	case !present:
+		if delete(x[k], o); len(x[k]) == 0 {
+			delete(x, k)
+		}
+	case x[k] == nil:
+		x[k] = map[*traffic.Object]struct{}{o: {}}
+	default:
+		x[k][o] = struct{}{}
+	}
+}
+
+// trafficIndex holds the decoded routes, grants and traffic policies. It finds the services that a
+// change affects, so that the cost of a change does not depend on the number of routes.
+type trafficIndex struct {
+	decoded map[ObjectKey]decodedTraffic
+	// bySubject has routes by their parents, and policies by the services that they target.
+	bySubject objectIndex[traffic.Name]
+	byBackend objectIndex[traffic.Name]
+	// routes has routes by their names, and routePolicies the policies that target those names.
+	routes, routePolicies objectIndex[traffic.Name]
+	grants                objectIndex[string]
+	statuses              map[ServiceName][]traffic.Status
+}
+
+type decodedTraffic struct {
+	version ObjectVersion
+	*traffic.Object
+}
+
+func newTrafficIndex() trafficIndex {
+	return trafficIndex{
+		decoded: map[ObjectKey]decodedTraffic{}, statuses: map[ServiceName][]traffic.Status{},
+		bySubject: objectIndex[traffic.Name]{}, byBackend: objectIndex[traffic.Name]{},
+		routes: objectIndex[traffic.Name]{}, routePolicies: objectIndex[traffic.Name]{}, grants: objectIndex[string]{},
+	}
+}
+
+// update decodes the current version of an object, which is nil if there is none. It adds the
+// services whose configuration may have changed to affected.
+func (x *trafficIndex) update(k ObjectKey, o *Object, affected map[ServiceName]struct{}) {
+	if _, ok := traffic.KindOf(string(k.Kind)); !ok {
+		return
+	}
+	old, known := x.decoded[k]
+	exists := o != nil && !o.Deleted
+	if known && exists && old.version == o.Version {
+		return
+	}
+	if known {
+		x.link(old.Object, false, affected)
+		delete(x.decoded, k)
+	}
+	if exists {
+		next := traffic.Decode(traffic.Stored{Kind: string(k.Kind), Name: k.Name, Region: o.Version.Region, WrittenAt: time.Unix(0, o.Version.HLC).UTC(), Spec: o.Spec})
+		x.decoded[k] = decodedTraffic{o.Version, next}
+		x.link(next, true, affected)
+	}
+}
+
+// link adds an object to the indexes, or removes it.
+func (x *trafficIndex) link(o *traffic.Object, present bool, affected map[ServiceName]struct{}) {
+	for _, name := range o.Subjects() {
+		x.bySubject.set(name, o, present)
+		affected[ServiceName(name)] = struct{}{}
+	}
+	for _, name := range o.BackendNames() {
+		x.byBackend.set(name, o, present)
+	}
+	for _, name := range o.TargetRoutes() {
+		x.routePolicies.set(name, o, present)
+		addSubjects(x.routes[name], affected)
+	}
+	if o.Route != nil {
+		x.routes.set(traffic.Name{Namespace: o.Namespace, Name: o.Name}, o, present)
+	}
+	if o.Grant != nil {
+		x.grants.set(o.Namespace, o, present)
+		for backend, routes := range x.byBackend {
+			if backend.Namespace == o.Namespace {
+				addSubjects(routes, affected)
+			}
+		}
+	}
+}
+
+func addSubjects(objects map[*traffic.Object]struct{}, to map[ServiceName]struct{}) {
+	for o := range objects {
+		for _, name := range o.Subjects() {
+			to[ServiceName(name)] = struct{}{}
+		}
+	}
+}
+
+// concerning returns the routes of a service, and the policies that target it or those routes.
+func (x *trafficIndex) concerning(name ServiceName) []*traffic.Object {
+	direct := x.bySubject[traffic.Name(name)]
+	if len(direct) == 0 {
+		return nil
+	}
+	all := maps.Clone(direct)
+	for o := range direct {
+		if o.Route != nil {
+			maps.Copy(all, x.routePolicies[traffic.Name{Namespace: o.Namespace, Name: o.Name}])
+		}
+	}
+	return slices.Collect(maps.Keys(all))
+}
+
+// TrafficObjects returns the routes and traffic policies that concern a service, ordered by origin.
+func (c *Catalog) TrafficObjects(name ServiceName) []*traffic.Object {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	objects := c.traffic.concerning(name)
+	slices.SortFunc(objects, func(a, b *traffic.Object) int { return a.Origin.Compare(b.Origin) })
+	return objects
+}
+
+// TrafficStatusesOf returns the part of [Catalog.TrafficStatuses] that concerns one service.
+func (c *Catalog) TrafficStatusesOf(name ServiceName) []traffic.Status {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return slices.Clone(c.traffic.statuses[name])
+}
+
+// TrafficStatuses returns what became of the routes and traffic policies, ordered by origin and
+// reference. A policy's reference to a route has one status for each parent of the route. A watch
+// reports their changes as changes of the conditions or of services.
+func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	type reference struct {
+		traffic.Origin
+		ref int
+	}
+	judged := map[reference]bool{}
+	for _, statuses := range c.traffic.statuses {
+		for _, s := range statuses {
+			all, judged[reference{s.Origin, s.Ref}] = append(all, s), true
+		}
+	}
+	for _, o := range c.traffic.decoded {
+		if o.Invalid != "" && len(o.Subjects())+len(o.TargetRoutes()) == 0 {
+			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: o.Invalid}})
+		}
+		for i := 0; o.Policy != nil && i < len(o.Policy.TargetRefs); i++ {
+			if !judged[reference{o.Origin, i}] {
+				all = append(all, o.MissingRoute(i))
+			}
+		}
+	}
+	slices.SortFunc(all, traffic.Status.Compare)
+	return all
+}
