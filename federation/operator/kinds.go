@@ -153,8 +153,12 @@ func (o *objectsServer) accept(ctx context.Context, r *kindspb.ChangeRequest, wi
 	return batches, o.server.catchUp(ctx, r.GetDryRun())
 }
 
-// write raises the region's protocol if the kind requires it, and applies the changes.
+// write checks that all replicas support the kind, raises the region's protocol if the kind
+// requires it, and applies the changes.
 func (b changeBatch) write(ctx context.Context, s *Server, changes []*objectChange, r *kindspb.ChangeRequest) error {
+	if err := s.Known.RequireProtocol(b.kind.Protocol); err != nil {
+		return unmet("OLD_REPLICAS", "%s: %v", changes[0].label(), err)
+	}
 	var protocol int
 	s.Raft.Read(func(st *state.State) { protocol = st.About().Protocol })
 	if protocol < b.kind.Protocol {

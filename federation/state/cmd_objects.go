@@ -107,6 +107,9 @@ type MergeObjects struct {
 	// Trusted keeps the objects and clears their suspect mark. It is used after restoring the
 	// only region, when no newer versions can exist.
 	Trusted bool `json:"trusted,omitempty"`
+	// Protocol, if set, is put in force together with the adoption; see [State.ProtocolDue]. It is
+	// logged as the version of the envelope.
+	Protocol int `json:"-"`
 }
 
 // MergeReport is the result of [MergeObjects].

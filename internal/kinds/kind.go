@@ -40,8 +40,8 @@ type Info struct {
 	StoredAs catalog.ObjectKind
 	// Role is the lowest role that may write the kind. The default is admin. Every role may read it.
 	Role catalog.Role
-	// Protocol is the Raft protocol that every replica of the region must support before an object
-	// is written. The first write raises the region to it. Zero means any protocol.
+	// Protocol is the Raft protocol that every replica of every region must support before an object
+	// is written. The first write raises the region to it. The default is the protocol of StoredAs.
 	Protocol int
 }
 
@@ -89,6 +89,7 @@ type codec interface {
 func Declare[T any](d Declaration[T]) *Kind {
 	d.APIVersion = cmp.Or(d.APIVersion, APIVersion)
 	d.StoredAs = cmp.Or(d.StoredAs, catalog.ObjectKind(strings.ToLower(d.Name)))
+	d.Protocol = cmp.Or(d.Protocol, d.StoredAs.Protocol())
 	d.Role = cmp.Or(d.Role, catalog.RoleAdmin)
 	k := &Kind{Info: d.Info, codec: d}
 	for _, c := range d.Columns {

@@ -27,10 +27,11 @@ func (d *Reconciler) Adopt(ctx context.Context) error {
 		if synced && !slices.ContainsFunc(changed, func(o catalog.Object) bool { return o.Version.Region == self }) {
 			d.complete.Store(epoch)
 		}
-		if len(changed) == 0 && !due {
-			return nil
-		}
 		merge.Objects = firstObjects(changed) // the others next time
+	}
+	d.Region.Read(func(s *state.State) { merge.Protocol = s.ProtocolDue(merge.Objects) })
+	if len(merge.Objects) == 0 && merge.Protocol == 0 && !merge.Trusted && !merge.Replace && !due {
+		return nil
 	}
 	return d.Region.Write(ctx, merge)
 }

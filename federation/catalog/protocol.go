@@ -1,0 +1,21 @@
+package catalog
+
+// TrafficProtocol is the Raft protocol that came with routes, traffic policies and access policies.
+const TrafficProtocol = 9
+
+// Protocol returns the Raft protocol that every replica of the federation must support before an
+// object of the kind is written. It is zero if older releases may safely pass the kind on unread.
+// A region that holds such an object puts the protocol in force, and can no longer be downgraded.
+func (k ObjectKind) Protocol() int {
+	switch k {
+	case "httproute", "clusterhttproute",
+		"grpcroute", "clustergrpcroute",
+		"referencegrant", "clusterreferencegrant",
+		"trafficpolicy", "clustertrafficpolicy",
+		"accesspolicy", "clusteraccesspolicy",
+		"clustermtls",
+		"rollout":
+		return TrafficProtocol
+	}
+	return 0
+}

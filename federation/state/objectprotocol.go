@@ -1,0 +1,40 @@
+package state
+
+import "github.com/federator/federator/federation/catalog"
+
+// TrafficProtocol is the protocol that came with routes, traffic policies and access policies.
+const TrafficProtocol = catalog.TrafficProtocol
+
+// needs returns the protocol of the object's kind. A deletion is possible in every protocol.
+func (p *PutObject) needs() int {
+	if p.Deleted {
+		return MinProtocol
+	}
+	return max(MinProtocol, p.Kind.Protocol())
+}
+
+func (m *MergeObjects) needs() int { return max(MinProtocol, m.Protocol) }
+
+// ProtocolDue returns the value for [MergeObjects.Protocol]: the protocol that the given objects or
+// the stored ones require, if it is not in force yet and every replica supports it, or else zero.
+//
+// A region with an older replica thus adopts and relays all objects as that release would, and
+// puts the protocol in force as soon as its upgrade is complete.
+func (s *State) ProtocolDue(adopting []catalog.Object) (due int) {
+	common := s.CommonProtocol()
+	if s.about.Protocol >= common {
+		return 0
+	}
+	consider := func(o *catalog.Object) {
+		if p := o.Kind.Protocol(); !o.Deleted && p > s.about.Protocol && p <= common {
+			due = max(due, p)
+		}
+	}
+	for i := range adopting {
+		consider(&adopting[i])
+	}
+	for _, r := range s.facts[catalog.RecordObject] {
+		consider(r.Object)
+	}
+	return due
+}
