@@ -1,0 +1,7 @@
+// Package traffic tests routes, traffic policies, access policies, load reports and rollouts from
+// outside, with real replicas, the real command line, grpc-go and Envoy.
+//
+// All tests share one federation of the regions west, east and south. Each region has one replica,
+// in the cluster REGION-1. A test calls newScenario, which gives it a namespace of its own and
+// runs it in parallel with the others.
+package traffic

@@ -1,0 +1,96 @@
+package traffic
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"google.golang.org/grpc/grpclog"
+
+	"github.com/federator/federator/test/beside"
+	"github.com/federator/federator/test/e2e/fleet"
+)
+
+// regions are in the order in which the clients of west fail over.
+var regions = []string{"west", "east", "south"}
+
+// defaultPolicy moves traffic without a ramp, so that tests need not wait for one.
+const defaultPolicy = "{kind: Policy, name: default, spec: {regionOrder: [west, east, south], ramp: 0s}}"
+
+func TestMain(m *testing.M) {
+	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" {
+		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
+	}
+	beside.Run(8)
+	defer suite.cleanUp()
+	m.Run()
+}
+
+// sharedFederation starts the federation for the first test that needs it. TestMain stops it.
+var sharedFederation = sync.OnceValue(func() *fleet.Fleet {
+	dir, err := os.MkdirTemp("", "traffic-")
+	if err != nil {
+		suite.Fatal(err)
+	}
+	suite.Cleanup(func() { _ = os.RemoveAll(dir) })
+	binary, err := fleet.Binary("../..", dir)
+	if err != nil {
+		suite.Fatal(err)
+	}
+	f := fleet.New(suite, binary)
+	f.Grow(1, regions...)
+	policy := f.Write("policy.yaml", defaultPolicy)
+	succeeds := func(region string, args ...string) {
+		f.Until(patience, fmt.Sprint(args, " in ", region), func() error { return failure(f.Replicas(region)[0].CLI(args...)) })
+	}
+	succeeds("west", "policy", "apply", "-f", policy)
+	for _, region := range regions {
+		succeeds(region, "get", "policy", "default")
+	}
+	return f
+})
+
+// suite owns what outlives a single test.
+var suite = &suiteTB{}
+
+// suiteTB is the part of testing.TB that package fleet uses, for the whole test binary.
+type suiteTB struct {
+	testing.TB
+	failed   atomic.Bool
+	mu       sync.Mutex
+	cleanups []func()
+}
+
+func (s *suiteTB) Helper()                         {}
+func (s *suiteTB) Failed() bool                    { return s.failed.Load() }
+func (s *suiteTB) Logf(format string, args ...any) { fmt.Printf(format+"\n", args...) }
+func (s *suiteTB) Fatal(args ...any)               { s.Fatalf("%s", fmt.Sprint(args...)) }
+
+func (s *suiteTB) Errorf(format string, args ...any) { s.Fatalf(format, args...) }
+
+// Fatalf ends the test binary, because no test can run without the federation.
+func (s *suiteTB) Fatalf(format string, args ...any) {
+	s.failed.Store(true)
+	s.cleanUp()
+	panic("the shared federation failed: " + fmt.Sprintf(format, args...))
+}
+
+func (s *suiteTB) Cleanup(do func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cleanups = append(s.cleanups, do)
+}
+
+func (s *suiteTB) cleanUp() {
+	s.mu.Lock()
+	cleanups := s.cleanups
+	s.cleanups = nil
+	s.mu.Unlock()
+	for _, do := range slices.Backward(cleanups) {
+		do()
+	}
+}
