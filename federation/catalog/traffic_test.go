@@ -1,0 +1,135 @@
+package catalog
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
+
+	"github.com/federator/federator/internal/traffic"
+)
+
+var canaryName = ServiceName{"shop", "canary"}
+
+func namedSet(cluster string, name ServiceName, unexported bool, identities ...string) Record {
+	s := set(cluster, "a")
+	s.Service, s.Unexported, s.Identities = name, unexported, identities
+	return Record{Set: s}
+}
+
+func jsonRecord(kind, name string, spec any) Record {
+	data, _ := json.Marshal(spec)
+	return Record{Object: &Object{ObjectKey: ObjectKey{ObjectKind(kind), name}, Version: ObjectVersion{Generation: 1, Region: "west"}, Spec: data}}
+}
+
+// routeRecord sends a service's requests to a backend. With a cluster it is that cluster's local route.
+func routeRecord(cluster string, parent, backend ServiceName) Record {
+	route := traffic.Route{
+		Parents: []traffic.Parent{{Service: traffic.Name(parent)}},
+		Rules:   []traffic.RouteRule{{Action: traffic.Action{Backends: []traffic.Backend{{Service: traffic.Name(backend), Port: 80, Weight: 1}}}}},
+	}
+	if cluster == "" {
+		return jsonRecord(traffic.HTTPRoute.StoredAs(), parent.String(), route)
+	}
+	return jsonRecord(traffic.HTTPRoute.StoredFromClusterAs(), cluster+"/"+parent.String(), traffic.FromCluster[traffic.Route]{Spec: route})
+}
+
+func TestAnUnexportedBackendServesOnlyItsParentWithTheParentsIdentities(t *testing.T) {
+	c := New("west", "west")
+	_ = west(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w1", canaryName, true, "shop/other"),
+		routeRecord("w1", checkout, canaryName), ruleObject("none", 1, "west", []string{"shop/canary"}, []string{}))
+	if c.Service(canaryName) != nil || len(c.Services()) != 1 || len(c.Refusals()) != 0 {
+		t.Errorf("an unexported set must be neither a service nor a refused export: %v, %v", c.Services(), c.Refusals())
+	}
+	if n := len(c.Published("west", "w1")); n != 2 {
+		t.Errorf("its owner must see both sets to check their health, and sees %d", n)
+	}
+	target := traffic.Target{Service: traffic.Name(canaryName), Cluster: "w1"}
+	before := c.Service(checkout)
+	if got := before.Versions[target].Backends[0].Set.Identities; !slices.Equal(got, []string{"shop/checkout"}) {
+		t.Errorf("got identities %v, want those of the parent", got)
+	}
+	c.ApplyHealth(HealthDelta{Cluster: "w1", Changes: []HealthChange{{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{1, 256, 1}}}}, t0)
+	after := c.Service(checkout)
+	if after.Versions[target].Backends[0].Health[0] != Unhealthy || after.Traffic != before.Traffic {
+		t.Error("a backend's health must reach its parent, and leave the configuration as it is")
+	}
+}
+
+func TestAnUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
+	c := New("west", "west")
+	_ = west(c, 1, namedSet("w1", checkout, false), namedSet("w2", canaryName, true), routeRecord("", checkout, canaryName))
+	if got := c.TrafficStatuses()[0].Backends.Reason; got != traffic.BackendNotFound || len(c.Service(checkout).Versions) != 0 {
+		t.Errorf("cluster w2 took the traffic of a service that it does not export: %s", got)
+	}
+}
+
+func TestARouteChangeRebuildsOnlyItsParent(t *testing.T) {
+	c := New("west", "west")
+	records := []Record{namedSet("w1", checkout, false), namedSet("w1", canaryName, false)}
+	for i := range 50 {
+		name := ServiceName{"shop", fmt.Sprint("s", i)}
+		records = append(records, namedSet("w1", name, false), routeRecord("", name, canaryName))
+	}
+	_ = west(c, 1, records...)
+	w := c.Watch()
+	defer w.Close()
+	w.Take()
+	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{routeRecord("", checkout, canaryName)}}, t0)
+	if got := w.Take().Services; !slices.Equal(got, []ServiceName{checkout}) {
+		t.Errorf("got changes of %v, want only %v", got, checkout)
+	}
+}
+
+// The indexes must notice every change: any sequence of deltas gives what one snapshot gives.
+func TestRoutesDependOnlyOnTheCurrentRecords(t *testing.T) {
+	remote := ServiceName{"other", "api"}
+	policyOn := func(name, kind string) Record {
+		return jsonRecord("trafficpolicy", "shop/"+name, traffic.Policy{
+			TargetRefs: []traffic.TargetRef{{Kind: kind, Name: "checkout"}},
+			Settings:   traffic.Settings{Timeouts: &traffic.Timeouts{Request: new(traffic.Duration(1e9))}},
+		})
+	}
+	pool := []Record{
+		namedSet("w1", checkout, false), namedSet("w2", checkout, false, "shop/checkout"), namedSet("w1", remote, false),
+		namedSet("w1", canaryName, true), namedSet("w1", canaryName, false), namedSet("w2", canaryName, false, "shop/canary"),
+		routeRecord("", checkout, canaryName), routeRecord("", checkout, remote), routeRecord("w1", checkout, canaryName), routeRecord("w2", checkout, checkout),
+		policyOn("p", "Service"), policyOn("p", "HTTPRoute"), jsonRecord("httproute", "shop/broken", 1),
+		jsonRecord("referencegrant", "other/g", traffic.Grant{From: []traffic.GrantFrom{{Kind: traffic.HTTPRoute, Namespace: "shop"}}, To: []traffic.GrantTo{{}}}),
+		jsonRecord("mtls", checkout.String(), MTLS{}), jsonRecord("mtls", canaryName.String(), MTLS{}),
+		ruleObject("r", 1, "west", []string{"shop/canary"}, []string{"w2"}), ruleObject("r", 1, "west", []string{"shop/*"}, []string{"w1"}),
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		c, current := New("west", "west"), map[RecordKey]Record{}
+		_ = west(c, 1)
+		for i, pick := range rapid.SliceOfN(rapid.IntRange(0, len(pool)-1), 20, 60).Draw(t, "records") {
+			r, d := pool[pick], Delta{Region: "west", Version: Version{1, uint64(i + 2)}}
+			if r.Object != nil {
+				o := *r.Object
+				o.Version.Generation, r.Object = d.Version.Seq, &o
+			}
+			if rapid.IntRange(0, 3).Draw(t, "action") == 3 {
+				d.Deletes = []RecordKey{r.Key()}
+				delete(current, r.Key())
+			} else {
+				d.Upserts, current[r.Key()] = []Record{r}, r
+			}
+			if err := c.Apply(d, t0); err != nil {
+				t.Fatal(err)
+			}
+			fresh := New("west", "west")
+			_ = west(fresh, 1, slices.Collect(maps.Values(current))...)
+			if diff := cmp.Diff(fresh.TrafficStatuses(), c.TrafficStatuses()); diff != "" {
+				t.Fatal(diff)
+			}
+			if want, got := fresh.Services(), c.Services(); !reflect.DeepEqual(want, got) {
+				t.Fatalf("got services %+v, want %+v", got, want)
+			}
+		}
+	})
+}
