@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/drillrun"
+	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
@@ -99,6 +100,7 @@ func (r *Replica) openCatalog() (err error) {
 		return err
 	}
 	r.feed = replication.NewFeed(r.catalog)
+	r.load = loadreport.NewStore()
 	r.drills = &drillrun.Runner{Region: r.region, Members: r.members, Peers: r.peers, Catalog: r.catalog, Gate: r.gate, Log: r.log}
 	if r.drills.Metrics, err = drillrun.NewMetrics(r.metrics); err != nil {
 		return err
