@@ -2,6 +2,7 @@ version: v2
 modules:
   - path: peering/proto
   - path: internal/kinds/proto
+  - path: internal/api/proto
 lint:
   use:
     - STANDARD

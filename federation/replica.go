@@ -30,6 +30,7 @@ import (
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/kubecluster"
+	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
@@ -98,6 +99,7 @@ type Replica struct {
 	rights    *kube.Rights
 	dns       *dns.Server
 	xds       *xdsserver.Server
+	load      *loadreport.Store
 	servers   *rpc.Servers
 	founding  *datadir.Founding
 

@@ -89,6 +89,7 @@ func (p *Policy) Validate() []error {
 	v.timeouts(s.Timeouts)
 	v.fault(s.Fault)
 	v.rateLimits(s.RateLimits)
+	v = append(v, s.ErrorFailover.Validate()...)
 	return v
 }
 

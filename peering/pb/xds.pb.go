@@ -197,8 +197,11 @@ type XDSClient struct {
 	// The TLS mode of all its targets: mtls, plaintext or mixed; empty if none of them exists.
 	Tls string `protobuf:"bytes,12,opt,name=tls,proto3" json:"tls,omitempty"`
 	// Its first ten targets, and the number of all.
-	Targets       []*XDSTarget `protobuf:"bytes,13,rep,name=targets,proto3" json:"targets,omitempty"`
-	TargetCount   uint32       `protobuf:"varint,14,opt,name=target_count,json=targetCount,proto3" json:"target_count,omitempty"`
+	Targets     []*XDSTarget `protobuf:"bytes,13,rep,name=targets,proto3" json:"targets,omitempty"`
+	TargetCount uint32       `protobuf:"varint,14,opt,name=target_count,json=targetCount,proto3" json:"target_count,omitempty"`
+	// "yes" if it sends load reports, and "no" if it calls services without. Empty if it calls
+	// none, and from a release without load reports.
+	LoadReports   string `protobuf:"bytes,15,opt,name=load_reports,json=loadReports,proto3" json:"load_reports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -329,6 +332,13 @@ func (x *XDSClient) GetTargetCount() uint32 {
 		return x.TargetCount
 	}
 	return 0
+}
+
+func (x *XDSClient) GetLoadReports() string {
+	if x != nil {
+		return x.LoadReports
+	}
+	return ""
 }
 
 // XDSTarget is a service that a client calls, or an address at which it serves.
@@ -656,7 +666,7 @@ const file_federator_v1_xds_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x121\n" +
 	"\aclients\x18\x06 \x03(\v2\x17.federator.v1.XDSClientR\aclients\x12\x1a\n" +
 	"\bunlisted\x18\a \x01(\rR\bunlisted\x12-\n" +
-	"\x12listener_keepalive\x18\b \x01(\bR\x11listenerKeepalive\"\xc6\x03\n" +
+	"\x12listener_keepalive\x18\b \x01(\bR\x11listenerKeepalive\"\xe9\x03\n" +
 	"\tXDSClient\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x18\n" +
@@ -673,7 +683,8 @@ const file_federator_v1_xds_proto_rawDesc = "" +
 	"\x04role\x18\v \x01(\tR\x04role\x12\x10\n" +
 	"\x03tls\x18\f \x01(\tR\x03tls\x121\n" +
 	"\atargets\x18\r \x03(\v2\x17.federator.v1.XDSTargetR\atargets\x12!\n" +
-	"\ftarget_count\x18\x0e \x01(\rR\vtargetCount\"E\n" +
+	"\ftarget_count\x18\x0e \x01(\rR\vtargetCount\x12!\n" +
+	"\fload_reports\x18\x0f \x01(\tR\vloadReports\"E\n" +
 	"\tXDSTarget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x10\n" +

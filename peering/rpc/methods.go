@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
 )
@@ -64,6 +65,11 @@ var methods = map[string]need{
 	pb.Federation_GetDirectory_FullMethodName:    replica,
 
 	pb.Replication_Watch_FullMethodName: replica,
+
+	loadpb.LoadExchange_Reports_FullMethodName: sibling,
+	loadpb.LoadExchange_Summary_FullMethodName: replica,
+	loadpb.Load_Top_FullMethodName:             viewer,
+	loadpb.Load_History_FullMethodName:         viewer,
 
 	// Apply and Delete also require the role that each kind declares.
 	kindspb.Objects_List_FullMethodName:   viewer,

@@ -29,7 +29,7 @@ source/file: source
 source/probe:
 
 peering/port:
-peering/rpc: internal/kinds/kindspb peering/port
+peering/rpc: internal/api/loadpb internal/kinds/kindspb peering/port
 peering/token: internal/pemfile
 peering/enroll: peering/port peering/rpc peering/token
 peering/svid: internal/host/files internal/retry
@@ -65,6 +65,7 @@ federation/internal/consensus: federation/internal/membership federation/state p
 federation/internal/readiness: dns federation/internal/consensus federation/internal/addresses
 federation/internal/publisher: federation/state source source/probe
 federation/internal/diagnose: federation/drill federation/gossip federation/internal/ca/provenance federation/internal/ca/rotation federation/internal/membership federation/internal/publisher federation/state internal/spiffe/bundle locality peering/replication peering/rpc source/file
+federation/internal/loadreport:
 federation/internal/reachability: source/probe
 federation/internal/objects: federation/internal/consensus federation/internal/membership federation/internal/reachability federation/state
 federation/internal/ca/issuer: federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/ca/keystore federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle peering/enroll
@@ -78,9 +79,10 @@ federation/internal/drillrun: dns federation/drill federation/internal/consensus
 federation/internal/kubecluster: federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
-federation: internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
+federation: federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
 federation/inpod: federation kube kube/pod peering/enroll peering/token
 
+internal/api/loadpb:
 internal/convert: source/file
 internal/follow: locality
 internal/kube/mesh: internal/kube/podsigner internal/xds kube/exports kube/laptop
