@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
 )
 
 // decode reads a node into a settable value, structs by the JSON names of their
@@ -29,6 +30,16 @@ func (r *Reader) decode(n *yaml.Node, to reflect.Value, at string) {
 			r.Fail(n, "%s: expected NAMESPACE/NAME of a service, found %s", at, Describe(n))
 		}
 		*v = name
+		return
+	case *traffic.Duration:
+		r.decode(n, reflect.ValueOf((*catalog.Duration)(v)).Elem(), at)
+		return
+	case *time.Time:
+		t, err := time.Parse(time.RFC3339, n.Value)
+		if n.Kind != yaml.ScalarNode || err != nil {
+			r.Fail(n, "%s: expected a time such as 2030-01-31T15:00:00Z, found %s", at, Describe(n))
+		}
+		*v = t.UTC()
 		return
 	}
 	switch to.Kind() {
@@ -50,6 +61,10 @@ func (r *Reader) fieldsOf(to reflect.Value) []Field {
 	var fields []Field
 	for i := range to.NumField() {
 		name, _, _ := strings.Cut(to.Type().Field(i).Tag.Get("json"), ",")
+		if name == "" && to.Type().Field(i).Anonymous && to.Field(i).Kind() == reflect.Struct {
+			fields = append(fields, r.fieldsOf(to.Field(i))...)
+			continue
+		}
 		fields = append(fields, Optional(name, func(n *yaml.Node, at string) { r.decode(n, to.Field(i), at) }))
 	}
 	return fields

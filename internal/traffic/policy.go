@@ -30,12 +30,11 @@ type TargetRef struct {
 
 // Settings are the sections of a policy. Each section is taken whole from one policy.
 type Settings struct {
-	// LoadBalancer chooses among the endpoints of a locality. It applies only to services.
+	// LoadBalancer chooses among the endpoints of a locality.
 	LoadBalancer *LoadBalancer `json:"loadBalancer,omitempty"`
-	// OutlierDetection makes each client stop using endpoints that fail its requests. It applies
-	// only to services.
+	// OutlierDetection makes each client stop using endpoints that fail its requests.
 	OutlierDetection *OutlierDetection `json:"outlierDetection,omitempty"`
-	// CircuitBreaker limits what each client has in progress. It applies only to services.
+	// CircuitBreaker limits what each client has in progress.
 	CircuitBreaker *CircuitBreaker `json:"circuitBreaker,omitempty"`
 	// Retry repeats failed requests.
 	Retry *Retry `json:"retry,omitempty"`
@@ -76,7 +75,8 @@ type LoadBalancer struct {
 	// SlowStart raises the share of a new endpoint gradually. It requires RoundRobin, LeastRequest
 	// or BackendUtilization.
 	SlowStart *SlowStart `json:"slowStart,omitempty"`
-	// PreferLocalCluster sends a caller to its own cluster while that has the capacity.
+	// PreferLocalCluster sends a caller to its own cluster while that has the capacity. It applies
+	// only to services.
 	PreferLocalCluster bool `json:"preferLocalCluster,omitempty"`
 }
 
@@ -123,7 +123,7 @@ type OutlierDetection struct {
 	// before failurePercentage applies. The default is 10.
 	// +kubebuilder:validation:Minimum=1
 	MinRequests *uint32 `json:"minRequests,omitempty"`
-	// Interval is how often failure percentages are evaluated and ejections end. The default is 2s.
+	// Interval is how often failure percentages are evaluated and ejections end. The default is 10s.
 	Interval *Duration `json:"interval,omitempty"`
 	// BaseEjectionTime is the length of the first ejection. Repeated ejections last longer, up to
 	// ten times as long. The default is 30s.
@@ -170,7 +170,7 @@ type Retry struct {
 	Backoff *Duration `json:"backoff,omitempty"`
 	// MaxBackoff limits the pause. The default is ten times the backoff.
 	MaxBackoff *Duration `json:"maxBackoff,omitempty"`
-	// Budget limits the concurrent retries of each client. It applies only to services.
+	// Budget limits the concurrent retries of each client.
 	Budget *RetryBudget `json:"budget,omitempty"`
 }
 

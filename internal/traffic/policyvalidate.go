@@ -129,17 +129,15 @@ func (v *policyErrors) targets(targets []TargetRef) {
 	}
 }
 
-// onRoute refuses the settings that concern a service's endpoints, which all of its routes share.
+// onRoute refuses the settings that are applied where routes are not known: in the choice of
+// localities, and at the servers.
 func (v *policyErrors) onRoute(s *Settings) {
 	refuse := func(field string, set bool) {
 		if set {
 			v.add(field, "applies to a whole service, and cannot be set for a route; move it to a policy whose targets are services")
 		}
 	}
-	refuse("loadBalancer", s.LoadBalancer != nil)
-	refuse("outlierDetection", s.OutlierDetection != nil)
-	refuse("circuitBreaker", s.CircuitBreaker != nil)
-	refuse("retry.budget", s.Retry != nil && s.Retry.Budget != nil)
+	refuse("loadBalancer.preferLocalCluster", s.LoadBalancer != nil && s.LoadBalancer.PreferLocalCluster)
 	refuse("errorFailover", s.ErrorFailover != nil)
 	for i, l := range s.RateLimits {
 		refuse(indexed("rateLimits", i)+".caller", l.Caller != "")
