@@ -79,6 +79,7 @@ const (
 // The features of traffic policies.
 const (
 	FeatureRetryBudget        Feature = "retry budgets"
+	FeatureManyRetries        Feature = "more than four retries"
 	FeaturePreferLocalCluster Feature = "the preference for the local cluster"
 	FeatureRoundRobin         Feature = "round-robin load balancing"
 	FeatureLeastRequest       Feature = "least-request load balancing"
@@ -89,6 +90,7 @@ const (
 	FeatureSlowStart          Feature = "slow start"
 	FeatureFailurePercentage  Feature = "ejection by failure percentage"
 	FeatureConsecutiveErrors  Feature = "ejection by consecutive errors"
+	FeatureEjectMajority      Feature = "ejection of more than half of the endpoints"
 	FeatureMaxRequests        Feature = "limits on concurrent requests"
 	FeatureConnectionLimits   Feature = "limits on connections and pending requests"
 	FeatureFault              Feature = "fault injection"
@@ -126,6 +128,7 @@ var capabilities = [...]Capability{
 	{Feature: FeatureRetry, Clients: RequestLevel},
 	{Feature: FeatureRetryHTTPCodes, Clients: Envoy},
 	{Feature: FeatureRetryBudget, Clients: Envoy},
+	{Feature: FeatureManyRetries, Clients: Envoy, Otherwise: "they retry four times"},
 	{Feature: FeaturePreferLocalCluster, Clients: AllClients},
 	{Feature: FeatureRoundRobin, Clients: RequestLevel},
 	{Feature: FeatureLeastRequest, Clients: Envoy | GRPCGo | GRPCJava, Otherwise: "round robin is used"},
@@ -136,6 +139,7 @@ var capabilities = [...]Capability{
 	{Feature: FeatureSlowStart, Clients: Envoy},
 	{Feature: FeatureFailurePercentage, Clients: RequestLevel},
 	{Feature: FeatureConsecutiveErrors, Clients: Envoy},
+	{Feature: FeatureEjectMajority, Clients: Envoy, Otherwise: "they eject at most half"},
 	{Feature: FeatureMaxRequests, Clients: RequestLevel},
 	{Feature: FeatureConnectionLimits, Clients: Envoy},
 	{Feature: FeatureFault, Clients: RequestLevel},

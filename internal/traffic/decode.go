@@ -39,6 +39,7 @@ func Decode(s Stored) *Object {
 		o.Grant, o.CreatedAt = decodeSpec(s.Spec, fromCluster, &errs, (*Grant).Validate)
 	case TrafficPolicy:
 		o.Policy, o.CreatedAt = decodeSpec(s.Spec, fromCluster, &errs, (*Policy).Validate)
+		errs = append(errs, o.Policy.ValidateExpiry(s.WrittenAt)...)
 	default:
 		o.Route, o.CreatedAt = decodeSpec(s.Spec, fromCluster, &errs, func(r *Route) []error { return r.Validate(kind) })
 	}
