@@ -193,7 +193,7 @@ func (e *explainer) priority(i int) {
 		degraded += p.Localities[j].Degraded
 		total += p.Localities[j].Total
 	}
-	text := fmt.Sprintf("priority %d gets %s: %d of %d endpoints healthy", i, traffic(p.Load*(Unit/100)), healthy, total)
+	text := fmt.Sprintf("priority %d gets %s: %d of %d endpoints healthy", i, shareOfTraffic(p.Load*(Unit/100)), healthy, total)
 	if degraded > 0 {
 		text += fmt.Sprintf(", %d degraded", degraded)
 	}
@@ -217,7 +217,7 @@ func (e *explainer) priority(i int) {
 }
 
 func (e *explainer) locality(p *Priority, l *Locality) {
-	text := fmt.Sprintf("%s gets %s", l, traffic(l.Weight))
+	text := fmt.Sprintf("%s gets %s", l, shareOfTraffic(l.Weight))
 	if p.Weighted {
 		text += ": weights from policy " + e.res.Policy
 	} else {
@@ -366,8 +366,8 @@ func (e *explainer) noEndpoints() {
 	}
 }
 
-// traffic writes a share of all traffic.
-func traffic(ppm uint32) string {
+// shareOfTraffic writes a share of all traffic.
+func shareOfTraffic(ppm uint32) string {
 	if ppm == 0 {
 		return "no traffic"
 	}

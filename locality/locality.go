@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
 )
 
 // Unit is the whole that shares and factors are parts of: parts per million.
@@ -28,10 +29,25 @@ type Input struct {
 	Pin string
 	// Ramp says how much of returning capacity is admitted; see [Ramp].
 	Ramp Factors
+	// Port is the TCP port of the service that the client connects to. It selects the split, and
+	// fills in [Endpoint.Port]. It is 0 for clients that get only addresses; they follow a split
+	// only if that is correct for every port (see [Resolution.Unsplit]).
+	Port uint16
+	// Cluster is the client's cluster, if it is known. It matters only for a service whose
+	// traffic policy prefers the local cluster.
+	Cluster string
+	// Backends, if set, are the backends of one rule of a route. They replace the split of the
+	// port, and the result never falls back to the service's own endpoints. Backends with a
+	// Problem are skipped. A single backend gets all traffic, whatever its weight.
+	Backends []traffic.Backend
+	// Reporting is true for a client that sends load reports. Only such clients are sent to a
+	// locality whose breaker is half-open.
+	Reporting bool
 }
 
 // Factors are the admitted parts of the healthy capacity of localities, in parts
-// per million. Localities that are not listed are admitted in full.
+// per million. Localities that are not listed are admitted in full. Each version of a service
+// ramps separately, and its localities have the name of the version appended to their zone.
 type Factors map[catalog.Locality]uint32
 
 // Resolution says where the clients of one service at one place are sent.
@@ -58,8 +74,27 @@ type Resolution struct {
 	// Drill is the drill that acts on the service, if it touches anything that could
 	// serve here and is not ignored.
 	Drill *Drill `json:"drill,omitempty"`
+	// Versions lists the backends of the splits that apply, including those without traffic.
+	Versions []Version `json:"versions,omitempty"`
+	// Unsplit says why the service's own endpoints are used although it has a split.
+	Unsplit string `json:"unsplit,omitempty"`
 
 	in Input
+}
+
+// Version is one backend of a split. Its shares are in parts per million.
+type Version struct {
+	Service catalog.ServiceName `json:"service"`
+	// Cluster is set if only the endpoints of that cluster serve.
+	Cluster string `json:"cluster,omitempty"`
+	// Configured is the backend's share of the split by its weight, and Achieved the share that it
+	// gets now. A cluster's split divides only the traffic that the cluster receives.
+	Configured uint32 `json:"configured"`
+	Achieved   uint32 `json:"achieved"`
+	// Share is the backend's share of all traffic.
+	Share uint32 `json:"share"`
+	// Reason says why the backend gets less than its configured share.
+	Reason string `json:"reason,omitempty"`
 }
 
 // Drill is a drill as it acts on one service.
@@ -85,10 +120,14 @@ type Priority struct {
 	Localities []Locality `json:"localities"`
 }
 
-// Locality is one (region, zone) of a priority. A (region, zone) appears at most
-// once in a resolution.
+// Locality is one (region, zone) of a priority. A (region, zone) appears at most once in a
+// resolution for each Version, and once more if the client's own cluster is preferred.
 type Locality struct {
 	catalog.Locality
+	// Version is that of all its endpoints; see [Endpoint.Version].
+	Version *traffic.Target `json:"version,omitempty"`
+	// OwnCluster is true if it holds the endpoints of the client's cluster, which are preferred.
+	OwnCluster bool `json:"ownCluster,omitempty"`
 	// Why is the reason for the region's rank. RTT is set if that is [ByMeasurement].
 	Why Reason        `json:"why"`
 	RTT time.Duration `json:"rtt,omitempty"`
@@ -98,8 +137,7 @@ type Locality struct {
 	Configured uint32 `json:"configured"`
 	// Weight is the effective share of all traffic, in parts per million.
 	Weight uint32 `json:"weight"`
-	// Serving tells which endpoints serve: resolutions of the same Service value have
-	// the same endpoints in use at a (region, zone) if they have the same Serving.
+	// Serving tells which of its endpoints serve.
 	Serving Serving `json:"serving"`
 	// Total, Healthy and Degraded count endpoints.
 	Total    int `json:"total"`
@@ -127,6 +165,12 @@ type Endpoint struct {
 	Weight uint32 `json:"weight"`
 	// Drilled: it is in the scope of the drill that acts.
 	Drilled bool `json:"drilled,omitempty"`
+	// Port is the number to connect to. It is 0 if [Input.Port] is 0, or if the endpoint's
+	// cluster does not expose that port.
+	Port uint16 `json:"port,omitempty"`
+	// Version is the backend that the endpoint belongs to, as a key of catalog.Service.Versions.
+	// It is nil if the endpoint belongs to the service itself. Compare versions by value.
+	Version *traffic.Target `json:"version,omitempty"`
 }
 
 // Omission is a locality that is left out. Zone is empty where the whole region
@@ -141,6 +185,8 @@ type Omission struct {
 	// region serving, the policy asks for 2". It is empty if the exclusion would have left no
 	// usable endpoint.
 	Rule string `json:"rule,omitempty"`
+	// Version names the backend for which an exclusion was ignored, unless that is the service itself.
+	Version string `json:"version,omitempty"`
 }
 
 // String returns what is left out, such as "us-west/a" or "us-west, cluster west-1".

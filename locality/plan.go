@@ -20,6 +20,34 @@ type plan struct {
 	// distances of the regions for this client, and the region from which they are.
 	distances  map[string]time.Duration
 	measuredIn string
+	// preferred is the client's cluster if it ranks before the other clusters of its region.
+	preferred string
+	// rampSuffix is appended to a zone to find its ramp factor; see [rampSuffix].
+	rampSuffix string
+}
+
+// setOptions adapt the resolution of a set of endpoints to its role in a split.
+type setOptions struct {
+	rampSuffix string
+	// outer is set for a backend of a cluster's split. It is the resolution that gave the cluster
+	// its share, and has already evaluated the safety rules and the drill.
+	outer *Resolution
+	// noPanic turns panic mode off.
+	noPanic bool
+}
+
+func (p *plan) apply(o setOptions) {
+	p.rampSuffix = o.rampSuffix
+	if o.noPanic {
+		p.policy.PanicThresholdPercent = new(uint32(0))
+	}
+	if o.outer == nil {
+		return
+	}
+	p.policy.Safety = nil
+	if o.outer.Drill == nil {
+		p.drill = nil
+	}
 }
 
 // region is one region that has endpoints of the service.
@@ -53,7 +81,8 @@ type place struct {
 	kept           shares // the part of share that is left to the drilled endpoints
 	panic          bool
 	stale          bool
-	first, next    int // where its endpoints go
+	own            bool // it holds the endpoints of the preferred cluster
+	first, next    int  // where its endpoints go
 }
 
 // endpointCounts counts endpoints, and sums their weights: of all, the healthy and the
@@ -84,7 +113,21 @@ func newPlan(in Input) plan {
 		p.policy, p.name = p.in.Conditions.Policy(p.in.Service.Name)
 	}
 	p.drill = actingDrill(p.in.Conditions.Drills, p.in.Service.Name)
+	if in.Cluster != "" && PrefersLocalCluster(p.in.Service) && !p.hasWeights(p.client.Region) {
+		p.preferred = in.Cluster
+	}
 	return p
+}
+
+// PrefersLocalCluster reports whether the resolutions of a service depend on [Input.Cluster].
+func PrefersLocalCluster(s *catalog.Service) bool {
+	balancer := s.Traffic.ServicePolicy().LoadBalancer
+	return balancer != nil && balancer.PreferLocalCluster
+}
+
+// isPreferred reports whether the endpoints are in the client's cluster, and rank first for that.
+func (p *plan) isPreferred(b *catalog.Backend) bool {
+	return p.preferred != "" && b.Set.Cluster == p.preferred && b.Region == p.client.Region
 }
 
 // The policy's bounds are enforced here too: it may come from a region that does
@@ -113,11 +156,11 @@ func (p *plan) gather() {
 			continue
 		}
 		r := p.regionIndex(b.Region)
-		at := -1
+		at, own := -1, p.isPreferred(b)
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
 			if at < 0 || p.places[at].Zone != ep.Zone {
-				at = p.placeIndex(r, ep.Zone)
+				at = p.placeIndex(r, ep.Zone, own)
 			}
 			p.places[at].count(healthOf(b, j), weightOf(ep))
 			if p.drill != nil && inScope(&p.drill.Scope, b, ep) {
@@ -150,14 +193,15 @@ func (p *plan) unconfirmed(name string) bool {
 	return c.Reach[name] >= catalog.ControlPlaneLost || c.Isolated && name != c.Region
 }
 
-func (p *plan) placeIndex(r int, zone string) int {
+func (p *plan) placeIndex(r int, zone string, own bool) int {
 	for i := range p.places {
-		if p.places[i].region == r && p.places[i].Zone == zone {
+		if p.places[i].region == r && p.places[i].Zone == zone && p.places[i].own == own {
 			return i
 		}
 	}
 	loc := catalog.Locality{Region: p.regions[r].name, Zone: zone}
-	p.places = append(p.places, place{Locality: loc, region: r, level: -1, factor: Unit})
+	p.places = append(p.places, place{Locality: loc, region: r, level: -1, factor: Unit, own: own})
+	loc.Zone += p.rampSuffix
 	if f, ok := p.in.Ramp[loc]; ok {
 		p.places[len(p.places)-1].factor = min(uint64(f), Unit)
 	}

@@ -1,9 +1,11 @@
 package locality
 
 import (
+	"maps"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
 )
 
 // The ramp of returning capacity: it starts at rampFloor of the rise and is
@@ -145,7 +147,7 @@ func (c *rampState) next(now time.Time, over time.Duration) time.Time {
 // ramp, and an aborted drill returns all traffic at once. The result depends only on in.Service and
 // in.Conditions.
 func Availability(in Input) map[catalog.Locality]uint32 {
-	in.Client, in.Pin, in.Ramp = catalog.Locality{}, "", nil
+	in = Input{Service: in.Service, Conditions: in.Conditions}
 	p := newPlan(in)
 	p.drill = nil
 	p.gather()
@@ -161,10 +163,56 @@ func Availability(in Input) map[catalog.Locality]uint32 {
 	return out
 }
 
-// Ramps keeps one [Ramp] for every service. The zero value is ready; it is not
+// Ramps keeps one [Ramp] for every service and version. The zero value is ready; it is not
 // safe for concurrent use.
 type Ramps struct {
-	services map[catalog.ServiceName]*Ramp
+	services map[catalog.ServiceName]*serviceRamps
+}
+
+type serviceRamps struct {
+	own      Ramp
+	versions map[traffic.Target]*Ramp
+}
+
+// rampSuffix distinguishes the localities of a version from those of its parent in [Factors].
+func rampSuffix(parent catalog.ServiceName, version traffic.Target) string {
+	if version == (traffic.Target{Service: traffic.Name(parent)}) {
+		return ""
+	}
+	return "@" + version.Service.String() + "@" + version.Cluster
+}
+
+// step steps the ramps of a service and of its versions. A version that is new is admitted in
+// full, so that a change of a route does not spill traffic into other regions.
+func (r *serviceRamps) step(now time.Time, over time.Duration, in Input) (Factors, time.Time) {
+	parent := in.Service
+	factors, next := r.own.Step(now, over, Availability(in))
+	maps.DeleteFunc(r.versions, func(t traffic.Target, _ *Ramp) bool { return parent.Versions[t] == nil })
+	for target, version := range parent.Versions {
+		suffix := rampSuffix(parent.Name, target)
+		if suffix == "" || version == nil {
+			continue
+		}
+		if r.versions == nil {
+			r.versions = map[traffic.Target]*Ramp{}
+		}
+		if r.versions[target] == nil {
+			r.versions[target] = &Ramp{}
+		}
+		in.Service = withBackends(parent, version.Backends)
+		more, again := r.versions[target].Step(now, over, Availability(in))
+		for at, factor := range more {
+			if factors == nil {
+				factors = Factors{}
+			}
+			at.Zone += suffix
+			factors[at] = factor
+		}
+		if next.IsZero() || !again.IsZero() && again.Before(next) {
+			next = again
+		}
+	}
+	return factors, next
 }
 
 // Step steps the ramp of in.Service, over the time its policy says. in.Client and
@@ -174,15 +222,15 @@ func (r *Ramps) Step(now time.Time, in Input) (Factors, time.Time) {
 		return nil, time.Time{}
 	}
 	if r.services == nil {
-		r.services = make(map[catalog.ServiceName]*Ramp)
+		r.services = make(map[catalog.ServiceName]*serviceRamps)
 	}
 	ramp := r.services[in.Service.Name]
 	if ramp == nil {
-		ramp = &Ramp{}
+		ramp = &serviceRamps{}
 		r.services[in.Service.Name] = ramp
 	}
 	policy, _ := in.Conditions.Policy(in.Service.Name)
-	return ramp.Step(now, RampOf(policy), Availability(in))
+	return ramp.step(now, RampOf(policy), in)
 }
 
 // Drop forgets a service.

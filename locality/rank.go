@@ -31,14 +31,14 @@ func (p *plan) rank() int {
 		switch {
 		case r.out:
 		case r.weighted && shared >= 0:
-			p.enter(r, shared, shared)
+			p.enter(r, shared)
 		case r.weighted:
-			if p.enter(r, levels, levels) {
+			if p.enter(r, levels) {
 				shared, levels = levels, levels+1
 			}
-		case r.why == SameRegion && p.hasZone(r):
+		case r.why == SameRegion:
 			levels = p.enterOwn(r, levels)
-		case p.enter(r, levels, levels):
+		case p.enter(r, levels):
 			levels++
 		}
 	}
@@ -82,45 +82,33 @@ func compareRegions(a, b *region) int {
 	return strings.Compare(a.name, b.name)
 }
 
-// hasZone reports whether the client's own zone has endpoints in r.
-func (p *plan) hasZone(r *region) bool {
-	if p.client.Zone == "" {
-		return false
-	}
-	for i := range p.places {
-		at := &p.places[i]
-		if &p.regions[at.region] == r && at.level != dropped && at.Zone == p.client.Zone {
-			return true
-		}
-	}
-	return false
-}
-
-// enterOwn enters the client's region as two levels, its zone and the rest, and
-// returns the next free level.
+// enterOwn gives the places of the client's region their levels, and returns the next free level.
+// The order is: the preferred cluster in the client's zone, that cluster in other zones, the
+// client's zone, and the rest.
 func (p *plan) enterOwn(r *region, level int) int {
-	p.enter(r, level, level+1)
-	for i := range p.places {
-		if p.places[i].level == level+1 {
-			return level + 2
-		}
-	}
-	return level + 1
-}
-
-// enter gives the places of r their level: own for the client's zone, rest for
-// the others. It reports whether there was any place to enter.
-func (p *plan) enter(r *region, own, rest int) bool {
-	any := false
-	for i := range p.places {
-		at := &p.places[i]
-		if &p.regions[at.region] != r || at.level == dropped {
+	for _, tier := range [...]struct{ own, zone bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
+		if tier.own && p.preferred == "" {
 			continue
 		}
-		any = true
-		at.level = rest
-		if at.Zone == p.client.Zone && r.name == p.client.Region {
-			at.level = own
+		next := level
+		for i := range p.places {
+			at := &p.places[i]
+			inZone := at.Zone != "" && at.Zone == p.client.Zone
+			if &p.regions[at.region] == r && at.level != dropped && at.own == tier.own && inZone == tier.zone {
+				at.level, next = level, level+1
+			}
+		}
+		level = next
+	}
+	return level
+}
+
+// enter gives the places of r a level. It reports whether there was any place to enter.
+func (p *plan) enter(r *region, level int) bool {
+	any := false
+	for i := range p.places {
+		if at := &p.places[i]; &p.regions[at.region] == r && at.level != dropped {
+			at.level, any = level, true
 		}
 	}
 	return any

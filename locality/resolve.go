@@ -6,7 +6,16 @@ import "github.com/federator/federator/federation/catalog"
 // package comment for the rules. It changes nothing and can run concurrently.
 // The result points into in.Service and keeps in for [Explain].
 func Resolve(in Input) Resolution {
+	if len(in.Backends) > 0 || in.Service != nil && len(in.Service.Versions) > 0 {
+		return resolveVersions(in)
+	}
+	return resolveSet(in, setOptions{})
+}
+
+// resolveSet resolves the endpoints in in.Service.Backends, without regard to splits.
+func resolveSet(in Input, options setOptions) Resolution {
 	p := newPlan(in)
+	p.apply(options)
 	p.gather()
 	p.choose()
 	var rest *plan
@@ -144,7 +153,7 @@ func (p *plan) fill(res *Resolution) {
 func (p *plan) describe(to *Locality, at *place) {
 	r := &p.regions[at.region]
 	*to = Locality{
-		Locality: at.Locality, Why: r.why, RTT: r.rtt,
+		Locality: at.Locality, OwnCluster: at.own, Why: r.why, RTT: r.rtt,
 		Configured: uint32(at.configured), Weight: uint32(at.share.sum()), Drilled: int(at.drilled.total),
 		Total: int(at.total), Healthy: int(at.healthy), Degraded: int(at.degraded),
 		Admitted: uint32(at.factor), Stale: at.stale,
@@ -173,17 +182,24 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 		if b.Set == nil {
 			continue
 		}
-		at := -1
+		at, own := -1, p.isPreferred(b)
+		var port catalog.Port
+		if p.in.Port != 0 {
+			port, _ = b.Set.Exposes(p.in.Service.TCPPort(p.in.Port))
+		}
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
 			if at < 0 || places[at].Zone != ep.Zone || places[at].Region != b.Region {
-				if at = find(places, b.Region, ep.Zone); at < 0 {
+				if at = find(places, b.Region, ep.Zone, own); at < 0 {
 					continue
 				}
 			}
 			h, drilled := healthOf(b, j), p.drill != nil && inScope(&p.drill.Scope, b, ep)
 			to := &endpoints[places[at].next]
 			*to = Endpoint{Endpoint: ep, Cluster: b.Set.Cluster, Health: h, Drilled: drilled}
+			if port.Number != 0 {
+				to.Port = ep.PortNumber(port)
+			}
 			if !p.in.Service.Headless || !b.Closed(j) {
 				to.Weight = places[at].endpointWeight(ep, h, localities[at].Serving, drilled)
 			}
@@ -192,9 +208,9 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 	}
 }
 
-func find(places []place, region, zone string) int {
+func find(places []place, region, zone string, own bool) int {
 	for i := range places {
-		if places[i].Zone == zone && places[i].Region == region {
+		if places[i].Zone == zone && places[i].Region == region && places[i].own == own {
 			return i
 		}
 	}

@@ -19,6 +19,12 @@ func (p *plan) weigh() {
 	}
 }
 
+// hasWeights reports whether the policy's weights name a region or one of its zones.
+func (p *plan) hasWeights(region string) bool {
+	_, ok := p.policy.Weights[region]
+	return ok || p.namesZoneOf(region)
+}
+
 // namesZoneOf reports whether the policy's weights name a zone of the region.
 func (p *plan) namesZoneOf(name string) bool {
 	for key := range p.policy.Weights {

@@ -78,14 +78,3 @@ func (m *MTLS) Lacking(s *Service, trustDomain string) (clusters []string) {
 	}
 	return clusters
 }
-
-// Offering returns the service reduced to the clusters that xDS clients of a port can use.
-// Those have the port and, if it uses TLS, an identity. The policy may be nil.
-func (s *Service) Offering(p Port, policy *MTLS, trustDomain string) *Service {
-	offered := *s
-	offered.Backends = slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool {
-		_, has := b.Set.Exposes(p)
-		return !has || policy.Covers(p) && len(b.Set.SPIFFEIDs(trustDomain)) == 0
-	})
-	return &offered
-}

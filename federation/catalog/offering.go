@@ -1,0 +1,82 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/federator/federator/internal/traffic"
+)
+
+// TCPPort returns the service's TCP port with a number. If there is none, the result has no name.
+func (s *Service) TCPPort(number uint16) Port {
+	for _, p := range s.Ports {
+		if p.Protocol == TCP && p.Number == number {
+			return p
+		}
+	}
+	return Port{Protocol: TCP, Number: number}
+}
+
+// Offering returns the service reduced to the clusters that xDS clients of a port can use.
+// Those have the port and, if it uses TLS, an identity. The policy may be nil.
+//
+// The versions are reduced likewise, by the ports that the routes of this port send to.
+func (s *Service) Offering(p Port, policy *MTLS, trustDomain string) *Service {
+	anonymous := func(set *EndpointSet) bool { return policy.Covers(p) && len(set.SPIFFEIDs(trustDomain)) == 0 }
+	offered := s.without(func(b Backend) bool {
+		_, has := b.Set.Exposes(p)
+		return !has || anonymous(b.Set)
+	})
+	if len(s.Versions) == 0 {
+		return offered
+	}
+	ports := s.backendPorts(p.Number)
+	offered.Versions = make(map[traffic.Target]*Service, len(s.Versions))
+	for target, version := range s.Versions {
+		offered.Versions[target] = version.without(func(b Backend) bool {
+			exposes := len(ports[target]) == 0 || slices.ContainsFunc(b.Set.Ports, func(have Port) bool {
+				return have.Protocol == TCP && slices.Contains(ports[target], have.Number)
+			})
+			return !exposes || anonymous(b.Set)
+		})
+	}
+	return offered
+}
+
+// without returns a copy of the service that lacks some clusters.
+func (s *Service) without(drop func(Backend) bool) *Service {
+	reduced := *s
+	reduced.Backends = slices.DeleteFunc(slices.Clone(s.Backends), drop)
+	return &reduced
+}
+
+// backendPorts returns, for each version, the ports to which the routes of a service port send.
+func (s *Service) backendPorts(port uint16) map[traffic.Target][]uint16 {
+	if s.Traffic == nil {
+		return nil
+	}
+	ports := map[traffic.Target][]uint16{}
+	var add func(backends []traffic.Backend, mirrors []traffic.Mirror)
+	add = func(backends []traffic.Backend, mirrors []traffic.Mirror) {
+		for _, b := range backends {
+			if b.Port == 0 {
+				b.Port = port
+			}
+			ports[b.Target()] = append(ports[b.Target()], b.Port)
+			add(nil, b.Filters.Mirrors)
+		}
+		for _, m := range mirrors {
+			add([]traffic.Backend{m.Backend}, nil)
+		}
+	}
+	for i := range s.Traffic.Rules {
+		if r := &s.Traffic.Rules[i]; r.Port == port {
+			add(r.Backends, r.Filters.Mirrors)
+		}
+	}
+	for _, split := range s.Traffic.Splits {
+		if split.Port == port {
+			add(split.Backends, nil)
+		}
+	}
+	return ports
+}

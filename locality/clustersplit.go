@@ -1,0 +1,95 @@
+package locality
+
+import (
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+)
+
+// byCluster resolves splits that each divide the share of one cluster. The parent is resolved
+// first, which gives each cluster its share. The backends are then resolved within their cluster.
+func (s *splitter) byCluster(splits []*traffic.Split) Resolution {
+	backends := map[string][]*backend{}
+	for _, split := range splits {
+		backends[split.Cluster] = s.backends(split)
+	}
+	outer := s.resolveClusters(backends, false)
+	if !outer.ready() {
+		outer = s.resolveClusters(backends, true)
+	}
+	m := newMixer(s.in)
+	m.addExclusions(&outer, "")
+	m.add(&outer, origin{}, portion{Unit, Unit}, func(e *Endpoint) bool { return backends[e.Cluster] != nil })
+	for _, split := range splits {
+		whole, panics := outer.portionOf(split.Cluster)
+		s.divide(m, split, backends[split.Cluster], setOptions{outer: &outer, noPanic: !panics}, whole)
+	}
+	return m.finish()
+}
+
+// resolveClusters resolves the parent, with a [standIn] for each cluster that has a split.
+func (s *splitter) resolveClusters(backends map[string][]*backend, lastResort bool) Resolution {
+	var clusters []catalog.Backend
+	for _, b := range s.in.Service.Backends {
+		if b.Set != nil && backends[b.Set.Cluster] != nil {
+			clusters = append(clusters, standIn(b, backends[b.Set.Cluster], lastResort)...)
+		} else {
+			clusters = append(clusters, b)
+		}
+	}
+	in := s.in
+	in.Service = withBackends(in.Service, clusters)
+	return resolveSet(in, setOptions{})
+}
+
+// standIn returns the endpoints that determine the share of a cluster with a split.
+//
+// These are the parent's own, so that a change of weights moves no traffic between clusters. If
+// the parent or all backends have no available endpoint, they are those of the heaviest backend.
+// A cluster in which only a canary is left therefore fails over, except as a last resort.
+func standIn(parent catalog.Backend, backends []*backend, lastResort bool) []catalog.Backend {
+	available := heaviest(backends, func(b *backend) bool { return slices.ContainsFunc(b.in.Service.Backends, hasAvailable) })
+	switch {
+	case available != nil && hasAvailable(parent):
+		return []catalog.Backend{parent}
+	case available != nil && lastResort:
+		return available.in.Service.Backends
+	}
+	if b := heaviest(backends, func(*backend) bool { return true }); b != nil {
+		return b.in.Service.Backends
+	}
+	return nil
+}
+
+func hasAvailable(b catalog.Backend) bool {
+	for i := range b.Set.Endpoints {
+		if isAvailable(healthOf(&b, i)) {
+			return true
+		}
+	}
+	return false
+}
+
+// portionOf returns the portion of a cluster's endpoints, and whether they serve in panic mode.
+func (r *Resolution) portionOf(cluster string) (whole portion, panics bool) {
+	for i := range r.Priorities {
+		var standby uint64
+		for j := range r.Priorities[i].Localities {
+			l := &r.Priorities[i].Localities[j]
+			all, inside := sumWeights(l.Endpoints), uint64(0)
+			for k := range l.Endpoints {
+				if e := &l.Endpoints[k]; e.Cluster == cluster {
+					inside += uint64(e.Weight)
+				}
+			}
+			if inside > 0 {
+				whole.share += mulDiv(uint64(l.Weight), inside, all)
+				standby += max(1, mulDiv(uint64(l.Configured), inside, all))
+				panics = panics || l.Serving&ServeAll != 0
+			}
+		}
+		whole.standby = max(whole.standby, standby)
+	}
+	return whole, panics
+}

@@ -1,0 +1,263 @@
+package locality
+
+import (
+	"cmp"
+	"math"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+)
+
+// mixer merges several resolutions for one client into one, each scaled by its portion.
+//
+// Each version keeps localities of its own, so that a consumer that divides traffic by locality
+// follows the split. An endpoint that occurs twice is listed once, with the sum of its shares.
+type mixer struct {
+	res      Resolution
+	groups   []*group
+	backends []catalog.Backend // of all resolutions
+	members  map[endpointKey]*member
+}
+
+// portion is a part of all traffic in parts per million. standby takes the place of share for the
+// localities that get no traffic now, and sets their weights within their priority.
+type portion struct{ share, standby uint64 }
+
+// origin is the backend that a resolution is for.
+type origin struct {
+	target  traffic.Target
+	version *traffic.Target // nil for the parent itself
+}
+
+// group is one locality of the result.
+type group struct {
+	Locality
+	target  traffic.Target
+	level   int
+	panic   bool
+	members []*member
+	portion // the sum over its members
+}
+
+// member is one endpoint of the result. Its portion is in millionths of millionths.
+type member struct {
+	Endpoint
+	portion
+	group *group
+}
+
+type endpointKey struct {
+	cluster string
+	address netip.Addr
+	port    uint16
+	// occurrence tells apart the endpoints of one resolution that have the same address and port.
+	occurrence int
+}
+
+func newMixer(in Input) *mixer {
+	p := newPlan(in)
+	return &mixer{
+		res:     Resolution{Service: p.in.Service.Name, Client: p.client, Policy: p.name, in: p.in},
+		members: map[endpointKey]*member{},
+	}
+}
+
+// addExclusions adds what a resolution omitted and ignored. version names its backend.
+func (m *mixer) addExclusions(res *Resolution, version string) {
+	for _, o := range res.Omitted {
+		m.res.Omitted = appendNew(m.res.Omitted, o)
+	}
+	for _, o := range res.Ignored {
+		o.Version = version
+		m.res.Ignored = appendNew(m.res.Ignored, o)
+	}
+}
+
+func appendNew[T comparable](list []T, v T) []T {
+	if slices.Contains(list, v) {
+		return list
+	}
+	return append(list, v)
+}
+
+// add adds the endpoints of a resolution, except those for which skip is true. skip may be nil.
+func (m *mixer) add(res *Resolution, from origin, part portion, skip func(*Endpoint) bool) {
+	m.backends = append(m.backends, res.in.Service.Backends...)
+	m.res.Drill = cmp.Or(m.res.Drill, res.Drill)
+	seen := map[endpointKey]int{}
+	for i := range res.Priorities {
+		for j := range res.Priorities[i].Localities {
+			l := &res.Priorities[i].Localities[j]
+			g, sum := m.group(l, from), sumWeights(l.Endpoints)
+			g.panic = g.panic || res.Priorities[i].Panic
+			for _, e := range l.Endpoints {
+				if skip != nil && skip(&e) {
+					continue
+				}
+				e.Version = from.version
+				next := &member{Endpoint: e, group: g}
+				if e.Weight > 0 {
+					next.share = mulDiv(part.share*uint64(l.Weight), uint64(e.Weight), sum)
+					next.standby = max(1, mulDiv(part.standby*uint64(l.Configured), uint64(e.Weight), sum))
+				}
+				key := endpointKey{cluster: e.Cluster, address: e.Address, port: e.Port}
+				seen[key]++
+				key.occurrence = seen[key]
+				m.insert(key, next)
+			}
+		}
+	}
+}
+
+func sumWeights(endpoints []Endpoint) (sum uint64) {
+	for i := range endpoints {
+		sum += uint64(endpoints[i].Weight)
+	}
+	return sum
+}
+
+// group returns the group for a locality of a backend.
+func (m *mixer) group(l *Locality, from origin) *group {
+	for _, g := range m.groups {
+		if g.Locality.Locality == l.Locality && g.OwnCluster == l.OwnCluster && g.target == from.target {
+			g.Serving |= l.Serving
+			return g
+		}
+	}
+	g := &group{Locality: *l, target: from.target}
+	g.Version = from.version
+	m.groups = append(m.groups, g)
+	return g
+}
+
+// insert adds an endpoint. If it is there already, the first occurrence gets both portions, unless
+// only the new one serves.
+func (m *mixer) insert(key endpointKey, next *member) {
+	if old := m.members[key]; old != nil {
+		sum := portion{old.share + next.share, old.standby + next.standby}
+		if old.share > 0 || next.share == 0 && (old.standby > 0 || next.standby == 0) {
+			old.portion = sum
+			return
+		}
+		old.group, next.portion = nil, sum
+	}
+	m.members[key] = next
+	next.group.members = append(next.group.members, next)
+}
+
+// finish returns the merged resolution.
+func (m *mixer) finish() Resolution {
+	for _, g := range m.groups {
+		g.collect()
+	}
+	groups := slices.DeleteFunc(m.groups, func(g *group) bool { return len(g.Endpoints) == 0 })
+	order := m.rank(groups)
+	split(Unit, len(groups), func(i int) uint64 { return groups[i].share }, func(i int, part uint64) { groups[i].Weight = uint32(part) })
+	var levels []shares
+	for len(groups) > 0 {
+		n := 1
+		for n < len(groups) && groups[n].level == groups[0].level {
+			n++
+		}
+		levels = append(levels, m.addPriority(groups[:n], order))
+		groups = groups[n:]
+	}
+	if len(levels) > 0 {
+		m.res.Priorities[0].Load = 100 // if no endpoint can serve
+	}
+	split(100, len(levels), func(i int) uint64 { return levels[i].sum() }, func(i int, load uint64) {
+		p := &m.res.Priorities[i]
+		p.Load = uint32(load)
+		if all := levels[i].sum(); all > 0 {
+			p.DegradedLoad = uint32((load*levels[i].degraded + all/2) / all)
+		}
+	})
+	return m.res
+}
+
+// collect sets the endpoints of a group, their weights and their counts.
+func (g *group) collect() {
+	g.members = slices.DeleteFunc(g.members, func(e *member) bool { return e.group == nil })
+	for _, e := range g.members {
+		g.share, g.standby = g.share+e.share, g.standby+e.standby
+	}
+	g.Weight, g.Total, g.Healthy, g.Degraded, g.Drilled = 0, 0, 0, 0, 0
+	g.Endpoints = make([]Endpoint, len(g.members))
+	for i, e := range g.members {
+		part, whole := e.share, g.share
+		if whole == 0 {
+			part, whole = e.standby, g.standby
+		}
+		if e.Weight = 0; part > 0 {
+			e.Weight = uint32(max(1, mulDiv(math.MaxInt32, part, whole)))
+		}
+		g.Endpoints[i] = e.Endpoint
+		if e.Drilled {
+			g.Drilled++
+		}
+		if e.Drilled && g.Serving&ServeUndrilled != 0 {
+			continue
+		}
+		g.Total++
+		switch e.Health {
+		case catalog.Healthy:
+			g.Healthy++
+		case catalog.Degraded:
+			g.Degraded++
+		}
+	}
+}
+
+// rank sorts the groups in the order that a service with all of their endpoints would have, and
+// returns the plan of that service.
+func (m *mixer) rank(groups []*group) *plan {
+	in := m.res.in
+	in.Service = withBackends(in.Service, m.backends)
+	p := newPlan(in)
+	p.gather()
+	for i := range p.regions {
+		r := &p.regions[i]
+		r.out = !slices.ContainsFunc(groups, func(g *group) bool { return g.Region == r.name })
+	}
+	p.rank()
+	position := func(g *group) int { return find(p.places, g.Region, g.Zone, g.OwnCluster) }
+	for _, g := range groups {
+		g.level = p.places[position(g)].level
+	}
+	slices.SortStableFunc(groups, func(a, b *group) int {
+		return cmp.Or(cmp.Compare(position(a), position(b)), strings.Compare(a.target.Cluster, b.target.Cluster))
+	})
+	return &p
+}
+
+// addPriority appends a priority with the groups of one level, and returns their shares.
+func (m *mixer) addPriority(groups []*group, order *plan) (sum shares) {
+	p := Priority{Weighted: order.hasWeights(groups[0].Region)}
+	split(Unit, len(groups), func(i int) uint64 { return max(1, groups[i].standby) }, func(i int, part uint64) { groups[i].Configured = uint32(max(1, part)) })
+	var healthy, total uint64
+	for _, g := range groups {
+		healthy, total = healthy+uint64(g.Healthy), total+uint64(g.Total)
+		p.Panic = p.Panic || g.panic
+		p.Localities = append(p.Localities, g.Locality)
+		if g.Weight == 0 {
+			continue
+		}
+		var degraded uint64
+		for _, e := range g.members {
+			if e.Health == catalog.Degraded && !g.panic {
+				degraded += e.share
+			}
+		}
+		degraded = mulDiv(uint64(g.Weight), degraded, g.share)
+		sum.degraded, sum.healthy = sum.degraded+degraded, sum.healthy+uint64(g.Weight)-degraded
+		m.res.Stale = m.res.Stale || g.Stale
+		m.res.Panic = m.res.Panic || g.panic
+		m.res.Degraded = m.res.Degraded || degraded > 0
+	}
+	p.Health = uint32(availability(order.overprovisioning(), healthy, total, 1))
+	m.res.Priorities = append(m.res.Priorities, p)
+	return sum
+}

@@ -1,0 +1,279 @@
+package locality
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+)
+
+// resolveVersions resolves a service that may have a split, or the backends of a rule.
+func resolveVersions(in Input) Resolution {
+	p := newPlan(in)
+	s := splitter{in: p.in, port: in.Port}
+	if len(in.Backends) > 0 {
+		return s.federationWide(&traffic.Split{Backends: in.Backends})
+	}
+	unsplit := ""
+	if in.Port == 0 {
+		s.port, unsplit = addressPort(in.Service, p.client.Region)
+	}
+	splits := SplitsOf(in.Service, s.port, p.client.Region)
+	var res Resolution
+	switch {
+	case len(splits) == 0:
+		res = resolveSet(in, setOptions{})
+		res.Unsplit = unsplit
+		return res
+	case splits[0].Cluster == "":
+		res = s.federationWide(splits[0])
+	default:
+		res = s.byCluster(splits)
+	}
+	if res.ready() {
+		return res
+	}
+	own := resolveSet(in, setOptions{})
+	if own.Empty() || !own.ready() && !res.Empty() {
+		return res
+	}
+	for _, v := range res.Versions {
+		v.Achieved, v.Share = 0, 0
+		own.Versions = append(own.Versions, v)
+	}
+	own.Unsplit = "no backend of the split has a ready endpoint"
+	return own
+}
+
+// SplitsOf returns the splits of a TCP port for the clients in a region: either one for the whole
+// federation, or one for each exporting cluster that has a split.
+func SplitsOf(s *catalog.Service, port uint16, clientRegion string) (splits []*traffic.Split) {
+	if split := s.Traffic.SplitFor(port, "", clientRegion); split != nil {
+		return append(splits, split)
+	}
+	for _, b := range s.Backends {
+		if b.Set == nil {
+			continue
+		}
+		if split := s.Traffic.SplitFor(port, b.Set.Cluster, clientRegion); split != nil {
+			splits = append(splits, split)
+		}
+	}
+	return splits
+}
+
+// splitter resolves the backends of the splits of one port.
+type splitter struct {
+	in   Input  // its Service and Conditions are not nil
+	port uint16 // whose splits apply; set also if in.Port is 0
+}
+
+// backend is one backend of a split while it is resolved.
+type backend struct {
+	Version
+	target traffic.Target
+	weight uint64
+	in     Input // for its endpoints, under the name and the policies of the parent
+	res    Resolution
+}
+
+// withBackends returns a service with the name and the policies of parent, and other endpoints.
+func withBackends(parent *catalog.Service, backends []catalog.Backend) *catalog.Service {
+	s := *parent
+	s.Backends, s.Versions = backends, nil
+	return &s
+}
+
+// backends returns the usable backends of a split, with their configured shares.
+func (s *splitter) backends(of *traffic.Split) []*backend {
+	var list []*backend
+	for _, b := range of.Backends {
+		if b.Problem != "" {
+			continue
+		}
+		next := &backend{target: b.Target(), weight: uint64(b.Weight), in: s.in}
+		next.Service, next.Cluster = catalog.ServiceName(b.Service), b.Cluster
+		if len(of.Backends) == 1 {
+			next.weight = 1
+		}
+		port := cmp.Or(b.Port, s.port)
+		next.in.Service = withBackends(s.in.Service, nil)
+		if version := s.in.Service.Versions[next.target]; version != nil {
+			next.in.Service.Ports = version.Ports
+			next.in.Service.Backends = exposing(version, port)
+		}
+		if s.in.Port != 0 {
+			next.in.Port = port
+		}
+		list = append(list, next)
+	}
+	split(Unit, len(list), func(i int) uint64 { return list[i].weight }, func(i int, part uint64) { list[i].Configured = uint32(part) })
+	return list
+}
+
+// exposing returns the clusters of a service that expose a TCP port, or all for port 0.
+func exposing(s *catalog.Service, port uint16) (backends []catalog.Backend) {
+	for _, b := range s.Backends {
+		if b.Set == nil {
+			continue
+		}
+		if _, ok := b.Set.Exposes(s.TCPPort(port)); ok || port == 0 {
+			backends = append(backends, b)
+		}
+	}
+	return backends
+}
+
+// federationWide resolves a split that divides all traffic.
+func (s *splitter) federationWide(of *traffic.Split) Resolution {
+	backends := s.backends(of)
+	m := newMixer(s.in)
+	s.divide(m, of, backends, setOptions{}, portion{Unit, Unit})
+	for _, b := range backends {
+		if b.Achieved > 0 {
+			m.addExclusions(&b.res, s.versionName(b))
+		}
+	}
+	if len(m.groups) == 0 { // the exclusions explain why there is no endpoint
+		for _, b := range backends {
+			m.addExclusions(&b.res, s.versionName(b))
+		}
+	}
+	return m.finish()
+}
+
+// versionName returns the name of a backend, or "" if it is the parent itself.
+func (s *splitter) versionName(b *backend) string {
+	if b.Service == s.in.Service.Name {
+		return ""
+	}
+	return b.Service.String()
+}
+
+// divide resolves the backends of a split, and adds them to m with their parts of the whole.
+func (s *splitter) divide(m *mixer, of *traffic.Split, backends []*backend, options setOptions, whole portion) {
+	for _, b := range backends {
+		if b.weight > 0 {
+			options.rampSuffix = rampSuffix(s.in.Service.Name, b.target)
+			b.res = resolveSet(b.in, options)
+		}
+	}
+	stable := s.stable(of, backends)
+	achieve(backends, stable)
+	add := func(b *backend) {
+		if b.Achieved == 0 || whole == (portion{}) {
+			return
+		}
+		var version *traffic.Target
+		if s.versionName(b) != "" {
+			version = &b.target
+		}
+		part := uint64(b.Achieved)
+		m.add(&b.res, origin{b.target, version}, portion{whole.share * part / Unit, max(1, whole.standby*part/Unit)}, nil)
+	}
+	if stable != nil {
+		add(stable) // first, so that it keeps the endpoints that it shares with other backends
+	}
+	for _, b := range backends {
+		if b != stable {
+			add(b)
+		}
+		b.Share = uint32(whole.share * uint64(b.Achieved) / Unit)
+		m.res.Versions = append(m.res.Versions, b.Version)
+	}
+}
+
+// stable returns the backend that keeps its share when an exclusion would leave it no endpoint. It
+// is the first backend of a rollout, or else the parent itself, or else the heaviest backend. The
+// result is nil if no backend has weight.
+func (s *splitter) stable(of *traffic.Split, backends []*backend) *backend {
+	for _, b := range backends {
+		if b.weight > 0 && (of.ClientRegion != "" || s.versionName(b) == "") {
+			return b
+		}
+	}
+	return heaviest(backends, func(*backend) bool { return true })
+}
+
+// heaviest returns the first backend with the highest weight among those that have weight and
+// satisfy ok, or nil.
+func heaviest(backends []*backend, ok func(*backend) bool) (best *backend) {
+	for _, b := range backends {
+		if b.weight > 0 && (best == nil || b.weight > best.weight) && ok(b) {
+			best = b
+		}
+	}
+	return best
+}
+
+// achieve sets the achieved shares of the resolved backends of one split.
+//
+// A backend without ready endpoints gives its share to the others. So does a backend that exists
+// only where an evacuation, a drill or another exclusion sends no traffic, unless it is the stable
+// one: an exclusion must not raise the share of a canary. If no backend is ready, those that serve
+// in panic mode keep their shares.
+func achieve(backends []*backend, stable *backend) {
+	anyReady := slices.ContainsFunc(backends, func(b *backend) bool { return b.res.ready() })
+	kept := make([]uint64, len(backends))
+	var given uint64 // to the stable backend
+	for i, b := range backends {
+		switch {
+		case b.weight == 0:
+		case !b.res.ready():
+			b.Reason = "it has no ready endpoint"
+			if !anyReady && !b.res.Empty() {
+				kept[i] = b.weight * Unit
+			}
+		case b != stable && stable.res.ready():
+			lost, cause := b.res.excluded(&stable.res)
+			kept[i], given = b.weight*(Unit-lost), given+b.weight*lost
+			if lost > 0 {
+				b.Reason = "its only ready endpoints are in an excluded locality (" + cause + ")"
+			}
+		default:
+			kept[i] = b.weight * Unit
+		}
+	}
+	if given > 0 {
+		kept[slices.Index(backends, stable)] += given
+	}
+	split(Unit, len(backends), func(i int) uint64 { return kept[i] }, func(i int, part uint64) { backends[i].Achieved = uint32(part) })
+}
+
+// ready reports whether some traffic goes to a healthy or degraded endpoint in a region that is not out.
+func (r *Resolution) ready() bool {
+	for i := range r.Priorities {
+		for j := range r.Priorities[i].Localities {
+			l := &r.Priorities[i].Localities[j]
+			if l.Weight > 0 && r.in.Conditions.Reach[l.Region] != catalog.Out && slices.ContainsFunc(l.Endpoints, func(e Endpoint) bool {
+				return e.Weight > 0 && isAvailable(e.Health)
+			}) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isAvailable(h catalog.Health) bool { return h == catalog.Healthy || h == catalog.Degraded }
+
+// excluded returns the part of a version's traffic that exclusions would take if they had not been
+// ignored for leaving it no endpoint. Exclusions that the stable version ignores too do not count.
+func (r *Resolution) excluded(stable *Resolution) (lost uint64, cause string) {
+	for _, o := range r.Ignored {
+		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, func(other Omission) bool {
+			return other.Cause == o.Cause && other.Locality == o.Locality
+		}) {
+			continue
+		}
+		part := uint64(Unit)
+		if o.Cause == Drilled {
+			part = uint64(min(actingDrill(r.in.Conditions.Drills, r.Service).Share, Unit))
+		}
+		if part > lost {
+			lost, cause = part, o.String()+": "+o.Cause.String()
+		}
+	}
+	return lost, cause
+}
