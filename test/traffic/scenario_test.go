@@ -130,7 +130,7 @@ func (s *scenario) exportWithCheck(region, name string, servers ...*echoServer) 
 	s.apply(region, serviceYAML(name, healthCheck, servers...))
 }
 
-const healthCheck = "check: {http: {path: " + healthPath + "}, interval: 200ms, timeout: 5s, healthyThreshold: 1, unhealthyThreshold: 1}"
+const healthCheck = "check: {http: {path: " + healthPath + "}, interval: 200ms, timeout: 2s, healthyThreshold: 1, unhealthyThreshold: 1}"
 
 // serviceYAML returns a StaticService that can be joined with other documents. more is another
 // field of its spec, or empty.
