@@ -9,7 +9,7 @@ import (
 )
 
 // choose excludes the regions and localities that must not serve, and decides which drill applies.
-// The order is that of the [Cause] values, and matters for safety: if the exclusions together would
+// The order matters for safety: if the exclusions together would
 // leave nothing, the later ones are ignored.
 func (p *plan) choose() {
 	p.excludeForbidden()
@@ -17,6 +17,7 @@ func (p *plan) choose() {
 	p.dropOthersIfIsolated()
 	p.evacuate()
 	p.dropZeroWeights()
+	p.excludeFailing()
 	p.admitDrill()
 }
 

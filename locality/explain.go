@@ -16,6 +16,7 @@ type StepKind string
 // The kinds of step, in the order in which [Explain] gives them.
 const (
 	StepContext  StepKind = "context"  // what the decision was based on
+	StepVersion  StepKind = "version"  // a backend of a split and its share
 	StepIgnored  StepKind = "ignored"  // an exclusion that was ignored
 	StepPriority StepKind = "priority" // a priority and its load
 	StepLocality StepKind = "locality" // a locality in it
@@ -40,6 +41,7 @@ const maxNamed = 10
 func Explain(res Resolution) []Step {
 	e := explainer{res: res}
 	e.context()
+	e.trafficRules()
 	for _, o := range res.Ignored {
 		e.say(StepIgnored, o.String(), "%s", e.ignored(o))
 	}
@@ -62,6 +64,7 @@ func Remarks(res Resolution) []string {
 		e.say(StepContext, "", "policy %s%s%s", res.Policy, e.policyOrigin(), terms)
 	}
 	e.pinAndIsolation()
+	e.trafficRules()
 	for _, o := range res.Ignored {
 		e.say(StepIgnored, o.String(), "%s", e.ignored(o))
 	}
@@ -217,7 +220,7 @@ func (e *explainer) priority(i int) {
 }
 
 func (e *explainer) locality(p *Priority, l *Locality) {
-	text := fmt.Sprintf("%s gets %s", l, shareOfTraffic(l.Weight))
+	text := fmt.Sprintf("%s%s gets %s", l, l.qualifier(), shareOfTraffic(l.Weight))
 	if p.Weighted {
 		text += ": weights from policy " + e.res.Policy
 	} else {
@@ -253,6 +256,9 @@ func (e *explainer) drillEffect(l *Locality) string {
 }
 
 func (e *explainer) reason(l *Locality) string {
+	if l.OwnCluster {
+		return "the traffic policy prefers the client's own cluster"
+	}
 	switch l.Why {
 	case SameZone:
 		return "the client's own zone"
@@ -306,6 +312,10 @@ func (e *explainer) endpoints(l *Locality) {
 
 func (e *explainer) ignored(o Omission) string {
 	const otherwise = "otherwise no usable endpoint would be left"
+	if version := o.Version; version != "" {
+		o.Version = ""
+		return "for " + version + ": " + e.ignored(o)
+	}
 	switch o.Cause {
 	case RegionOut:
 		return fmt.Sprintf("%s is %s; it is used anyway, because no other region has endpoints", o, e.cause(o))
@@ -341,6 +351,8 @@ func (e *explainer) cause(o Omission) string {
 		return fmt.Sprintf("weight 0 from policy %s", e.res.Policy)
 	case Drilled:
 		return fmt.Sprintf("drill %s takes it away", o.Drill)
+	case Failing:
+		return "too many requests fail there"
 	}
 	return o.Cause.String()
 }

@@ -258,9 +258,9 @@ func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 // Cause is why a locality is left out.
 type Cause uint8
 
-// The causes, in the order in which they are applied. The first two always apply. The others are
-// ignored, the last first, if they would leave no endpoint. Evacuations and drills are also ignored
-// if they would break a safety rule ([Safety]).
+// The causes, in the order in which they are applied, except that Failing comes before Drilled. The
+// first two always apply. The others are ignored, the last first, if they would leave no endpoint.
+// Evacuations, breakers and drills are also ignored if they would break a safety rule ([Safety]).
 const (
 	NotPinned  Cause = iota // the name asked for pins another region
 	NotAllowed              // the policy's failoverRegions do not list it
@@ -269,9 +269,10 @@ const (
 	Evacuated               // an operator took the region out
 	ZeroWeight              // the policy gives it weight 0
 	Drilled                 // a drill takes it away, for practice
+	Failing                 // its breaker is open, because too many requests fail there
 )
 
-var causeNames = [...]string{"not-pinned", "not-in-failover-regions", "out", "isolated", "evacuated", "zero-weight", "drilled"}
+var causeNames = [...]string{"not-pinned", "not-in-failover-regions", "out", "isolated", "evacuated", "zero-weight", "drilled", "failing"}
 
 // String returns the name of the cause.
 func (c Cause) String() string { return nameOf(causeNames[:], int(c)) }

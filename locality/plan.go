@@ -24,6 +24,8 @@ type plan struct {
 	preferred string
 	// rampSuffix is appended to a zone to find its ramp factor; see [rampSuffix].
 	rampSuffix string
+	// failing are the localities that a breaker excludes.
+	failing []catalog.Locality
 }
 
 // setOptions adapt the resolution of a set of endpoints to its role in a split.
@@ -34,10 +36,12 @@ type setOptions struct {
 	outer *Resolution
 	// noPanic turns panic mode off.
 	noPanic bool
+	// failing is set by [resolveSet].
+	failing []catalog.Locality
 }
 
 func (p *plan) apply(o setOptions) {
-	p.rampSuffix = o.rampSuffix
+	p.rampSuffix, p.failing = o.rampSuffix, o.failing
 	if o.noPanic {
 		p.policy.PanicThresholdPercent = new(uint32(0))
 	}

@@ -143,13 +143,14 @@ func (c *rampState) next(now time.Time, over time.Duration) time.Time {
 }
 
 // Availability returns the healthy fraction of each locality of the service, in parts per million,
-// as input for a [Ramp]. An excluded locality has 0. Drills are not considered: they have their own
+// as input for a [Ramp]. An excluded locality has 0, and so has one whose breaker is open or
+// half-open for the replica's own region. Drills are not considered: they have their own
 // ramp, and an aborted drill returns all traffic at once. The result depends only on in.Service and
 // in.Conditions.
 func Availability(in Input) map[catalog.Locality]uint32 {
 	in = Input{Service: in.Service, Conditions: in.Conditions}
 	p := newPlan(in)
-	p.drill = nil
+	p.drill, p.failing = nil, failingAt(breakersOf(in), Unit, false)
 	p.gather()
 	p.choose()
 	out := make(map[catalog.Locality]uint32, len(p.places))

@@ -12,8 +12,9 @@ func Resolve(in Input) Resolution {
 	return resolveSet(in, setOptions{})
 }
 
-// resolveSet resolves the endpoints in in.Service.Backends, without regard to splits.
-func resolveSet(in Input, options setOptions) Resolution {
+// resolveOnce resolves the endpoints in in.Service.Backends. It applies no split, and only those
+// breakers that the options list.
+func resolveOnce(in Input, options setOptions) Resolution {
 	p := newPlan(in)
 	p.apply(options)
 	p.gather()

@@ -268,8 +268,12 @@ func (r *Resolution) excluded(stable *Resolution) (lost uint64, cause string) {
 			continue
 		}
 		part := uint64(Unit)
-		if o.Cause == Drilled {
+		switch o.Cause {
+		case Drilled:
 			part = uint64(min(actingDrill(r.in.Conditions.Drills, r.Service).Share, Unit))
+		case Failing:
+			breakers := r.Breakers()
+			part = moved(&breakers[slices.IndexFunc(breakers, func(b catalog.Breaker) bool { return b.Locality == o.Locality })], r.in.Reporting)
 		}
 		if part > lost {
 			lost, cause = part, o.String()+": "+o.Cause.String()

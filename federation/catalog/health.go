@@ -137,7 +137,7 @@ func (o *overlay) lapse(now time.Time, d *dirty) {
 	}
 }
 
-// Advance sets the catalog's time, which expires unconfirmed health changes and evacuations.
+// Advance sets the catalog's time, which expires unconfirmed health changes, evacuations and breakers.
 // Call it a few times per second.
 func (c *Catalog) Advance(now time.Time) {
 	c.mu.Lock()
@@ -147,6 +147,7 @@ func (c *Catalog) Advance(now time.Time) {
 	for _, o := range c.overlays {
 		o.lapse(now, dirty)
 	}
+	c.breakers.expire(now, dirty.services)
 	for _, e := range c.cond.Evacuations {
 		if !now.Before(e.Until()) {
 			dirty.conditions = true

@@ -1,0 +1,120 @@
+package locality
+
+import (
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// Breakers returns the breakers of the client's region that are not closed. [Resolution.Ignored]
+// lists those that have no effect. The caller must not change the result.
+func (r Resolution) Breakers() []catalog.Breaker { return breakersOf(r.in) }
+
+func breakersOf(in Input) []catalog.Breaker {
+	if in.Service == nil || len(in.Service.Breakers) == 0 {
+		return nil
+	}
+	region := in.Client.Region
+	if region == "" && in.Conditions != nil {
+		region = in.Conditions.Region
+	}
+	if decision := in.Service.Breakers[region]; decision != nil {
+		return decision.Breakers
+	}
+	return nil
+}
+
+// moved returns the part of a locality's traffic that its breaker moves, in parts per million.
+func moved(b *catalog.Breaker, reporting bool) uint64 {
+	trial := uint64(min(b.TrialPercent, 100)) * (Unit / 100)
+	switch {
+	case b.State == catalog.BreakerProbing:
+		return trial
+	case b.State == catalog.BreakerHalfOpen && reporting:
+		return Unit - trial
+	}
+	return Unit
+}
+
+// failingAt returns the localities whose breakers move at least a given part of their traffic.
+func failingAt(breakers []catalog.Breaker, part uint64, reporting bool) (failing []catalog.Locality) {
+	for i := range breakers {
+		if moved(&breakers[i], reporting) >= part {
+			failing = append(failing, breakers[i].Locality)
+		}
+	}
+	return failing
+}
+
+// resolveSet resolves the endpoints in in.Service.Backends under the breakers of the client's
+// region. It applies no split.
+//
+// A breaker that moves only part of a locality's traffic works like a partial drill: the service
+// is resolved with and without the locality, and the results are mixed. With several breakers
+// there is one resolution for each distinct part.
+func resolveSet(in Input, options setOptions) Resolution {
+	breakers := breakersOf(in)
+	if len(breakers) == 0 {
+		return resolveOnce(in, options)
+	}
+	if outer := options.outer; outer != nil {
+		breakers = slices.DeleteFunc(slices.Clone(breakers), func(b catalog.Breaker) bool {
+			return slices.ContainsFunc(outer.Ignored, func(o Omission) bool { return o.Cause == Failing && o.Locality == b.Locality })
+		})
+	}
+	parts := []uint64{Unit}
+	for i := range breakers {
+		parts = appendNew(parts, moved(&breakers[i], in.Reporting))
+	}
+	slices.Sort(parts)
+	m, below := newMixer(in), uint64(0)
+	for _, part := range parts {
+		options.failing = failingAt(breakers, part, in.Reporting)
+		res := resolveOnce(in, options)
+		if len(parts) == 1 {
+			return res
+		}
+		m.add(&res, origin{}, portion{part - below, part - below}, nil)
+		m.addExclusions(&res, "")
+		m.res.Omitted, below = res.Omitted, part // the last one omits only what all of them omit
+	}
+	return m.finish()
+}
+
+// excludeFailing excludes the localities whose breakers are open. It ignores a breaker that would
+// leave no available endpoint, or break a safety rule.
+func (p *plan) excludeFailing() {
+	for _, scope := range p.failing {
+		covers := func(at *place) bool {
+			return p.isIn(at) && at.Region == scope.Region && (scope.Zone == "" || at.Zone == scope.Zone)
+		}
+		touched, left := false, false
+		for i := range p.places {
+			at := &p.places[i]
+			touched = touched || covers(at)
+			left = left || !covers(at) && p.isIn(at) && at.available() > 0
+		}
+		if !touched {
+			continue
+		}
+		o := Omission{Locality: scope, Cause: Failing}
+		if left {
+			o.Rule = p.broken(func(at *place) endpointCounts {
+				if covers(at) {
+					return endpointCounts{}
+				}
+				return at.endpointCounts
+			})
+		}
+		if !left || o.Rule != "" {
+			p.ignored = append(p.ignored, o)
+			continue
+		}
+		for i := range p.places {
+			if at := &p.places[i]; covers(at) {
+				at.level = dropped
+			}
+		}
+		p.omitted = append(p.omitted, o)
+	}
+}
