@@ -36,6 +36,7 @@ type Catalog struct {
 	published, services map[ServiceName]*Service
 
 	traffic  trafficIndex
+	breakers breakerIndex
 	objects  objects
 	refusals refusals
 	rules    *ExportRules
@@ -85,6 +86,7 @@ func New(region, authority string) *Catalog {
 		published: map[ServiceName]*Service{},
 		services:  map[ServiceName]*Service{},
 		traffic:   newTrafficIndex(),
+		breakers:  breakerIndex{},
 		refusals:  newRefusals(),
 		rules:     NewExportRules(nil),
 		written:   map[string]ExportRule{},

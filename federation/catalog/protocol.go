@@ -14,6 +14,7 @@ func (k ObjectKind) Protocol() int {
 		"trafficpolicy", "clustertrafficpolicy",
 		"accesspolicy", "clusteraccesspolicy",
 		"clustermtls",
+		KindBreaker,
 		"rollout":
 		return TrafficProtocol
 	}

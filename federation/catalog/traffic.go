@@ -20,9 +20,15 @@ func (c *Catalog) serve(d *dirty, before *Conditions) {
 		for k := range c.traffic.decoded {
 			d.objects[k] = struct{}{}
 		}
+		for _, decisions := range c.breakers {
+			for k := range decisions {
+				d.objects[k] = struct{}{}
+			}
+		}
 	}
 	for k := range d.objects {
 		c.traffic.update(k, c.objects.find(k), d.services)
+		c.breakers.update(k, c.objects.find(k), c.now, d.services)
 	}
 	if d.ownership || d.rules {
 		for name := range c.traffic.bySubject {
@@ -115,6 +121,7 @@ func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
 	if old := c.services[name]; old != nil && old.Traffic.Equal(config) {
 		routed.Traffic = old.Traffic // so that readers can compare pointers
 	}
+	routed.Breakers = c.breakers.inEffect(&routed)
 	for _, t := range config.Targets() {
 		routed.Versions[t] = versions[t]
 	}

@@ -60,6 +60,8 @@ type Service struct {
 	// Versions holds the endpoints of every usable backend and mirror in Traffic, including those
 	// of weight zero and the service itself. A version has no Traffic and no Versions of its own.
 	Versions map[traffic.Target]*Service
+	// Breakers holds the unexpired decisions of failover on errors, by client region.
+	Breakers map[string]*BreakerDecision
 }
 
 // Backend is one cluster's part of a service.
