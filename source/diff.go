@@ -92,7 +92,7 @@ func equal(a, b *catalog.EndpointSet) bool { return Compare(a, b) == Same }
 // Raft does not preserve their location. Empty and nil are equal.
 func equalBut(a, b *catalog.EndpointSet) bool {
 	return a.SetKey == b.SetKey && a.Source == b.Source && a.Headless == b.Headless && a.AffinitySeconds == b.AffinitySeconds &&
-		a.Properties.Equal(b.Properties) && slices.Equal(a.Identities, b.Identities) &&
+		a.Properties.Equal(b.Properties) && slices.Equal(a.Identities, b.Identities) && a.Unexported == b.Unexported &&
 		a.CreatedAt.Equal(b.CreatedAt) && slices.Equal(a.Ports, b.Ports) && reflect.DeepEqual(a.Check, b.Check)
 }
 

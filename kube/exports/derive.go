@@ -82,6 +82,7 @@ func derive(in serviceObjects) (*catalog.EndpointSet, Verdict) {
 	var left omissions
 	set.Properties = propertiesOf(in.export, in.service, &left)
 	set.Identities = identitiesOf(in.export, &left)
+	checkRoutesAnnotation(in.export, &left)
 	for i := range set.Ports {
 		if len(set.Ports[i].AppProtocol) > maxProtocol {
 			set.Ports[i].AppProtocol = ""

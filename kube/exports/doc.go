@@ -7,6 +7,9 @@
 // into an endpoint set and a [Verdict]. It handles address families, named ports, readiness,
 // termination, headless Services and overlapping slices.
 //
+// A Service without a ServiceExport is published too while a route names it as a backend. Its
+// set is marked as unexported. See [Source.SetBackends].
+//
 // # From events to updates
 //
 // The informers' handlers only mark services as dirty. One goroutine, [Source.Run], derives the

@@ -53,6 +53,9 @@ type Options struct {
 	// Published is used in place of the ServiceExports while those cannot be read. It may be
 	// nil.
 	Published Published
+	// AwaitBackends delays the first update until [Source.SetBackends] is called, so that a
+	// restart does not withdraw the backends of routes.
+	AwaitBackends bool
 	Log       *slog.Logger
 	Metrics   prometheus.Registerer
 }
@@ -73,6 +76,7 @@ type Source struct {
 	dirty    *dirty
 	verdicts *verdicts
 	metrics  *metrics
+	backends backendSet
 	// needed are the handlers of Services and EndpointSlices, others the rest.
 	needed, others []cache.DoneChecker
 	published      func(catalog.ServiceName) *catalog.EndpointSet
@@ -107,6 +111,9 @@ func New(o Options) (*Source, error) {
 	s.published = func(catalog.ServiceName) *catalog.EndpointSet { return nil }
 	if o.Published != nil {
 		s.published = o.Published.PublishedOf
+	}
+	if o.AwaitBackends {
+		s.backends.known = make(chan struct{})
 	}
 	var err error
 	if s.metrics, err = newMetrics(o.Metrics, s.verdicts); err != nil {
@@ -217,7 +224,7 @@ func (s *Source) Run(ctx context.Context, out func(source.Update)) error {
 // waitForSync waits until the required handlers have synced, and a limited time for the
 // optional ones. It returns false if ctx ends.
 func (s *Source) waitForSync(ctx context.Context) bool {
-	if !allSynced(ctx, s.needed) {
+	if !allSynced(ctx, s.needed) || !s.backends.await(ctx) {
 		return false
 	}
 	soon, cancel := context.WithTimeout(ctx, optionalSyncTimeout)

@@ -21,7 +21,7 @@ func (w *worker) export(name catalog.ServiceName) *mcs.ServiceExport {
 		export, _ := object.(*mcs.ServiceExport)
 		return export
 	}
-	if set := w.published(name); set != nil {
+	if set := w.published(name); set != nil && !set.Unexported {
 		return exportOf(set)
 	}
 	return nil

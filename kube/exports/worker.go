@@ -101,6 +101,7 @@ func (w *worker) updateTopology(services map[catalog.ServiceName]struct{}) {
 		e := object.(*mcs.ServiceExport)
 		services[catalog.ServiceName{Namespace: e.Namespace, Name: e.Name}] = struct{}{}
 	}
+	maps.Copy(services, w.backends.all())
 }
 
 // rederive derives one service. It adds a membership change to the batch, and a health change
@@ -132,12 +133,19 @@ func (w *worker) rederive(name catalog.ServiceName, flipped map[catalog.ServiceN
 // derive looks up the objects of a service and derives its set. An export that is being deleted
 // is ignored.
 func (w *worker) derive(name catalog.ServiceName) *catalog.EndpointSet {
-	key := name.String()
 	export := w.export(name)
 	if export == nil || export.DeletionTimestamp != nil {
 		w.verdicts.drop(name)
-		return nil
+		return w.deriveBackend(name)
 	}
+	set, verdict := derive(w.objectsOf(name, export))
+	w.verdicts.put(verdict)
+	return set
+}
+
+// objectsOf looks up the Service and the EndpointSlices of a service.
+func (w *worker) objectsOf(name catalog.ServiceName, export *mcs.ServiceExport) serviceObjects {
+	key := name.String()
 	in := serviceObjects{cluster: w.name, export: export, zone: w.topology.zone}
 	if object, ok, _ := w.objects.services.GetByKey(key); ok {
 		in.service = object.(*corev1.Service)
@@ -146,9 +154,7 @@ func (w *worker) derive(name catalog.ServiceName) *catalog.EndpointSet {
 	for _, object := range found {
 		in.slices = append(in.slices, object.(*discoveryv1.EndpointSlice))
 	}
-	set, verdict := derive(in)
-	w.verdicts.put(verdict)
-	return set
+	return in
 }
 
 // scheduleBatch starts the batch timer unless it is running, so that a stream of changes cannot delay

@@ -43,6 +43,7 @@ func SetFromPB(p *pb.EndpointSet) (*catalog.EndpointSet, error) {
 		AffinitySeconds: f.between("affinity_seconds", p.GetAffinitySeconds(), 0, catalog.MaxAffinitySeconds),
 		Properties:      f.properties("properties", p.GetProperties()),
 		Identities:      p.GetIdentities(),
+		Unexported:      p.GetUnexported(),
 	}
 	f.fail("identities", catalog.ValidateIdentities(s.Identities...))
 	if f.count("ports", len(p.GetPorts()), maxPorts) {

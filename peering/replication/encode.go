@@ -90,6 +90,7 @@ func SetToPB(s *catalog.EndpointSet) *pb.EndpointSet {
 		CreatedAt:       timeToPB(s.CreatedAt),
 		AffinitySeconds: s.AffinitySeconds,
 		Identities:      s.Identities,
+		Unexported:      s.Unexported,
 		Properties:      propertiesToPB(s.Properties),
 		Endpoints:       make([]*pb.Endpoint, len(s.Endpoints)),
 	}
