@@ -1,12 +1,19 @@
 package kube
 
 import (
+	"context"
 	"fmt"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 	mcs "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned"
 	mcsinformers "sigs.k8s.io/mcs-api/pkg/client/informers/externalversions"
 )
@@ -26,6 +33,8 @@ type Cluster struct {
 	FederatorInformers *FederatorInformers
 
 	monitor *apiMonitor
+	// listWatcher makes the requests of [Cluster.NewInformer].
+	listWatcher dynamic.Interface
 }
 
 // New makes the clients and informers of a cluster. It does not contact the API
@@ -69,9 +78,22 @@ func (c *Cluster) openInformers(core, custom *rest.Config) error {
 	if err != nil {
 		return err
 	}
+	if c.listWatcher, err = dynamic.NewForConfig(c.monitor.listWatch.wrap(custom)); err != nil {
+		return err
+	}
 	c.CoreInformers, c.MCSInformers = Informers(coreClient, mcsClient)
 	c.FederatorInformers = NewFederatorInformers(own)
 	return nil
+}
+
+// NewInformer returns an informer of unstructured objects, which the caller runs. [Cluster.State]
+// and [Cluster.Lacking] cover it like the shared informers.
+func (c *Cluster) NewInformer(resource schema.GroupVersionResource) cache.SharedIndexInformer {
+	client := c.listWatcher.Resource(resource)
+	list := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return client.List(ctx, o) }
+	i := informer(&unstructured.Unstructured{}, 0, list, client.Watch)
+	_ = i.SetTransform(strip) // fails only for an informer that runs
+	return i
 }
 
 // Run runs the requested informers until done is closed.

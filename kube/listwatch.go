@@ -119,9 +119,15 @@ func (p *retryingListWatch) relisted() bool {
 	return true
 }
 
-// optional reports whether a path belongs to one of federator's own kinds, whose CRDs are
-// optional.
-func optional(path string) bool { return strings.HasPrefix(path, "/apis/"+v1alpha1.Group+"/") }
+// optional reports whether a path belongs to a kind whose CRD is optional: one of federator's
+// own, or one of the Gateway API.
+func optional(path string) bool {
+	return strings.HasPrefix(path, "/apis/"+v1alpha1.Group+"/") || ofGatewayAPI(path)
+}
+
+func ofGatewayAPI(path string) bool {
+	return strings.HasPrefix(path, "/apis/gateway.networking.k8s.io/")
+}
 
 // lacking returns since when and why a resource cannot be read although the server responds.
 // The error is nil if it is readable.
@@ -319,7 +325,10 @@ func (t *retryingTransport) classify(a informerRequest, resp *http.Response, err
 	switch resp.StatusCode {
 	case http.StatusNotFound:
 		crds := "of the Multi-Cluster Services API (multicluster.x-k8s.io/v1beta1)"
-		if optional(a.path) {
+		switch {
+		case ofGatewayAPI(a.path):
+			crds = "of the Gateway API"
+		case optional(a.path):
 			crds = "of " + v1alpha1.GroupVersion().String()
 		}
 		return &fault{since: now, err: fmt.Errorf("kubernetes: %w %s; install the CRDs %s; no restart is needed", ErrNotInstalled, what, crds)}, true
@@ -328,7 +337,8 @@ func (t *retryingTransport) classify(a informerRequest, resp *http.Response, err
 	case http.StatusUnauthorized:
 		return &fault{since: now, err: fmt.Errorf("kubernetes: the API server does not accept the credentials of this replica (401 at %s %s)", verb, what)}, false
 	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable:
-		return &fault{since: now, err: fmt.Errorf("kubernetes: the API server answers %s to %s %s", resp.Status, verb, what), serverDown: true}, true
+		// Another product installs the Gateway API. A broken installation must not stop the exports.
+		return &fault{since: now, err: fmt.Errorf("kubernetes: the API server answers %s to %s %s", resp.Status, verb, what), serverDown: !ofGatewayAPI(a.path)}, true
 	}
 	return nil, false
 }

@@ -31,10 +31,12 @@ func (p *PutSets) needs() int {
 	need := MinProtocol
 	for i := range p.Upserts {
 		switch set := &p.Upserts[i]; {
+		case set.Unexported:
+			return TrafficProtocol
 		case len(set.Identities) > 0:
-			return IdentitiesProtocol
+			need = IdentitiesProtocol
 		case set.Check != nil && set.Check.Detail != (catalog.CheckDetail{}):
-			need = ChecksProtocol
+			need = max(need, ChecksProtocol)
 		case set.Properties != nil:
 			need = max(need, PropertiesProtocol)
 		case set.AffinitySeconds != 0:

@@ -56,8 +56,8 @@ type Options struct {
 	// AwaitBackends delays the first update until [Source.SetBackends] is called, so that a
 	// restart does not withdraw the backends of routes.
 	AwaitBackends bool
-	Log       *slog.Logger
-	Metrics   prometheus.Registerer
+	Log           *slog.Logger
+	Metrics       prometheus.Registerer
 }
 
 // Published looks up the services that a cluster has already published.

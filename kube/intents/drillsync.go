@@ -95,11 +95,11 @@ func (r *Registrar) start(ctx context.Context, s DrillStart) {
 	if ctx.Err() != nil || !r.cfg.Leading() {
 		return
 	}
-	if !r.starts.allows(namespace, now) {
+	if !r.starts.Allows(namespace, now) {
 		r.attempts.wait(s.UID, fmt.Sprintf("too many drills were started in namespace %s or in the cluster; a namespace can start one every %s, after a burst of %d", namespace, startEvery, startBurst))
 		return
 	}
-	r.starts.take(namespace, now)
+	r.starts.Take(namespace, now)
 	limited, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	err := r.cfg.Federation.StartDrill(limited, s.Drill)

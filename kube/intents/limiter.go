@@ -5,40 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
-
-	"golang.org/x/time/rate"
 )
-
-// namespaceLimiter limits the rate of changes for the cluster and for each namespace, so that one
-// namespace cannot use up the cluster's budget.
-type namespaceLimiter struct {
-	all   *rate.Limiter
-	every time.Duration // of one namespace, after a burst
-	burst int
-	of    map[string]*rate.Limiter
-}
-
-// newNamespaceLimiter takes the interval and burst for the cluster, and then those for each namespace.
-func newNamespaceLimiter(allEvery time.Duration, allBurst int, every time.Duration, burst int) *namespaceLimiter {
-	return &namespaceLimiter{all: rate.NewLimiter(rate.Every(allEvery), allBurst), every: every, burst: burst, of: map[string]*rate.Limiter{}}
-}
-
-// allows reports whether the users of a namespace may make a change now.
-func (a *namespaceLimiter) allows(namespace string, now time.Time) bool {
-	one := a.of[namespace]
-	return a.all.TokensAt(now) >= 1 && (one == nil || one.TokensAt(now) >= 1)
-}
-
-// take records a change in a namespace.
-func (a *namespaceLimiter) take(namespace string, now time.Time) {
-	if a.of[namespace] == nil {
-		maps.DeleteFunc(a.of, func(_ string, l *rate.Limiter) bool { return l.TokensAt(now) >= float64(a.burst) })
-		a.of[namespace] = rate.NewLimiter(rate.Every(a.every), a.burst)
-	}
-	a.all.AllowN(now, 1)
-	a.of[namespace].AllowN(now, 1)
-}
 
 // roundRobin orders objects round-robin by namespace, starting with a different namespace for each
 // turn. Only the first few are written in one pass, so a namespace with many objects must not

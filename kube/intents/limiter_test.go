@@ -14,39 +14,6 @@ import (
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
-func TestWhatTheUsersOfANamespaceUseUpOthersStillHave(t *testing.T) {
-	a := newNamespaceLimiter(time.Second, 1000, 10*time.Second, 5)
-	now := t0
-	take := func(namespace string) (n int) {
-		for a.allows(namespace, now) {
-			a.take(namespace, now)
-			n++
-		}
-		return n
-	}
-	if n := take("greedy"); n != 5 {
-		t.Errorf("expected a burst of 5, found %d", n)
-	}
-	if n := take("modest"); n != 5 {
-		t.Errorf("expected another namespace to have its own burst, found %d", n)
-	}
-	now = now.Add(30 * time.Second)
-	if n := take("greedy"); n != 3 {
-		t.Errorf("expected one in ten seconds, found %d in thirty", n)
-	}
-	for i := range 500 {
-		take(fmt.Sprintf("many-%d", i))
-	}
-	if n := take("last"); n != 0 {
-		t.Errorf("expected all together to be bounded, found %d more", n)
-	}
-	now = now.Add(time.Hour)
-	take("last")
-	if n := len(a.of); n != 1 {
-		t.Errorf("expected nothing to be remembered of namespaces that have all of theirs, found %d", n)
-	}
-}
-
 func TestEachNamespaceHasItsTurn(t *testing.T) {
 	var objects []*v1alpha1.ResolutionPolicy
 	for _, of := range []struct {

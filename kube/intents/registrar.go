@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/ratelimit"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
@@ -105,9 +106,9 @@ type Registrar struct {
 	policies *mutationCache[*v1alpha1.ResolutionPolicy]
 	drills   *mutationCache[*v1alpha1.Drill]
 	limit    *rate.Limiter
-	changes  *namespaceLimiter // used only by Run
-	starts   *namespaceLimiter // used only by Run
-	turn     int               // used only by Run; see roundRobin
+	changes  *ratelimit.Limiter // used only by Run
+	starts   *ratelimit.Limiter // used only by Run
+	turn     int                // used only by Run; see roundRobin
 	wake     chan struct{}
 	metrics  *registrarMetrics
 	stuck    map[catalog.PolicyOrigin]string // used only by Run
@@ -123,7 +124,7 @@ type Registrar struct {
 func New(cfg Config) (*Registrar, error) {
 	r := &Registrar{
 		cfg: cfg, limit: rate.NewLimiter(statusesPerSecond, statusBurst), wake: make(chan struct{}, 1),
-		changes: newNamespaceLimiter(changesEvery, MaxPolicies, changeEvery, changeBurst), starts: newNamespaceLimiter(startsEvery, startsBurst, startEvery, startBurst),
+		changes: ratelimit.New(changesEvery, MaxPolicies, changeEvery, changeBurst), starts: ratelimit.New(startsEvery, startsBurst, startEvery, startBurst),
 		stuck: map[catalog.PolicyOrigin]string{}, lacking: map[string]string{}, unwritten: map[string]string{},
 	}
 	r.policies = newMutationCache[*v1alpha1.ResolutionPolicy](cfg.Kube.FederatorInformers.ResolutionPolicies())
@@ -244,7 +245,7 @@ func (r *Registrar) put(ctx context.Context, put *PolicyPut, p *catalog.ClusterP
 	case !answered:
 		r.stuck[put.Origin] = "the region cannot accept writes; a majority of its voters must be running"
 		return false
-	case !r.changes.allows(namespace, time.Now()):
+	case !r.changes.Allows(namespace, time.Now()):
 		r.stuck[put.Origin] = fmt.Sprintf("the policies in namespace %s or in the cluster change too often; a namespace can make one change every %s, after a burst of %d", namespace, changeEvery, changeBurst)
 		return true
 	}
@@ -261,7 +262,7 @@ func (r *Registrar) put(ctx context.Context, put *PolicyPut, p *catalog.ClusterP
 		deadline, _ := limited.Deadline()
 		return time.Until(deadline) > recordTimeout/5
 	default:
-		r.changes.take(namespace, time.Now())
+		r.changes.Take(namespace, time.Now())
 		r.cfg.Logger.Info("submitted a ResolutionPolicy to the federation", "policy", put.Origin, "deleted", p == nil, "service", put.Policy.Service)
 	}
 	return true

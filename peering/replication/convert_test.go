@@ -79,7 +79,7 @@ func genSet() *rapid.Generator[*catalog.EndpointSet] {
 		s := &catalog.EndpointSet{SetKey: genKey().Draw(t, "key"), Source: "kube",
 			Headless: rapid.Bool().Draw(t, "headless"), CreatedAt: genTime().Draw(t, "created"),
 			Identities:      rapid.SampledFrom([][]string{nil, {"shop/checkout", "spiffe://acme.example/ns/shop/sa/v2"}}).Draw(t, "identities"),
-			AffinitySeconds: rapid.Uint32Range(0, catalog.MaxAffinitySeconds).Draw(t, "affinity")}
+			AffinitySeconds: rapid.Uint32Range(0, catalog.MaxAffinitySeconds).Draw(t, "affinity"), Unexported: rapid.Bool().Draw(t, "unexported")}
 		if rapid.Bool().Draw(t, "properties") {
 			s.Properties = &catalog.Properties{
 				Labels:      rapid.MapOfN(genLabel(), genLabel(), 1, 3).Draw(t, "labels"),

@@ -1,0 +1,21 @@
+package state
+
+import "testing"
+
+func TestAnUnexportedSetIsRefusedWhileAReplicaDoesNotKnowTheMark(t *testing.T) {
+	cmd := putSet("west-1", "kube", "checkout", "e1")
+	cmd.Upserts[0].Identities = []string{"shop/checkout"} // needs an older protocol, which must not decide
+	cmd.Upserts = append(cmd.Upserts, putSet("west-1", "kube", "canary", "e1").Upserts...)
+	cmd.Upserts[1].Unexported = true
+	r := founded(t)
+	only := replica("a", "west-1")
+	only.MaxProtocol = TrafficProtocol - 1
+	r.ok(&UpdateReplica{only})
+	r.refuse(cmd, ErrProtocol)
+	only.MaxProtocol = TrafficProtocol
+	r.ok(&UpdateReplica{only})
+	r.ok(cmd)
+	if !r.s.Set(cmd.Upserts[1].SetKey).Unexported {
+		t.Error("the mark was lost")
+	}
+}
