@@ -820,7 +820,10 @@ type EndpointSet struct {
 	Properties *Properties `protobuf:"bytes,10,opt,name=properties,proto3" json:"properties,omitempty"`
 	// The workloads that serve it, at most 16: SPIFFE IDs, or NAMESPACE/ACCOUNT. Unknown to
 	// builds before protocol 6 of the region's Raft.
-	Identities    []string `protobuf:"bytes,11,rep,name=identities,proto3" json:"identities,omitempty"`
+	Identities []string `protobuf:"bytes,11,rep,name=identities,proto3" json:"identities,omitempty"`
+	// The set is published only as a backend of its cluster's routes, and has no name for
+	// clients. Unknown to builds before protocol 9 of the region's Raft.
+	Unexported    bool `protobuf:"varint,12,opt,name=unexported,proto3" json:"unexported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -930,6 +933,13 @@ func (x *EndpointSet) GetIdentities() []string {
 		return x.Identities
 	}
 	return nil
+}
+
+func (x *EndpointSet) GetUnexported() bool {
+	if x != nil {
+		return x.Unexported
+	}
+	return false
 }
 
 // Properties are what an exporter says of how its service is to be used, for the
@@ -2059,7 +2069,7 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xdb\x03\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xfb\x03\n" +
 	"\vEndpointSet\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x123\n" +
 	"\aservice\x18\x02 \x01(\v2\x19.federator.v1.ServiceNameR\aservice\x12\x16\n" +
@@ -2077,7 +2087,10 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"properties\x12\x1e\n" +
 	"\n" +
 	"identities\x18\v \x03(\tR\n" +
-	"identities\"\x8c\x03\n" +
+	"identities\x12\x1e\n" +
+	"\n" +
+	"unexported\x18\f \x01(\bR\n" +
+	"unexported\"\x8c\x03\n" +
 	"\n" +
 	"Properties\x12<\n" +
 	"\x06labels\x18\x01 \x03(\v2$.federator.v1.Properties.LabelsEntryR\x06labels\x12K\n" +

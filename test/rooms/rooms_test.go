@@ -42,7 +42,7 @@ kube/attest:
 kube/corefile:
 kube/exports: kube source
 kube/imports: internal/follow kube locality
-kube/intents: kube kube/api/v1alpha1 locality
+kube/intents: internal/kube/ratelimit kube kube/api/v1alpha1 locality
 kube/laptop: kube/pod
 kube/link: internal/pages internal/kube/podsigner kube/api/v1alpha1 kube/corefile kube/exports kube/imports kube/laptop kube/pod peering/enroll
 kube/pod:
@@ -91,6 +91,7 @@ internal/kinds/kindspb:
 internal/pages:
 internal/version:
 internal/kube/podsigner: peering/svid
+internal/kube/ratelimit:
 internal/host/accounts:
 internal/pemfile:
 internal/spiffe/bundle: internal/pemfile
