@@ -22,6 +22,7 @@ type Document struct {
 	nameNode  *yaml.Node
 	cluster   string
 	shortForm bool
+	warnings  []strictyaml.Mistake
 	readFile  file.ReadFile // reads a file that the document refers to
 }
 
@@ -59,6 +60,7 @@ func (d *Document) readMetadata(n *yaml.Node, at string) {
 		}),
 		ignore("labels"), ignore("annotations"), ignore("creationTimestamp"), ignore("finalizers"), ignore("generation"),
 		ignore("managedFields"), ignore("ownerReferences"), ignore("resourceVersion"), ignore("uid"),
+		ignore("deletionGracePeriodSeconds"), ignore("deletionTimestamp"), ignore("generateName"), ignore("selfLink"),
 	}
 	if d.kind.PerCluster {
 		fields = append(fields, strictyaml.Optional("cluster", func(n *yaml.Node, at string) { d.cluster = d.Text(n, at) }))
@@ -86,21 +88,35 @@ func (d *Document) longText(n *yaml.Node, at string) string {
 }
 
 // report records a validation error at the line of its field, or else at the line of the name.
-func (d *Document) report(err error) {
-	at := d.nameNode
-	var located interface{ FieldPath() []string }
-	if errors.As(err, &located) && len(located.FieldPath()) > 0 && located.FieldPath()[0] != "name" {
-		at = locate(d.Spec, located.FieldPath())
+func (d *Document) report(err error) { d.Fail(d.nodeOf(err), "%s: %v", d.kind.Ref(d.Name), err) }
+
+// warn is like report, for a setting that does not make the object invalid.
+func (d *Document) warn(err error) { d.warnAt(d.nodeOf(err), err.Error()) }
+
+func (d *Document) warnAt(n *yaml.Node, warning string) {
+	if len(d.warnings) < strictyaml.MaxErrors {
+		d.warnings = append(d.warnings, strictyaml.Mistake{Line: n.Line, Reason: d.kind.Ref(d.Name) + ": " + warning})
 	}
-	d.Fail(at, "%s: %v", d.kind.Ref(d.Name), err)
 }
 
-// locate follows keys and list indexes from a node as far as they exist.
+func (d *Document) nodeOf(err error) *yaml.Node {
+	var located interface{ FieldPath() []string }
+	if errors.As(err, &located) && len(located.FieldPath()) > 0 && located.FieldPath()[0] != "name" {
+		return locate(d.Spec, located.FieldPath())
+	}
+	return d.nameNode
+}
+
+// locate follows keys and list indexes from a node as far as they exist. In a list, a key selects
+// the first entry that has it.
 func locate(n *yaml.Node, path []string) *yaml.Node {
 	for _, step := range path {
 		next := strictyaml.ValueOf(n, step)
 		if i, err := strconv.Atoi(step); err == nil && n.Kind == yaml.SequenceNode && i >= 0 && i < len(n.Content) {
 			next = n.Content[i]
+		}
+		for i := 0; next == nil && n.Kind == yaml.SequenceNode && i < len(n.Content); i++ {
+			next = strictyaml.ValueOf(n.Content[i], step)
 		}
 		if next == nil {
 			break

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
 )
 
 // APIVersion is the group and version of federator's own kinds, and of its CRDs.
@@ -21,6 +22,8 @@ type Info struct {
 	Name string
 	// APIVersion is the value of "apiVersion". The default is [APIVersion].
 	APIVersion string
+	// OlderAPIVersions are also accepted. They have the same schema.
+	OlderAPIVersions []string
 	// Plural and Aliases are other names on the command line, in lower case.
 	Plural  string
 	Aliases []string
@@ -32,6 +35,8 @@ type Info struct {
 	// set, has no namespace.
 	Namespaced bool
 	GlobalName string
+	// DottedNames allows every name that Kubernetes does. Otherwise it must be that of a service.
+	DottedNames bool
 	// PerCluster objects belong to one cluster of the region, and metadata.cluster names it.
 	PerCluster bool
 
@@ -46,7 +51,7 @@ type Info struct {
 }
 
 // Declaration describes a kind whose spec has the Go type T. The JSON encoding of T is what the
-// client sends and the region stores.
+// client sends and the region stores. If *T has a method Limitations, the loader warns of its result.
 type Declaration[T any] struct {
 	Info
 	// Required lists the fields that a spec in a file must have.
@@ -120,6 +125,12 @@ func (k *Kind) checkName(name string) error {
 	switch {
 	case name == "" || len(name) > maxName || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return fmt.Errorf("expected a name of 1 to %d ASCII characters without spaces, found %.100q", maxName, name)
+	case k.DottedNames:
+		namespace, name, _ := strings.Cut(name, "/")
+		if !traffic.IsSubdomain(name) {
+			return fmt.Errorf("expected NAMESPACE/NAME with a name of lower-case letters, digits, '-' and '.', found the name %.100q", name)
+		}
+		return catalog.ValidateLabel("namespace", namespace)
 	case k.Namespaced && name != k.GlobalName:
 		_, err := catalog.ParseServiceName(name)
 		return err
@@ -141,6 +152,9 @@ func (d Declaration[T]) read(doc *Document) any {
 		for _, err := range d.Validate(doc.Name, spec) {
 			doc.report(err)
 		}
+	}
+	if limited, ok := any(&spec).(interface{ Limitations() traffic.Limitations }); ok && doc.OK() {
+		doc.warnOfLimitations(limited.Limitations())
 	}
 	return spec
 }

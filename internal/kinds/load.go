@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -150,6 +151,9 @@ func (in *input) document(root *yaml.Node) {
 	}
 	if in.mistakes = append(in.mistakes, d.Mistakes()...); d.OK() {
 		in.add(Object{Kind: kind, Name: d.Name, Cluster: d.cluster, Line: root.Line}, spec)
+		for _, w := range d.warnings {
+			in.Warnings = append(in.Warnings, Problem{in.path, w.Line, w.Reason})
+		}
 	}
 }
 
@@ -174,7 +178,7 @@ func (in *input) kindOf(root *yaml.Node) (kind *Kind, shortForm bool) {
 		in.fail(name.Line, "kind: expected one of %s, found %s; use kubectl apply for Kubernetes objects", in.Kinds.list(func(k *Kind) string { return k.Name }), strictyaml.Describe(name))
 	case version == nil:
 		in.fail(root.Line, "apiVersion: expected %s, found none", kind.APIVersion)
-	case version.Value != kind.APIVersion:
+	case version.Value != kind.APIVersion && !slices.Contains(kind.OlderAPIVersions, version.Value):
 		in.fail(version.Line, "apiVersion: expected %s, found %s", kind.APIVersion, strictyaml.Describe(version))
 	default:
 		return kind, false

@@ -29,7 +29,7 @@ func (m *Members) Behind(protocol int) (behind []string) {
 		return nil
 	}
 	for _, region := range m.Regions() {
-		known := false
+		known := region == m.Self.Region // whose state machine checks its own replicas
 		for _, r := range m.Of(region) {
 			known = known || r.MaxProtocol > 0 // zero if only its address is known
 			if r.MaxProtocol > 0 && r.MaxProtocol < protocol {

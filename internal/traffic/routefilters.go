@@ -1,0 +1,98 @@
+package traffic
+
+import "slices"
+
+// filters checks the filters of a rule.
+func (c *routeChecker) filters(at string, rule *RouteRule) {
+	f := &rule.Filters
+	c.headerChanges(at+".requestHeaderModifier", f.RequestHeaders)
+	c.headerChanges(at+".responseHeaderModifier", f.ResponseHeaders)
+	if c.kind == GRPCRoute && (f.Rewrite != nil || f.Redirect != nil) {
+		c.add(at, "a GRPCRoute cannot rewrite or redirect")
+	}
+	if f.Rewrite != nil {
+		c.rewrite(at+".urlRewrite", f.Rewrite, rule.Matches)
+	}
+	if f.Redirect != nil {
+		c.redirect(at+".requestRedirect", rule)
+	}
+	if !c.count(at, len(f.Mirrors), 0, maxRouteList) {
+		return
+	}
+	for i := range f.Mirrors {
+		m := &f.Mirrors[i]
+		c.service(at+".requestMirror.backendRef", m.Backend.Service)
+		c.number(at+".requestMirror.fraction", &m.PerMillion, 0, 1_000_000)
+		if m.Backend.Weight != 0 || !m.Backend.Filters.IsZero() {
+			c.add(at+".requestMirror.backendRef", "a mirror has no weight and no filters")
+		}
+	}
+}
+
+func (c *routeChecker) redirect(at string, rule *RouteRule) {
+	r := rule.Filters.Redirect
+	c.rewrite(at, &r.Rewrite, rule.Matches)
+	if len(rule.Backends) > 0 || rule.Filters.Rewrite != nil || len(rule.Filters.Mirrors) > 0 {
+		c.add(at, "a rule that redirects forwards nothing; remove its backendRefs, URLRewrite and RequestMirror")
+	}
+	if r.Scheme != "" && r.Scheme != "http" && r.Scheme != "https" {
+		c.add(at+".scheme", "expected http or https, found %.100q", r.Scheme)
+	}
+	if !slices.Contains([]int{301, 302, 303, 307, 308}, r.StatusCode) {
+		c.add(at+".statusCode", "expected 301, 302, 303, 307 or 308, found %d", r.StatusCode)
+	}
+}
+
+func (c *routeChecker) rewrite(at string, r *Rewrite, matches []Match) {
+	if r.Hostname != "" && !IsSubdomain(r.Hostname) {
+		c.add(at+".hostname", "expected a host name in lower case, without a port, found %.100q", r.Hostname)
+	}
+	if r.FullPath != nil {
+		c.path(at+".path.replaceFullPath", *r.FullPath)
+	}
+	if r.Prefix == nil {
+		return
+	}
+	if *r.Prefix != "" {
+		c.path(at+".path.replacePrefixMatch", *r.Prefix)
+	}
+	if r.FullPath != nil {
+		c.add(at+".path", "expected replaceFullPath or replacePrefixMatch, found both")
+	}
+	if len(matches) > 1 || len(matches) == 1 && matches[0].PathType != PathPrefix {
+		c.add(at+".path", "ReplacePrefixMatch requires that the rule has exactly one match, with a path of type PathPrefix")
+	}
+}
+
+func (c *routeChecker) headerChanges(at string, h *HeaderChanges) {
+	if h == nil {
+		return
+	}
+	c.headers(at+".set", h.Set)
+	c.headers(at+".add", h.Add)
+	if c.count(at+".remove", len(h.Remove), 0, maxRouteList) {
+		for i, name := range h.Remove {
+			c.changedHeader(indexed(at+".remove", i), name)
+		}
+	}
+}
+
+func (c *routeChecker) headers(at string, headers []Header) {
+	if c.count(at, len(headers), 0, maxRouteList) {
+		for i, h := range headers {
+			c.changedHeader(indexed(at, i)+".name", h.Name)
+			c.value(indexed(at, i)+".value", h.Value, maxRouteValue)
+		}
+	}
+}
+
+func (c *routeChecker) changedHeader(at, name string) {
+	switch name {
+	case "host": // Envoy rejects all routes if one of them changes it
+		c.add(at, "the Host header cannot be modified; set the hostname of a URLRewrite filter")
+	case "connection", "content-length", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade":
+		c.add(at, "the header %s cannot be modified, because HTTP itself depends on it", name)
+	default:
+		c.headerName(at, name)
+	}
+}
