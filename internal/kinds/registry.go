@@ -18,7 +18,7 @@ type Registry []*Kind
 func Builtin() Registry {
 	return Registry{
 		regionTrust(), trustDomain(), exportRule(), staticService(), drillGate(), resolutionPolicy(), mtlsPolicy(), drillSchedule(),
-		trafficPolicy(),
+		referenceGrant(), httpRoute(), grpcRoute(), trafficPolicy(),
 	}
 }
 

@@ -86,7 +86,8 @@ internal/api/loadpb:
 internal/convert: source/file
 internal/follow: locality
 internal/kube/mesh: internal/kube/podsigner internal/xds kube/exports kube/laptop
-internal/kinds: internal/pemfile internal/spiffe/bundle locality source/file
+internal/traffic/gatewayapi:
+internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file
 internal/kinds/kindspb:
 internal/pages:
 internal/version:
