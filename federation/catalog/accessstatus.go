@@ -1,0 +1,77 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/access"
+)
+
+// AccessStatuses returns what became of the access policies and of the clusters' mTLS policies,
+// ordered by origin. They depend on the conditions and on services.
+func (c *Catalog) AccessStatuses(trustDomain string) []access.Status {
+	c.mu.RLock()
+	cond, all := c.cond, slices.Clone(c.access.ignored)
+	c.mu.RUnlock()
+	if cond.Access == nil {
+		return all
+	}
+	byNamespace := map[string][]*Service{}
+	for _, s := range c.Services() {
+		byNamespace[s.Name.Namespace] = append(byNamespace[s.Name.Namespace], s)
+	}
+	for _, o := range cond.Access.All() {
+		all = append(all, cond.AccessStatus(o, byNamespace[o.Namespace], trustDomain))
+	}
+	slices.SortFunc(all, func(a, b access.Status) int { return a.Origin.Compare(b.Origin) })
+	return all
+}
+
+// AccessStatus returns the status of one object among the given services.
+func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDomain string) access.Status {
+	status := access.Status{Origin: o.Origin, DryRun: o.Policy.DryRun}
+	var allPorts []access.ServicePort
+	for _, s := range services {
+		name := traffic.Name(s.Name)
+		if !o.Targets(name) {
+			continue
+		}
+		var ports []access.ServicePort
+		for _, p := range s.Ports {
+			if p.Protocol == TCP {
+				ports = append(ports, access.ServicePort{Port: s.AccessPort(p), MTLS: c.MTLS[s.Name.String()].Covers(p)})
+			}
+		}
+		status.Services, allPorts = append(status.Services, name), append(allPorts, ports...)
+		if o.MTLS == nil {
+			status.Warnings = append(status.Warnings, o.Warnings(name, ports)...)
+		}
+	}
+	for _, t := range o.Policy.TargetRefs {
+		if name := (traffic.Name{Namespace: o.Namespace, Name: t.Name}); len(status.Services) > 0 && !slices.Contains(status.Services, name) {
+			status.Warnings = append(status.Warnings, traffic.Condition{Reason: traffic.TargetNotFound, Message: fmt.Sprintf("no cluster exports %s", name)})
+		}
+	}
+	status.Warnings = append(status.Warnings, o.UnusedEntries(allPorts, trustDomain)...)
+	status.Acceptance = acceptance(o, len(status.Services) > 0)
+	return status
+}
+
+func acceptance(o *access.Object, exported bool) traffic.Condition {
+	switch {
+	case o.Invalid != "" && o.Policy.DryRun:
+		return traffic.Condition{Reason: traffic.UnsupportedValue, Message: "without dryRun, the policy would deny every request, because it is invalid: " + o.Invalid}
+	case o.Invalid != "":
+		return traffic.Condition{Reason: traffic.UnsupportedValue, Message: "the policy denies every request, because it is invalid: " + o.Invalid}
+	case o.MTLS != nil && o.MTLS.Pending != "":
+		return traffic.Condition{Reason: access.Pending, Message: o.MTLS.Pending}
+	case o.MTLS != nil:
+		return traffic.Condition{Reason: traffic.Accepted, Message: "mTLS is required in all regions"}
+	case !exported:
+		return traffic.Condition{Reason: traffic.TargetNotFound, Message: "no cluster exports a service that the policy governs; it still applies to the servers that an mTLS policy has recorded"}
+	case o.Policy.DryRun:
+		return traffic.Condition{Reason: traffic.Accepted, Message: "dry run: the policy denies nothing"}
+	}
+	return traffic.Condition{Reason: traffic.Accepted, Message: "xDS-enabled gRPC servers and Envoy's --serve enforce the policy; other servers do not"}
+}
