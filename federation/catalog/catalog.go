@@ -46,6 +46,7 @@ type Catalog struct {
 	seen     map[objectVersionKey]time.Time
 	drills   drillStore
 	policies policyStore
+	access   accessStore
 	now      time.Time
 	watches  map[*Watch]struct{}
 }

@@ -41,6 +41,7 @@ func (c *Catalog) buildConditions() *Conditions {
 	}
 	cond.Distances = c.distances()
 	c.noteClusterPolicies(objects, cond)
+	c.noteAccess(objects, cond)
 	c.noteDrills(objects, cond)
 	return cond
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/access"
 )
 
 // Reach is the reachability of another region from this replica.
@@ -117,6 +118,8 @@ type Conditions struct {
 	PolicyOrigins map[string]PolicyOrigin
 	// MTLS has the mTLS policies by "namespace/name".
 	MTLS map[string]*MTLS
+	// Access has the access policies in effect. The pointer changes only when they do.
+	Access *access.Set
 	// Evacuations in force now, by region.
 	Evacuations map[string]Evacuation
 	// Drills that take traffic away now, in the order of [DrillInForce.Compare].
