@@ -34,7 +34,9 @@ type clientContext struct {
 	identity string
 	address  netip.Addr
 	place    catalog.Locality
-	proxy    *Proxy // nil for gRPC
+	// homeCluster is the cluster whose networks contain the address, or else that of the replica.
+	homeCluster string
+	proxy       *Proxy // nil for gRPC
 	// nodeJS acknowledges callers in routes and ignores them (grpc-js-xds 1.14).
 	nodeJS bool
 	// rust ignores priorities, and would call backups too (tonic-xds 0.1).
@@ -62,17 +64,6 @@ func (a clientContext) resourceBuilder(k kind, name string) resourceBuilder {
 	return resourceBuilder{}
 }
 
-// clusterPort finds the port whose cluster has exactly this name; nil if there is none.
-func (a clientContext) clusterPort(cluster string) (*service, catalog.Port) {
-	name, port := parseTarget(cluster, a.zone)
-	if s := a.view.service(name); s != nil {
-		if p, ok := s.port(port); ok && s.cluster(p) == cluster {
-			return s, p
-		}
-	}
-	return nil, catalog.Port{}
-}
-
 // endpoints returns the builder for the endpoints of a cluster. A deleted cluster gets an empty
 // list, because the state-of-the-world protocol cannot delete endpoints.
 func (a clientContext) endpoints(cluster string) resourceBuilder {
@@ -80,21 +71,30 @@ func (a clientContext) endpoints(cluster string) resourceBuilder {
 	if name.Name == "" {
 		return resourceBuilder{}
 	}
-	return resourceBuilder{fmt.Sprintln(a.place, a.rust), []topic{{endpointsOf, name}}, func() []*resource {
+	return resourceBuilder{fmt.Sprintln(a.place, a.homeCluster, a.rust), []topic{{endpointsOf, name}}, func() []*resource {
 		out := &endpointv3.ClusterLoadAssignment{ClusterName: cluster}
-		s, p := a.clusterPort(cluster)
+		s, exists := a.view.service(name), false
 		if s != nil {
-			out.Endpoints = s.endpoints(p, a.place, a.view.trustDomain)
+			_, exists = s.clusters[cluster]
+		}
+		if exists {
+			in := s.input
+			in.Client, in.Cluster = a.place, a.homeCluster
+			out.Endpoints = s.endpoints(cluster, in, a.view.trustDomain)
 		}
 		if a.rust {
 			out.Endpoints = slices.DeleteFunc(out.Endpoints, func(l *endpointv3.LocalityLbEndpoints) bool { return l.GetPriority() > 0 })
 		}
 		r := encode(cluster, out)
-		r.obsolete = s == nil
+		if r.obsolete = !exists; exists && s.mtls.Covers(s.clusters[cluster].port) {
+			r.servers, r.hasVersions = s.servers, len(s.input.Service.Versions) > 0
+		}
 		return []*resource{r}
 	}}
 }
 
+// cluster returns the builder for one cluster. gRPC also gets a cluster that no rule uses any more,
+// because a single missing cluster stalls its whole channel.
 func (a clientContext) cluster(cluster string) resourceBuilder {
 	sharingKey, base := "gRPC", baseName(cluster)
 	if a.proxy != nil {
@@ -102,51 +102,39 @@ func (a clientContext) cluster(cluster string) resourceBuilder {
 	}
 	name, _ := parseTarget(base, a.zone)
 	return resourceBuilder{sharingKey, []topic{{configOf, name}}, func() []*resource {
-		switch s, p := a.clusterPort(base); {
-		case s == nil:
+		s := a.view.service(name)
+		if s == nil {
 			return nil
-		case a.proxy != nil:
-			return []*resource{encodeCluster(s.envoyCluster(p, a.proxy.Secrets))}
-		default:
-			return []*resource{encodeCluster(s.grpcCluster(cluster, p))}
 		}
-	}}
-}
-
-func encodeCluster(c *clusterv3.Cluster) *resource {
-	r := encode(c.GetName(), c)
-	r.mtls = c.GetTransportSocket() != nil
-	return r
-}
-
-func (a clientContext) grpcClient(target string) resourceBuilder {
-	name, port := parseTarget(target, a.zone)
-	return resourceBuilder{"gRPC", []topic{{configOf, name}}, func() []*resource {
-		if s := a.view.service(name); s != nil {
-			if p, ok := s.routedPort(port, "grpc"); ok {
-				return []*resource{s.grpcClientListener(target, p)}
-			}
+		switch spec, exists, hasPort := s.findCluster(base); {
+		case a.proxy != nil && exists:
+			return []*resource{s.encodeCluster(s.envoyCluster(cluster, spec, a.proxy.Secrets))}
+		case a.proxy == nil && hasPort:
+			r := s.encodeCluster(s.grpcCluster(cluster, spec))
+			r.obsolete = !exists
+			return []*resource{r}
 		}
 		return nil
 	}}
 }
 
-func (a clientContext) envoyClusters() resourceBuilder {
-	patterns := a.proxy.reached()
-	return resourceBuilder{fmt.Sprintf("%q %q", a.proxy.Secrets, patterns), configTopics(patterns), func() (out []*resource) {
-		for _, s := range a.view.matching(patterns) {
-			for _, p := range s.ports {
-				out = append(out, encodeCluster(s.envoyCluster(p, a.proxy.Secrets)))
-			}
-		}
-		return out
-	}}
+func (o *serviceConfig) encodeCluster(c *clusterv3.Cluster) *resource {
+	r := encode(c.GetName(), c)
+	if r.mtls = c.GetTransportSocket() != nil; r.mtls {
+		r.servers = o.servers
+	}
+	return r
 }
 
-func (a clientContext) envoyRoutes() resourceBuilder {
-	patterns := a.proxy.routed()
-	return resourceBuilder{fmt.Sprint(patterns), configTopics(patterns), func() []*resource {
-		return []*resource{encodeRoutes(envoyRoutes(a.view.matching(patterns), a.zone))}
+func (a clientContext) grpcClient(target string) resourceBuilder {
+	name, port := parseTarget(target, a.zone)
+	return resourceBuilder{"gRPC " + a.homeCluster, []topic{{configOf, name}}, func() []*resource {
+		if s := a.view.service(name); s != nil {
+			if p, ok := s.routedPort(port, "grpc"); ok {
+				return []*resource{s.grpcClientListener(target, p, a.homeCluster)}
+			}
+		}
+		return nil
 	}}
 }
 

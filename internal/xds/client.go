@@ -3,6 +3,7 @@ package xds
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -111,7 +112,8 @@ func (c *client) readNode(node *corev3.Node) (err error) {
 func clip(s string, most int) string { return fmt.Sprintf("%.*s", most, s) }
 
 // locate finds the client's locality: by its address as DNS does, or else from its bootstrap, or
-// else the replica's region. If the locality changes, the client gets new endpoints.
+// else the replica's region. If the locality changes, the client gets new endpoints, and if its
+// cluster changes, new routes too.
 func (c *client) locate() {
 	cond, before := c.view.follower.Conditions(), c.place
 	if cond == c.locatedWith {
@@ -129,12 +131,41 @@ func (c *client) locate() {
 	default: // without the zone: it is chance which replica a client gets
 		c.place, c.placedBy = catalog.Locality{Region: c.server.Self.Region}, "replica"
 	}
-	if c.place == before {
-		return
+	if home := homeCluster(cond, c.address, c.server.Self.Cluster); home != c.homeCluster {
+		c.homeCluster = home
+		c.watchAgain(eds, lds, rds)
+	} else if c.place != before {
+		c.watchAgain(eds)
 	}
-	for name, old := range c.subscriptions[eds].watched {
-		c.server.cache.unwatch(old, c.inbox)
-		c.watch(eds, name)
+}
+
+// homeCluster returns the cluster with the longest network that contains an address, or else the
+// replica's. Among equal networks it prefers the replica's cluster, and then the replica's region.
+func homeCluster(cond *catalog.Conditions, address netip.Addr, own string) string {
+	home, best := own, -1
+	for _, cluster := range slices.Sorted(maps.Keys(cond.Networks)) {
+		nearness := 0
+		if cluster == own {
+			nearness = 2
+		} else if cond.ClusterRegion[cluster] == cond.Region {
+			nearness = 1
+		}
+		for _, network := range cond.Networks[cluster] {
+			if score := 3*network.Prefix.Bits() + nearness; score > best && network.Prefix.Contains(address.WithZone("")) {
+				home, best = cluster, score
+			}
+		}
+	}
+	return home
+}
+
+// watchAgain replaces the client's cache entries after its sharing keys have changed.
+func (c *client) watchAgain(changed ...kind) {
+	for _, k := range changed {
+		for name, old := range c.subscriptions[k].watched {
+			c.server.cache.unwatch(old, c.inbox)
+			c.watch(k, name)
+		}
 	}
 }
 
@@ -263,7 +294,7 @@ func (c *client) warm(clusters []*resource) {
 	s := &c.subscriptions[eds]
 	for _, r := range clusters {
 		if s.watched[r.name] != nil {
-			s.held[r.name] = sentVersion{}
+			s.held[r.name] = sentVersion{resource: s.held[r.name].resource}
 			c.inbox.note(eds, r.name)
 		}
 	}

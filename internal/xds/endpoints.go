@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"math"
 	"net/netip"
 	"strconv"
 
@@ -9,22 +10,24 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/locality"
 )
 
-// endpoints returns the endpoints of a port for the clients in one locality.
+// endpoints returns the endpoints of a cluster. in is the input of the service, with a client.
 //
 // gRPC leaves a priority only when all of its endpoints fail, and Envoy's spill-over does not know
 // about ramps or drills. Priority 0 therefore has every locality that gets traffic, weighted by its
 // share. The standby localities follow in order, for clients that detect a failure before federator
 // does. Excluded endpoints are left out, so that a client's own panic mode cannot use them.
-func (s *service) endpoints(port catalog.Port, client catalog.Locality, trustDomain string) []*endpointv3.LocalityLbEndpoints {
-	l := priorityList{ports: map[string]catalog.Port{}, listed: map[netip.AddrPort]bool{}}
-	in := s.input
-	in.Service, in.Client = in.Service.Offering(port, s.mtls, trustDomain), client
-	for _, b := range in.Service.Backends {
-		l.ports[b.Set.Cluster], _ = b.Set.Exposes(port)
+func (s *service) endpoints(cluster string, in locality.Input, trustDomain string) []*endpointv3.LocalityLbEndpoints {
+	spec := s.clusters[cluster]
+	in.Service, in.Port, in.Backends = in.Service.Offering(spec.port, s.mtls, trustDomain), spec.port.Number, s.backends[cluster]
+	if config := in.Service.Traffic; config != nil { // a rule may have its own preference for the local cluster
+		in.Service.Traffic = new(*config)
+		in.Service.Traffic.Policy.LoadBalancer = spec.settings.LoadBalancer
 	}
+	l := priorityList{listed: map[netip.AddrPort]bool{}, localities: map[localityKey]*endpointv3.LocalityLbEndpoints{}}
 	priorities := locality.Resolve(in).Priorities
 	for _, p := range priorities {
 		for i := range p.Localities {
@@ -39,16 +42,25 @@ func (s *service) endpoints(port catalog.Port, client catalog.Locality, trustDom
 			}
 		}
 	}
+	if b := spec.settings.LoadBalancer; b != nil && b.Type == traffic.RingHash {
+		weighEndpointsForRing(l.out)
+	}
 	return l.out
 }
 
 // priorityList collects localities as gRPC demands them (gRFC A27): no gap in the priorities, no
-// weight of 0, no address twice.
+// weight of 0, no address twice, and no locality twice in one priority.
 type priorityList struct {
-	ports    map[string]catalog.Port // as each cluster names the port
-	listed   map[netip.AddrPort]bool
+	localities map[localityKey]*endpointv3.LocalityLbEndpoints
+	listed     map[netip.AddrPort]bool
+	priority   uint32
+	out        []*endpointv3.LocalityLbEndpoints
+}
+
+type localityKey struct {
 	priority uint32
-	out      []*endpointv3.LocalityLbEndpoints
+	catalog.Locality
+	subZone string
 }
 
 func (l *priorityList) nextPriority() {
@@ -59,34 +71,34 @@ func (l *priorityList) nextPriority() {
 
 // add divides a share among the endpoints of a locality.
 func (l *priorityList) add(at *locality.Locality, share uint32) {
-	first := len(l.out)
-	groups := map[string]int{}
-	var weights []uint64
+	weights := map[*endpointv3.LocalityLbEndpoints]uint64{}
 	var total uint64
 	for i := range at.Endpoints {
 		e := &at.Endpoints[i]
-		address := netip.AddrPortFrom(e.Address, e.PortNumber(l.ports[e.Cluster]))
-		if share == 0 || e.Weight == 0 || address.Port() == 0 || l.listed[address] {
+		address := netip.AddrPortFrom(e.Address, e.Port)
+		if share == 0 || e.Weight == 0 || e.Port == 0 || l.listed[address] {
 			continue
 		}
 		l.listed[address] = true
-		name := subZone(e)
-		g, ok := groups[name]
-		if !ok {
-			g, groups[name], weights = len(weights), len(weights), append(weights, 0)
-			l.out = append(l.out, &endpointv3.LocalityLbEndpoints{Priority: l.priority, Locality: &corev3.Locality{Region: at.Region, Zone: at.Zone, SubZone: name}})
+		key := localityKey{l.priority, at.Locality, subZone(e)}
+		group := l.localities[key]
+		if group == nil {
+			group = &endpointv3.LocalityLbEndpoints{Priority: l.priority, Locality: &corev3.Locality{Region: at.Region, Zone: at.Zone, SubZone: key.subZone}}
+			l.localities[key], l.out = group, append(l.out, group)
 		}
-		l.out[first+g].LbEndpoints = append(l.out[first+g].LbEndpoints, healthyAt(address))
-		weights[g] += uint64(e.Weight)
+		group.LbEndpoints = append(group.LbEndpoints, healthyAt(address))
+		weights[group] += uint64(e.Weight)
 		total += uint64(e.Weight)
 	}
-	for g, weight := range weights {
-		l.out[first+g].LoadBalancingWeight = wrapperspb.UInt32(uint32(max(1, (uint64(share)*weight+total/2)/total)))
+	for group, weight := range weights {
+		part := uint32(max(1, math.Round(float64(share)*float64(weight)/float64(total))))
+		group.LoadBalancingWeight = wrapperspb.UInt32(group.GetLoadBalancingWeight().GetValue() + part)
 	}
 }
 
 // subZone is the endpoint's cluster. gRPC's round robin ignores the weights of endpoints and
-// keeps those of localities, so endpoints that weigh differently get localities of their own.
+// keeps those of localities, so endpoints that weigh differently get localities of their own. So does
+// each version, which load reports then count separately.
 func subZone(e *locality.Endpoint) string {
 	name := e.Cluster
 	if e.Endpoint.Weight > 1 {
@@ -94,6 +106,9 @@ func subZone(e *locality.Endpoint) string {
 	}
 	if e.Health == catalog.Degraded {
 		name += "/degraded"
+	}
+	if e.Version != nil {
+		name += "@" + e.Version.Service.String()
 	}
 	return name
 }

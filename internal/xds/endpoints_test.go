@@ -46,7 +46,7 @@ func input(backends ...catalog.Backend) locality.Input {
 }
 
 func assigned(in locality.Input) []*endpointv3.LocalityLbEndpoints {
-	return newService(in, trustDomain).endpoints(grpcPort, in.Client, trustDomain, time.Time{})
+	return newService(in, trustDomain, time.Time{}).endpoints("checkout.shop:80", in, trustDomain)
 }
 
 func TestWhatHasAShareIsPriorityZeroAndBackupsFollow(t *testing.T) {

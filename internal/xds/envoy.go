@@ -1,12 +1,8 @@
 package xds
 
 import (
-	"maps"
-	"net/http"
 	"net/netip"
 	"path"
-	"slices"
-	"strconv"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -24,14 +20,14 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
 )
 
 // httpName names Envoy's HTTP listener and its routes.
 const httpName = "services"
 
-func (o *serviceConfig) envoyCluster(p catalog.Port, secrets string) *clusterv3.Cluster {
-	c := edsCluster(o.cluster(p))
+func (o *serviceConfig) envoyCluster(name string, spec clusterSpec, secrets string) *clusterv3.Cluster {
+	c := edsCluster(name)
 	c.ConnectTimeout = durationpb.New(connectTimeout)
 	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{
 		LocalityConfigSpecifier: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig_{LocalityWeightedLbConfig: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig{}},
@@ -50,10 +46,10 @@ func (o *serviceConfig) envoyCluster(p catalog.Port, secrets string) *clusterv3.
 	}
 	c.TypedExtensionProtocolOptions = httpProtocolOptions(upstreamHTTP())
 	detectDeadPeers(c)
-	if o.mtls.Covers(p) {
+	if o.mtls.Covers(spec.port) {
 		c.TransportSocket = envoyClientTLS(secrets, o.servers)
 	}
-	applyEnvoyClusterPolicy(c, o.policy)
+	applyEnvoyClusterPolicy(c, traffic.Effective{Settings: spec.settings})
 	return c
 }
 
@@ -114,51 +110,6 @@ func tcpProxy(cluster string) *tcpv3.TcpProxy {
 		StatPrefix: cluster, ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: cluster}, MaxConnectAttempts: wrapperspb.UInt32(connectAttempts),
 		IdleTimeout: durationpb.New(0), CheckDrainClose: wrapperspb.Bool(true),
 	}
-}
-
-const noSuchHost = "federator: expected a host NAME.NAMESPACE[:PORT] of a service; see \"federator services\", and --service in the bootstrap of this Envoy\n"
-
-func envoyRoutes(services []*service, zone string) *routev3.RouteConfiguration {
-	config := forAnyHost(httpName, &routev3.Route{Match: anyPath(), Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{
-		Status: http.StatusNotFound, Body: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: noSuchHost}},
-	}}})
-	for _, s := range services {
-		domains := s.domains(zone)
-		for _, cluster := range slices.Sorted(maps.Keys(domains)) {
-			action := toCluster(cluster)
-			action.Timeout, action.RetryPolicy = durationpb.New(0), retryUnsent() // deadlines are the caller's
-			route := &routev3.Route{Match: anyPath(), Action: &routev3.Route_Route{Route: action}}
-			applyEnvoyRoutePolicy(route, s.policy)
-			config.VirtualHosts = append(config.VirtualHosts, &routev3.VirtualHost{
-				Name: cluster, Domains: domains[cluster], Routes: []*routev3.Route{route},
-			})
-		}
-	}
-	return config
-}
-
-// domains returns the host names that lead to each cluster of the service.
-func (o *serviceConfig) domains(zone string) map[string][]string {
-	suffixes := map[string]string{"": ""} // by port
-	for _, p := range o.ports {
-		suffixes[number(p)] = ":" + number(p)
-	}
-	if o.mtls != nil {
-		for from := range o.mtls.Redirect {
-			suffixes[strconv.Itoa(int(from))] = ":" + strconv.Itoa(int(from))
-		}
-	}
-	domains := map[string][]string{}
-	for _, port := range slices.Sorted(maps.Keys(suffixes)) {
-		suffix := suffixes[port]
-		if port == "" && suffixes["80"] != "" { // which HTTP clients leave out
-			port = "80"
-		}
-		if cluster, ok := o.route(port, "http"); ok {
-			domains[cluster] = append(domains[cluster], o.host()+suffix, o.host()+".svc."+zone+suffix)
-		}
-	}
-	return domains
 }
 
 // retryUnsent retries a request at the next priority if no server has received it, as gRPC does. No

@@ -5,38 +5,14 @@ import (
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/traffic"
 )
 
 // certificateProvider is the name under which a gRPC bootstrap lists the SVID's files.
 const certificateProvider = "svid"
-
-// grpcClientListener sends all calls to one port. The clients of a plaintext port also get
-// standby routes to the ports with mTLS, so that they are already connected when a redirect
-// moves them there.
-func (o *serviceConfig) grpcClientListener(name string, to catalog.Port) *resource {
-	routes := []*routev3.Route{{Match: anyPath(), Action: &routev3.Route_Route{Route: toCluster(o.grpcClusterName(to))}}}
-	applyGRPCRoutePolicy(routes[0], o.policy)
-	for _, p := range o.ports {
-		if o.mtls.Covers(p) && !o.mtls.Covers(to) {
-			routes = append(routes, standbyRoute(o.grpcClusterName(p)))
-		}
-	}
-	return encodeAPIListener(name, &hcmv3.HttpConnectionManager{
-		StatPrefix:     "client",
-		RouteSpecifier: &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: forAnyHost(name, routes...)},
-		HttpFilters:    append(grpcClientFilters([]traffic.Effective{o.policy}), router()),
-	}, o.mtls.Covers(to))
-}
-
-func anyPath() *routev3.RouteMatch {
-	return &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: "/"}}
-}
 
 func toCluster(name string) *routev3.RouteAction {
 	return &routev3.RouteAction{ClusterSpecifier: &routev3.RouteAction_Cluster{Cluster: name}}
@@ -62,17 +38,17 @@ func noBreakers() *clusterv3.CircuitBreakers {
 	return &clusterv3.CircuitBreakers{Thresholds: []*clusterv3.CircuitBreakers_Thresholds{{MaxConnections: most, MaxPendingRequests: most, MaxRequests: most, MaxRetries: most}}}
 }
 
-// grpcCluster builds the cluster of a port under its current name or a previous one. A client
+// grpcCluster builds a cluster under its current name or a previous one. A client
 // that still uses a previous name gets the current TLS settings and endpoints too.
-func (o *serviceConfig) grpcCluster(name string, p catalog.Port) *clusterv3.Cluster {
+func (o *serviceConfig) grpcCluster(name string, spec clusterSpec) *clusterv3.Cluster {
 	c := edsCluster(name)
-	if base := o.cluster(p); name != base {
+	if base := baseName(name); name != base {
 		c.EdsClusterConfig.ServiceName = base
 	}
-	if o.mtls.Covers(p) {
+	if o.mtls.Covers(spec.port) {
 		c.TransportSocket = overTLS(&tlsv3.UpstreamTlsContext{CommonTlsContext: grpcTLS(o.servers)})
 	}
-	applyGRPCClusterPolicy(c, o.policy)
+	applyGRPCClusterPolicy(c, traffic.Effective{Settings: spec.settings})
 	return c
 }
 

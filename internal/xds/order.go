@@ -22,7 +22,8 @@ const (
 // sequencer orders the updates of one stream, so that the client never routes a call to a
 // cluster that it does not have (make before break):
 //
-//  1. New and changed clusters and endpoints are sent at once. They never wait.
+//  1. New and changed clusters and endpoints are sent at once. Only endpoints of a version with
+//     a new identity wait, until the client has replied to the cluster that accepts it.
 //  2. A listener or route configuration is sent when the client has replied to all clusters
 //     that it names, and to their endpoints. gRPC subscribes only to clusters that a route
 //     names, so it first gets its current routes with a standby route to each new cluster.
@@ -48,7 +49,9 @@ type sequencer struct {
 func (q *sequencer) stage(k kind, name string, latest *resource) *resource {
 	s := &q.subscriptions[k]
 	interim, timeout := latest, ackTimeout
-	if k == cds || k == eds {
+	if k == eds && q.awaitsIdentities(s.held[name].resource, latest) {
+		interim = s.held[name].resource
+	} else if k == cds || k == eds {
 		interim, timeout = q.beforeRemoval(s.held[name].resource, latest), removalTimeout
 	} else if latest != nil {
 		latest = q.revocations.apply(latest)
@@ -63,6 +66,32 @@ func (q *sequencer) stage(k kind, name string, latest *resource) *resource {
 		s.delayed[name] = q.now.Add(timeout)
 	}
 	return interim
+}
+
+// awaitsIdentities reports whether new endpoints may have an identity that the client would still
+// refuse.
+func (q *sequencer) awaitsIdentities(held, latest *resource) bool {
+	if held == nil || latest == nil || !latest.hasVersions || held.servers == nil || acceptsAll(held, latest.servers) {
+		return false
+	}
+	clusters := &q.subscriptions[cds]
+	lags := func(name string) bool {
+		have := clusters.held[name].resource
+		return have != nil && !(acceptsAll(have, latest.servers) && clusters.repliedTo(name))
+	}
+	if q.proxy != nil {
+		return lags(latest.name)
+	}
+	for name := range clusters.held {
+		if baseName(name) == latest.name && lags(name) {
+			return true
+		}
+	}
+	return false
+}
+
+func acceptsAll(r *resource, servers []string) bool {
+	return !slices.ContainsFunc(servers, func(id string) bool { return !slices.Contains(r.servers, id) })
 }
 
 // beforeRemoval keeps a cluster or its endpoints while the client may still route calls to it.

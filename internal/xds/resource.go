@@ -58,8 +58,12 @@ type resource struct {
 
 	// clusters are the sorted names of the clusters that a listener or route configuration uses.
 	clusters []string
-	// obsolete marks the empty endpoints of a cluster that no longer exists.
+	// obsolete marks a cluster that no longer exists, and its empty endpoints.
 	obsolete bool
+	// servers are the sorted SPIFFE IDs that a cluster with mTLS accepts. Its endpoints have the
+	// same list, and hasVersions if some of them may belong to the backends of routes.
+	servers     []string
+	hasVersions bool
 	// mtls is set on a listener or cluster whose connections use mTLS.
 	mtls bool
 	// serves is the address of a listener at which the client is a server.
@@ -84,8 +88,9 @@ func digest(list ...string) string {
 	return hex.EncodeToString(sum[:digestLength/2])
 }
 
-func encode(name string, m proto.Message) *resource {
-	body := pack(m)
+func encode(name string, m proto.Message) *resource { return encoded(name, pack(m)) }
+
+func encoded(name string, body *anypb.Any) *resource {
 	sum := sha256.Sum256(body.GetValue())
 	return &resource{name: name, version: hex.EncodeToString(sum[:8]), body: body}
 }

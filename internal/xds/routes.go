@@ -7,6 +7,7 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	"google.golang.org/protobuf/types/known/anypb"
 )
 
 // clusterFields returns every field of a route configuration that names a cluster.
@@ -17,7 +18,12 @@ func clusterFields(config *routev3.RouteConfiguration) (fields []*string) {
 				fields = append(fields, &one.Cluster)
 			}
 			for _, weighted := range route.GetRoute().GetWeightedClusters().GetClusters() {
-				fields = append(fields, &weighted.Name)
+				if weighted.GetName() != missingCluster {
+					fields = append(fields, &weighted.Name)
+				}
+			}
+			for _, mirror := range route.GetRoute().GetRequestMirrorPolicies() {
+				fields = append(fields, &mirror.Cluster)
 			}
 		}
 	}
@@ -38,6 +44,19 @@ func encodeRoutes(config *routev3.RouteConfiguration) *resource {
 	r := encode(config.GetName(), config)
 	r.clusters = clustersOf(config)
 	return r
+}
+
+// joinRoutes adds the virtual hosts of nameless route configurations to the first one. Protobuf
+// merges messages whose encodings are concatenated.
+func joinRoutes(first *resource, more []*resource) *resource {
+	parts, clusters := [][]byte{first.body.GetValue()}, slices.Clone(first.clusters)
+	for _, r := range more {
+		parts, clusters = append(parts, r.body.GetValue()), append(clusters, r.clusters...)
+	}
+	joined := encoded(first.name, &anypb.Any{TypeUrl: first.body.GetTypeUrl(), Value: slices.Concat(parts...)})
+	slices.Sort(clusters)
+	joined.clusters = clusters
+	return joined
 }
 
 // encodeAPIListener encodes the listener of a gRPC client, which contains its routes.
@@ -73,7 +92,7 @@ func withStandbyRoutes(r *resource, clusters []string) *resource {
 // standbyRoute matches no call, because a method name cannot contain a space.
 func standbyRoute(cluster string) *routev3.Route {
 	return &routev3.Route{
-		Match:  &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Path{Path: "/federator/standby route"}},
+		Match:  exactPath("/federator/standby route"),
 		Action: &routev3.Route_Route{Route: toCluster(cluster)},
 	}
 }

@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,12 +16,19 @@ import (
 type service struct {
 	serviceConfig
 	input locality.Input
-	// expires is when a part of a policy ends, or zero.
+	// revision changes whenever serviceConfig does. No other service has the same.
+	revision uint64
+	// backends has the weighted backends of each cluster that does not follow the port's split.
+	backends map[string][]traffic.Backend
+	// formerServers has the identities of versions that have left the routes, and until when
+	// clients still accept each.
+	formerServers map[string]time.Time
+	// expires is when a part of a policy or a former server expires, or zero.
 	expires time.Time
 }
 
-// serviceConfig is the part of a service that listeners, routes and clusters depend on. A health change
-// does not affect it.
+// serviceConfig is the part of a service that listeners, routes and clusters depend on. A change
+// of health or of a split's weights does not affect it.
 type serviceConfig struct {
 	name  catalog.ServiceName
 	ports []catalog.Port // those of TCP
@@ -29,23 +37,59 @@ type serviceConfig struct {
 	// because clients take an empty list for "anybody".
 	servers []string
 	policy  traffic.Effective
+	// clusters has all clusters by their base names.
+	clusters map[string]clusterSpec
+	// rules has the rules for Envoy and for gRPC, in order of precedence.
+	rules map[traffic.Client][]rule
 }
 
 func newService(in locality.Input, trustDomain string, now time.Time) *service {
 	s := &service{input: in, serviceConfig: serviceConfig{name: in.Service.Name, mtls: in.Conditions.MTLS[in.Service.Name.String()]}}
-	s.policy, s.expires = activePolicy(in.Service.Traffic.ServicePolicy(), now)
 	for _, p := range in.Service.Ports {
 		if p.Protocol == catalog.TCP {
 			s.ports = append(s.ports, p)
 		}
 	}
+	s.compileRules(in.Service.Traffic, now)
 	if s.mtls != nil {
-		for _, b := range in.Service.Backends {
-			s.servers = append(s.servers, b.Set.SPIFFEIDs(trustDomain)...)
+		s.servers = identitiesOf(in.Service, trustDomain)
+		for _, version := range in.Service.Versions {
+			s.servers = append(s.servers, identitiesOf(version, trustDomain)...)
 		}
 		s.servers = sortedOrDenyAll(s.servers, trustDomain)
 	}
 	return s
+}
+
+func identitiesOf(s *catalog.Service, trustDomain string) (ids []string) {
+	for _, b := range s.Backends {
+		ids = append(ids, b.Set.SPIFFEIDs(trustDomain)...)
+	}
+	return ids
+}
+
+// keepFormerServers lets clients accept the servers of a version for [removalTimeout] after it has
+// left the routes. Clients keep its endpoints until they are ready for those that replace it. An
+// identity that is removed from a service or a version is not kept.
+func (s *service) keepFormerServers(previous *service, trustDomain string, now time.Time) {
+	if s.mtls == nil || previous == nil || previous.mtls == nil {
+		return
+	}
+	former := map[string]time.Time{}
+	maps.Copy(former, previous.formerServers)
+	for target, version := range previous.input.Service.Versions {
+		if s.input.Service.Versions[target] == nil && version.Name != s.name {
+			for _, id := range identitiesOf(version, trustDomain) {
+				former[id] = now.Add(removalTimeout)
+			}
+		}
+	}
+	maps.DeleteFunc(former, func(id string, until time.Time) bool { return !now.Before(until) || slices.Contains(s.servers, id) })
+	for id, until := range former {
+		s.servers, s.expires = append(s.servers, id), earliest(s.expires, until)
+	}
+	slices.Sort(s.servers)
+	s.formerServers = former
 }
 
 // port finds a port by its number or name.
@@ -71,14 +115,8 @@ func (o *serviceConfig) defaultPort(protocol string) (catalog.Port, bool) {
 	return o.first(func(catalog.Port) bool { return true })
 }
 
-// route returns the base name of the cluster for a client that names a port, or none.
-func (o *serviceConfig) route(written, protocol string) (cluster string, ok bool) {
-	p, ok := o.routedPort(written, protocol)
-	return o.cluster(p), ok
-}
-
-// routedPort returns the port that such a client reaches. A redirect applies by number, even
-// after the plaintext port was removed.
+// routedPort returns the port that a client reaches if it names a port, or none. A redirect applies
+// by number, even after the plaintext port was removed.
 func (o *serviceConfig) routedPort(written, protocol string) (catalog.Port, bool) {
 	p, ok := o.port(written)
 	if written == "" {
@@ -97,24 +135,27 @@ func (o *serviceConfig) host() string { return o.name.Name + "." + o.name.Namesp
 
 func (o *serviceConfig) cluster(p catalog.Port) string { return o.host() + ":" + number(p) }
 
-// tlsSuffix separates the base name of a cluster from the digest of its TLS settings.
-const tlsSuffix = "/mtls-"
+// tlsSeparator separates the base name of a cluster from the digest of its TLS settings.
+const tlsSeparator = "/mtls-"
 
 // grpcClusterName is the name of a port's cluster for gRPC clients. They apply new TLS settings
 // to new connections only, and keep a connection as long as its cluster exists. So the name
 // changes with the settings. Envoy replaces the connections of a changed cluster by itself, and
 // always uses the base name.
-func (o *serviceConfig) grpcClusterName(p catalog.Port) string {
+func (o *serviceConfig) grpcClusterName(p catalog.Port) string { return o.cluster(p) + o.tlsSuffix(p) }
+
+// tlsSuffix ends the names of all clusters of a port for gRPC clients.
+func (o *serviceConfig) tlsSuffix(p catalog.Port) string {
 	if !o.mtls.Covers(p) {
-		return o.cluster(p)
+		return ""
 	}
-	return o.cluster(p) + tlsSuffix + digest(o.servers...)
+	return tlsSeparator + digest(o.servers...)
 }
 
 // baseName returns the name of a cluster without the digest of its TLS settings. It is also the
 // name of the cluster's endpoints.
 func baseName(cluster string) string {
-	if base, sum, found := strings.Cut(cluster, tlsSuffix); found && len(sum) == digestLength {
+	if base, sum, found := strings.Cut(cluster, tlsSeparator); found && len(sum) == digestLength {
 		return base
 	}
 	return cluster

@@ -18,8 +18,8 @@ func TestATargetLeadsToItsPort(t *testing.T) {
 	} {
 		found := ""
 		if name, port := parseTarget(target, "clusterset.local"); name == checkout {
-			if cluster, ok := o.route(port, "grpc"); ok {
-				found = strings.TrimPrefix(cluster, "checkout.shop:")
+			if p, ok := o.routedPort(port, "grpc"); ok {
+				found = number(p)
 			}
 		}
 		if found != want {

@@ -10,7 +10,7 @@ import (
 // subscription is what one client watches of one kind, and what it holds.
 type subscription struct {
 	watched map[string]*entry // by the name that it asked for
-	// held is keyed by resource name. A zero value means that the client waits for a response with
+	// held is keyed by resource name. An empty version means that the client waits for a response with
 	// that resource, even if it is unchanged.
 	held    map[string]sentVersion
 	refused map[string]string // the client's reason, by resource
@@ -100,7 +100,10 @@ func (s *subscription) compare(stale map[string]bool, stage stageFunc) (changed 
 		switch r := stage(name, latest); {
 		case r != nil && r.version != have.version:
 			changed = append(changed, r)
-		case r == nil && known:
+		case r != nil: // the same body may come with other identities
+			have.resource = r
+			s.held[name] = have
+		case known:
 			removed = append(removed, name)
 		}
 	}

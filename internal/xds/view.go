@@ -32,6 +32,7 @@ type view struct {
 	follower    *follow.Follower
 	trustDomain string
 	rebuildAt   map[catalog.ServiceName]time.Time // for the next step of a ramp, or when a policy expires
+	revisions   uint64
 
 	mu       sync.RWMutex
 	services map[catalog.ServiceName]*service
@@ -83,14 +84,22 @@ func (v *view) update(names []catalog.ServiceName, now time.Time) map[topic]bool
 	for _, name := range names {
 		in, again := v.follower.Input(name, now)
 		var next *service
+		old := v.services[name]
 		if in.Service != nil {
 			next = newService(in, v.trustDomain, now)
+			next.keepFormerServers(old, v.trustDomain, now)
 			again = earliest(again, next.expires)
 		}
 		put(v.rebuildAt, name, again)
 		changed[topic{endpointsOf, name}] = true
-		if old := v.services[name]; old != next && (old == nil || next == nil || !reflect.DeepEqual(&old.serviceConfig, &next.serviceConfig)) {
+		switch {
+		case old != nil && next != nil && reflect.DeepEqual(&old.serviceConfig, &next.serviceConfig):
+			next.revision = old.revision
+		case old != next:
 			changed[topic{configOf, name}], changed[topic{aspect: anyConfig}] = true, true
+			if v.revisions++; next != nil {
+				next.revision = v.revisions
+			}
 		}
 		v.mu.Lock()
 		put(v.services, name, next)

@@ -1,0 +1,56 @@
+package xds
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+
+	"github.com/federator/federator/internal/traffic"
+)
+
+// perService builds one part of an Envoy's resources for each service. It keeps the parts of the
+// last call, so that the change of one service does not translate all others again.
+type perService[T any] struct {
+	build func(*service) T
+	parts map[uint64]T // by the revision of the service's configuration
+}
+
+func (p *perService[T]) of(services []*service) []T {
+	parts, out := make(map[uint64]T, len(services)), make([]T, len(services))
+	for i, s := range services {
+		part, known := p.parts[s.revision]
+		if !known {
+			part = p.build(s)
+		}
+		parts[s.revision], out[i] = part, part
+	}
+	p.parts = parts
+	return out
+}
+
+func (a clientContext) envoyClusters() resourceBuilder {
+	patterns := a.proxy.reached()
+	clusters := perService[[]*resource]{build: func(s *service) (out []*resource) {
+		for _, name := range slices.Sorted(maps.Keys(s.clusters)) {
+			if spec := s.clusters[name]; spec.clients&traffic.Envoy != 0 {
+				out = append(out, s.encodeCluster(s.envoyCluster(name, spec, a.proxy.Secrets)))
+			}
+		}
+		return out
+	}}
+	return resourceBuilder{fmt.Sprintf("%q %q", a.proxy.Secrets, patterns), configTopics(patterns), func() []*resource {
+		return slices.Concat(clusters.of(a.view.matching(patterns))...)
+	}}
+}
+
+func (a clientContext) envoyRoutes() resourceBuilder {
+	patterns := a.proxy.routed()
+	hosts := perService[*resource]{build: func(s *service) *resource {
+		return encodeRoutes(&routev3.RouteConfiguration{VirtualHosts: s.envoyHosts(a.zone, a.homeCluster)})
+	}}
+	return resourceBuilder{fmt.Sprintln(patterns, a.homeCluster), configTopics(patterns), func() []*resource {
+		return []*resource{joinRoutes(encodeRoutes(otherHosts()), hosts.of(a.view.matching(patterns)))}
+	}}
+}
