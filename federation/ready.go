@@ -47,8 +47,8 @@ func (r *Replica) answer(ctx context.Context) error {
 	g.Go(func() error { return r.serveXDS(ctx) })
 	if r.dns != nil {
 		g.Go(func() error { return r.dns.Run(ctx) })
-		g.Go(func() error { return r.drills.Sampler.Run(ctx) })
 	}
+	g.Go(func() error { return r.drills.Sampler.Run(ctx) })
 	return g.Wait()
 }
 

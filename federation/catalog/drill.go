@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/internal/traffic"
 )
 
 // The kinds of object that make up drills. Drills, ballots and samples are written only by the
@@ -31,6 +33,9 @@ const (
 	// DrillIsolate simulates a partition: the region's replicas neither accept traffic from
 	// other regions nor send them any.
 	DrillIsolate DrillKind = "isolate"
+	// DrillFault delays or fails the requests to the scope's service. It affects the xDS clients of
+	// the replicas in the scope's region, wherever their requests go.
+	DrillFault DrillKind = "fault"
 )
 
 // Scope is what a drill takes out of service: a region, optionally narrowed to a zone or a
@@ -158,6 +163,9 @@ type Drill struct {
 	Kind  DrillKind `json:"kind"`
 	Scope Scope     `json:"scope"`
 	Shape Shape     `json:"shape"`
+	// Fault is what a drill of kind [DrillFault] injects during the hold. Its percentages rise
+	// during the ramp, and fall during the return.
+	Fault *traffic.Fault `json:"fault,omitempty"`
 	// Objective is how long after the ramp answers may still contain the scope. The report
 	// says whether it was met.
 	Objective Duration `json:"objective,omitempty"`
@@ -304,6 +312,9 @@ type SampleBucket struct {
 	// P50 and P99 are how long answers took inside the replica.
 	P50 Duration `json:"p50,omitempty"`
 	P99 Duration `json:"p99,omitempty"`
+	// Requests are those of the region's xDS clients to the drilled services. They are stored
+	// as [DrillRequests].
+	Requests RequestCounts `json:"requests,omitzero"`
 }
 
 // DrillInForce is the current effect of a [DrillEvacuate] drill on resolutions.

@@ -59,6 +59,7 @@ func ValidateDrill(d Drill) error {
 	if d.Schedule != "" {
 		errs = append(errs, ValidateScheduleName(d.Schedule))
 	}
+	errs = append(errs, d.faultErrors()...)
 	return errors.Join(append(errs, validateDrillFields(d.Kind, d.Scope, d.Shape, d.Objective, d.Alarms)...)...)
 }
 
@@ -66,7 +67,7 @@ func ValidateDrill(d Drill) error {
 func validateDrillFields(kind DrillKind, scope Scope, shape Shape, objective Duration, alarms []Alarm) []error {
 	errs := append(scope.fieldErrors(), inField(shape.validate(kind), "shape"))
 	switch kind {
-	case DrillEvacuate:
+	case DrillEvacuate, DrillFault:
 	case DrillIsolate:
 		if scope != (Scope{Region: scope.Region}) {
 			errs = append(errs, inField(fmt.Errorf("scope %s: only a whole region can be isolated", scope), "scope"))
@@ -205,6 +206,9 @@ func ValidateSchedule(name string, s Schedule) error {
 	}
 	for i, w := range s.Blocked {
 		errs = append(errs, inField(w.Validate(), "blocked", strconv.Itoa(i)))
+	}
+	if s.Kind == DrillFault {
+		errs = append(errs, inField(fmt.Errorf("kind %q: a fault cannot be scheduled; expected %s or %s", s.Kind, DrillEvacuate, DrillIsolate), "kind"))
 	}
 	return errors.Join(append(errs, validateDrillFields(s.Kind, s.Scope, s.Shape, s.Objective, s.Alarms)...)...)
 }

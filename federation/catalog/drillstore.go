@@ -198,7 +198,9 @@ func (v *DrillView) Share() uint32 {
 	return v.Shape.Share(v.Elapsed)
 }
 
-func (v *DrillView) mark() drillMark { return drillMark{v.ID, v.State, v.Phase, v.Share()} }
+func (v *DrillView) mark() drillMark {
+	return drillMark{v.ID, v.State, v.Phase, max(v.Share(), v.faultShare())}
+}
 
 // noteDrills puts the drills that the objects describe into the conditions.
 func (c *Catalog) noteDrills(objects []*Object, cond *Conditions) {
@@ -212,6 +214,7 @@ func (c *Catalog) noteDrills(objects []*Object, cond *Conditions) {
 		if v.State == DrillRunning && v.Kind == DrillIsolate && v.Scope.Region == c.region {
 			cond.CutOff = v.ID
 		}
+		v.noteFault(cond)
 	}
 	slices.SortFunc(cond.Drills, DrillInForce.Compare)
 }
@@ -253,9 +256,13 @@ func (c *Catalog) Drill(id string) (DrillView, bool) {
 
 // Samples returns each region's samples of its answers during the drill, ordered by region.
 func (c *Catalog) Samples(drill string) []DrillSamples {
-	return specsOf(c, KindDrillSamples, func(o *Object, s *DrillSamples) bool {
+	all := specsOf(c, KindDrillSamples, func(o *Object, s *DrillSamples) bool {
 		return s.Drill == drill && o.Name == BallotName(s.Drill, s.Region) && s.Region == o.Version.Region
 	})
+	for i := range all {
+		c.joinRequests(&all[i])
+	}
+	return all
 }
 
 // Gates returns the gates by name.

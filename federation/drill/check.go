@@ -34,6 +34,7 @@ const (
 	Panics            = "panic"               // too few endpoints would be healthy, so health would be ignored
 	Loads             = "load"                // a region would get at least twice its load
 	Unconfirmed       = "unconfirmed"         // isolated clients would get stale endpoints
+	NoXDSTraffic      = "no-xds-traffic"      // no client would notice a fault
 )
 
 // Finding is something that would break, or that an operator should know.
@@ -89,7 +90,7 @@ type ruleResult struct {
 // rules checks a service's safety rules. It evaluates the drill as if it were forced, so that it can
 // report what would be left.
 func (j *evaluator) rules(s *catalog.Service) ruleResult {
-	if j.d.Kind == catalog.DrillIsolate {
+	if j.d.Kind == catalog.DrillIsolate || j.d.Kind == catalog.DrillFault {
 		return ruleResult{}
 	}
 	of := locality.Safety(locality.Input{Service: s, Conditions: j.forced})
@@ -136,7 +137,7 @@ func gatesOf(c *catalog.Conditions, name catalog.ServiceName) []string {
 
 // findings returns all findings, blocking ones first.
 func (j *evaluator) findings() []Finding {
-	out := slices.Concat(j.scope(), j.others(), j.regions(), j.closedGates(), j.broken(), j.isolation(), j.effects())
+	out := slices.Concat(j.scope(), j.others(), j.regions(), j.closedGates(), j.broken(), j.isolation(), j.effects(), j.unreachedFault())
 	slices.SortStableFunc(out, func(a, b Finding) int {
 		return strings.Compare(string(a.Severity), string(b.Severity))
 	})
@@ -281,7 +282,7 @@ func (j *evaluator) effects() []Finding {
 		return "", ""
 	})
 	var out []Finding
-	for _, l := range sum(j.groups()) {
+	for _, l := range j.forecast(j.groups()) {
 		if f := l.Factor(); f >= loadWarningFactor && !l.Drilled {
 			out = append(out, Finding{Loads, Warns, "region " + l.Place, 0, fmt.Sprintf("it would get %.1f times its current load of the affected services", f), do[Loads]})
 		}
@@ -303,6 +304,16 @@ func (j *evaluator) isolation() []Finding {
 		}
 		return "", ""
 	})
+}
+
+// unreachedFault warns of a fault that no measured request would meet.
+func (j *evaluator) unreachedFault() []Finding {
+	s := j.d.Scope
+	if j.d.Kind != catalog.DrillFault || len(j.clients) == 0 || j.count == 0 || j.w.Traffic[s.Service][s.Region] > 0 {
+		return nil
+	}
+	return []Finding{{NoXDSTraffic, Warns, "service " + s.Service.String(), 0,
+		"no xDS client in " + s.Region + " reports requests to it, so the fault may have no effect", "list the clients with: federator xds clients"}}
 }
 
 // gather combines the services with the same result into one finding.

@@ -84,6 +84,9 @@ func (r *Report) view() *pageView {
 	if sampled {
 		v.Others = []*chart{r.named(a, classes), r.latencies(a, classes)}
 	}
+	if r.Totals.Requests.Total > 0 {
+		v.Others = append(v.Others, r.requests(a, classes))
+	}
 	for _, e := range r.Events {
 		v.Log = append(v.Log, eventRow{e.At.UTC().Format("15:04:05.000"), offset(brief.About(e.At.Sub(a.zero))), e.Region, e.What})
 	}
@@ -132,6 +135,9 @@ func (r *Report) tiles() []tile {
 	out := []tile{{Value: number(float64(r.Totals.Failed)), Label: "failed lookups", Note: "of " + number(float64(r.Totals.Lookups)), Class: good(r.Totals.Failed)}}
 	if r.timed() {
 		out = append(out, tile{Value: number(float64(r.Totals.Late)), Label: "late answers", Note: "pointed to " + r.Scope + " after the objective", Class: good(r.Totals.Late)})
+	}
+	if r.Totals.Requests.Total > 0 {
+		out = append(out, r.requestTile())
 	}
 	slowest, where := time.Duration(0), ""
 	for i := range r.Regions {

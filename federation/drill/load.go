@@ -139,6 +139,9 @@ func signature(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.
 			b = append(append(b, s.Name.String()...), 0)
 		}
 	}
+	if s.Traffic != nil { // its splits and versions are its own
+		b = append(append(b, s.Name.String()...), 0)
+	}
 	for i := range s.Backends {
 		backend := &s.Backends[i]
 		if backend.Set == nil {

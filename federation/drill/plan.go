@@ -17,11 +17,17 @@ const MaxListed = 1000
 type Plan struct {
 	Kind  catalog.DrillKind `json:"kind"`
 	Scope catalog.Scope     `json:"scope"`
+	// Fault describes what a drill of kind fault injects.
+	Fault string `json:"fault,omitempty"`
 	// Services counts all services, Concerned those that the drill affects, and Unlisted the affected
 	// services that no group names.
 	Services  int `json:"services"`
 	Concerned int `json:"concerned"`
 	Unlisted  int `json:"unlisted,omitempty"`
+	// Measured counts the affected services whose traffic xDS clients report, and RequestsPerSecond
+	// is the sum of that traffic.
+	Measured          int     `json:"measured,omitempty"`
+	RequestsPerSecond float64 `json:"requestsPerSecond,omitempty"`
 	// Load is the traffic by region, over all affected services.
 	Load []Load `json:"load,omitempty"`
 	// Groups combine services with the same numbers. The group that moves the most traffic is first.
@@ -37,7 +43,7 @@ type Group struct {
 	Services []string `json:"services"`
 	Count    int      `json:"count"`
 	// Load is the traffic of one of these services by region, assuming equal traffic from every client
-	// region. Clients shows where each client region is sent.
+	// region unless it is measured. Clients shows where each client region is sent.
 	Load    []Load   `json:"load"`
 	Clients []Client `json:"clients"`
 	// SetAside is true if a safety rule makes these services ignore the drill.
@@ -78,7 +84,7 @@ func (p *Plan) Unsafe() []string { return Unsafe(p.Findings) }
 // MakePlan computes the effect of a drill on every service. Equivalent services are resolved only
 // once.
 func MakePlan(w World, d catalog.Drill) Plan {
-	p := Plan{Kind: d.Kind, Scope: d.Scope, Services: len(w.Services), Assumptions: assumptions(d)}
+	p := Plan{Kind: d.Kind, Scope: d.Scope, Fault: d.Fault.Describe(), Services: len(w.Services)}
 	j := newEvaluator(&w, d)
 	for _, s := range w.Services {
 		if j.concerns(s) {
@@ -87,16 +93,20 @@ func MakePlan(w World, d catalog.Drill) Plan {
 	}
 	p.Concerned = j.count
 	p.Groups = j.groups()
-	p.Load = sum(p.Groups)
+	p.Load = j.forecast(p.Groups)
+	p.Measured, p.RequestsPerSecond = j.measuredServices(p.Groups)
+	p.Assumptions = p.assumptions()
 	p.bound()
 	p.Findings = j.findings()
 	return p
 }
 
-func assumptions(d catalog.Drill) []string {
-	out := []string{"clients in every region send the same amount of traffic to every service",
-		"the health of all endpoints stays the same, and recovering capacity has ramped up"}
-	if d.Kind == catalog.DrillIsolate {
+func (p *Plan) assumptions() []string {
+	if p.Kind == catalog.DrillFault {
+		return []string{"only proxyless gRPC clients and Envoy's HTTP port inject faults; DNS, kube-proxy and TCP clients are not affected"}
+	}
+	out := []string{p.trafficAssumption(), "the health of all endpoints stays the same, and recovering capacity has ramped up"}
+	if p.Kind == catalog.DrillIsolate {
 		return append(out, "the endpoints of the isolated region keep answering the probes of other regions")
 	}
 	return append(out, "unless a policy orders the regions, clients prefer them by the round-trip times that their own region publishes")
@@ -129,6 +139,9 @@ func newEvaluator(w *World, d catalog.Drill) *evaluator {
 	if d.Kind == catalog.DrillIsolate {
 		j.during, j.inside = isolated(j.before, d.Scope.Region)
 	}
+	if d.Kind == catalog.DrillFault {
+		j.during = j.before // it moves no traffic
+	}
 	return j
 }
 
@@ -147,7 +160,7 @@ func isolated(c *catalog.Conditions, region string) (outside, inside *catalog.Co
 
 // concerns reports whether the drill changes anything for a service.
 func (j *evaluator) concerns(s *catalog.Service) bool {
-	if j.d.Kind == catalog.DrillIsolate {
+	if j.d.Kind == catalog.DrillIsolate || j.d.Kind == catalog.DrillFault {
 		return j.d.Scope.Concerns(s.Name)
 	}
 	return touched(j.d.Scope, s)

@@ -4,6 +4,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -18,7 +19,7 @@ const (
 	Failed Verdict = "failed"
 	// Open means that the drill is still running, or ended before the objective could be measured.
 	Open Verdict = "open"
-	// Unproven means that a region had no lookups, or has not reported its answers.
+	// Unproven means that a region had no lookups and no requests, or has not reported its answers.
 	Unproven Verdict = "unproven"
 )
 
@@ -29,6 +30,7 @@ type Report struct {
 	Kind        catalog.DrillKind `json:"kind"`
 	Scope       string            `json:"scope"`
 	Region      string            `json:"region"` // of the scope
+	Fault       string            `json:"fault,omitempty"`
 	Reason      string            `json:"reason,omitempty"`
 	Actor       string            `json:"actor"`
 	Schedule    string            `json:"schedule,omitempty"`
@@ -60,7 +62,7 @@ type Report struct {
 	Made time.Time `json:"made"`
 }
 
-// Tally counts answers while the drill ran.
+// Tally counts DNS answers and xDS requests while the drill ran.
 type Tally struct {
 	Lookups uint64 `json:"lookups"`
 	Failed  uint64 `json:"failed"`
@@ -68,6 +70,12 @@ type Tally struct {
 	// before traffic began to return.
 	Scope uint64 `json:"scope"`
 	Late  uint64 `json:"late"`
+	// Requests are those that xDS clients reported for the drilled services.
+	Requests catalog.RequestCounts `json:"requests,omitzero"`
+	// TimedRequests counts the requests after the deadline and before traffic began to return.
+	// LateRequests counts those of them that went to the scope.
+	TimedRequests uint64 `json:"timedRequests,omitempty"`
+	LateRequests  uint64 `json:"lateRequests,omitempty"`
 }
 
 // RegionReport is the result of a drill in one region.
@@ -94,7 +102,7 @@ type RegionReport struct {
 func MakeReport(s Story) Report {
 	d, t := &s.Drill, s.when()
 	r := Report{
-		ID: d.ID, Kind: d.Kind, Scope: d.Scope.String(), Region: d.Scope.Region, Reason: d.Reason, Actor: d.Actor, Schedule: d.Schedule, Forced: d.Forced,
+		ID: d.ID, Kind: d.Kind, Scope: d.Scope.String(), Region: d.Scope.Region, Fault: d.Fault.Describe(), Reason: d.Reason, Actor: d.Actor, Schedule: d.Schedule, Forced: d.Forced,
 		Coordinator: d.Region, Shape: d.Shape, Objective: d.Objective, State: d.State, Phase: d.Phase,
 		Created: d.Created, Begun: d.Begun, Shifted: t.shifted, Deadline: t.deadline, Restored: t.restored,
 		Events: s.events(), Made: s.Now,
@@ -117,6 +125,9 @@ func (t *Tally) add(o Tally) {
 	t.Failed += o.Failed
 	t.Scope += o.Scope
 	t.Late += o.Late
+	t.Requests = t.Requests.Plus(o.Requests)
+	t.TimedRequests += o.TimedRequests
+	t.LateRequests += o.LateRequests
 }
 
 // region reports one region's part.
@@ -134,6 +145,9 @@ func (s *Story) region(name string, t times) RegionReport {
 	var latest time.Time
 	if r.Samples != nil && !t.begun.IsZero() {
 		latest = r.tally(t)
+		if !s.timed() {
+			r.Tally.TimedRequests, r.Tally.LateRequests = 0, 0
+		}
 	}
 	r.Verdict, r.Why = s.evaluate(&r, t, latest)
 	return r
@@ -149,6 +163,7 @@ func (r *RegionReport) tally(t times) (latest time.Time) {
 			continue
 		}
 		r.Tally.add(Tally{Lookups: b.Lookups, Failed: b.Failed, Scope: b.Scope})
+		r.Tally.tallyRequests(b.Requests, from, to, t)
 		r.P50, r.P99 = max(r.P50, b.P50), max(r.P99, b.P99)
 		// A bucket that the deadline cuts through may hold earlier answers.
 		if b.Scope > 0 && !t.deadline.IsZero() && !from.Before(t.deadline) && !to.After(t.restored) {
@@ -177,13 +192,21 @@ func (s *Story) evaluate(r *RegionReport, t times, latest time.Time) (Verdict, [
 		why = append(why, fmt.Sprintf("%s still pointed to %s after the objective of %s; the last one came %s after the ramp",
 			plural(int(r.Tally.Late), "answer"), s.Drill.Scope, time.Duration(s.Drill.Objective), brief.About(latest.Sub(t.shifted))))
 	}
+	if s.timed() && r.Tally.tooManyLateRequests() {
+		why = append(why, fmt.Sprintf("%d of %d xDS requests still went to %s after the objective of %s",
+			r.Tally.LateRequests, r.Tally.TimedRequests, s.Drill.Scope, time.Duration(s.Drill.Objective)))
+	}
 	switch {
 	case len(why) > 0:
 		return Failed, why
-	case r.Tally.Lookups == 0:
+	case s.Drill.Kind == catalog.DrillFault:
+		return s.evaluateFault(r)
+	case r.Tally.Lookups == 0 && r.Tally.Requests.Total == 0:
 		return Unproven, []string{"there were no lookups during the drill"}
-	case s.timed() && (t.deadline.IsZero() || !t.deadline.Before(t.restored)):
+	case s.timed() && (t.deadline.IsZero() || !t.deadline.Before(t.restored) || r.Tally.Lookups+r.Tally.TimedRequests == 0):
 		return Open, []string{"the drill ended before the objective could be measured"}
+	case s.timed() && r.Tally.Lookups == 0:
+		return Passed, []string{fmt.Sprintf("xDS requests had left %s within %s after the ramp", s.Drill.Scope, time.Duration(s.Drill.Objective))}
 	case s.timed():
 		return Passed, []string{fmt.Sprintf("no lookup failed, and no answer pointed to %s later than %s after the ramp", s.Drill.Scope, time.Duration(s.Drill.Objective))}
 	}
@@ -222,6 +245,9 @@ func (s *Story) verdict(r *Report) (Verdict, []string) {
 		return Unproven, []string{fmt.Sprintf("%s: %s", r.Regions[i].Region, r.Regions[i].Why[0])}
 	case len(r.Regions) == 0:
 		return Unproven, []string{"no region has reported its answers"}
+	}
+	if i := slices.IndexFunc(r.Regions, func(g RegionReport) bool { return g.Region == r.Region }); i >= 0 && r.Kind == catalog.DrillFault {
+		return Passed, r.Regions[i].Why
 	}
 	return Passed, []string{r.Regions[0].Why[0] + ", in " + plural(len(r.Regions), "region")}
 }

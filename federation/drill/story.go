@@ -115,7 +115,10 @@ type Event struct {
 }
 
 // describePhase describes the start of a phase in a region.
-func describePhase(p catalog.DrillPhase) string {
+func describePhase(kind catalog.DrillKind, p catalog.DrillPhase) string {
+	if kind == catalog.DrillFault && p != catalog.PhaseOver {
+		return "the fault entered its " + string(p) + " phase"
+	}
 	switch p {
 	case catalog.PhaseRamp:
 		return "traffic started to shift"
@@ -142,7 +145,7 @@ func (s *Story) events() []Event {
 	}
 	for _, b := range d.Ballots {
 		for _, a := range b.Acks {
-			out = append(out, Event{a.At, b.Region, describePhase(a.Phase)})
+			out = append(out, Event{a.At, b.Region, describePhase(d.Kind, a.Phase)})
 		}
 		if b.End != nil {
 			what := string(b.End.Outcome) + ": " + b.End.Reason

@@ -39,6 +39,9 @@ func (r *Report) Text(to io.Writer) error {
 	line("ran\t%s", r.ran())
 	line("outcome\t%s", r.outcome())
 	line("answers\t%d lookups, %d failed, %d pointed to %s, %d of them late", r.Totals.Lookups, r.Totals.Failed, r.Totals.Scope, r.Scope, r.Totals.Late)
+	if r.Totals.Requests.Total > 0 {
+		line("requests\t%s", r.describeRequests())
+	}
 	line("")
 	_ = w.Flush() // the last one reports
 	line("REGION\tVOTE\tSHIFTED AFTER\tLOOKUPS\tFAILED\tTO SCOPE\tLATE\tP50\tP99\tVERDICT\tWHY")
@@ -49,6 +52,14 @@ func (r *Report) Text(to io.Writer) error {
 	}
 	line("")
 	_ = w.Flush()
+	if r.Totals.Requests.Total > 0 {
+		line("REGION\tXDS REQUESTS\tERRORS\tTO SCOPE\tLATE")
+		for _, g := range r.Regions {
+			line("%s\t%d\t%d\t%d\t%d", g.Region, g.Tally.Requests.Total, g.Tally.Requests.Errors, g.Tally.Requests.Scope, g.Tally.LateRequests)
+		}
+		line("")
+		_ = w.Flush()
+	}
 	for _, e := range r.Events {
 		line("%s\t%s\t%s", e.At.UTC().Format("2006-01-02 15:04:05.000"), e.Region, e.What)
 	}
@@ -80,6 +91,9 @@ func reasonOf(g *RegionReport) []string {
 func (r *Report) what() string {
 	if r.Kind == catalog.DrillIsolate {
 		return "isolation of " + r.Scope
+	}
+	if r.Kind == catalog.DrillFault {
+		return "fault injection in " + r.Scope + ": " + r.Fault
 	}
 	return "evacuation of " + r.Scope
 }

@@ -17,6 +17,8 @@ type World struct {
 	Gates  map[string]catalog.Gate
 	Drills []catalog.DrillView
 	Now    time.Time
+	// Traffic weights the loads of a plan. It may be nil.
+	Traffic Traffic
 }
 
 // without returns the conditions as if the drill did not act.

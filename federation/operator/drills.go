@@ -35,7 +35,11 @@ func (s *Server) PlanDrill(ctx context.Context, r *pb.PlanDrillRequest) (*pb.Pla
 	if err != nil {
 		return nil, err
 	}
-	plan := drill.MakePlan(s.drillWorld(), d)
+	world := s.drillWorld()
+	if s.MeasuredTraffic != nil {
+		world.Traffic = s.MeasuredTraffic()
+	}
+	plan := drill.MakePlan(world, d)
 	b, err := json.Marshal(plan)
 	if err != nil {
 		return nil, refused(err)
@@ -55,6 +59,11 @@ func (s *Server) StartDrill(ctx context.Context, r *pb.StartDrillRequest) (*pb.D
 func (s *Server) startDrill(ctx context.Context, d catalog.Drill) (*pb.DrillInfo, error) {
 	if known := s.Known.Regions(); !slices.Contains(known, d.Scope.Region) {
 		return nil, missing("region", d.Scope.Region, known)
+	}
+	if d.Fault != nil {
+		if err := s.Known.RequireProtocol(state.TrafficProtocol); err != nil {
+			return nil, unmet("OLD_REPLICAS", "cannot start a drill that injects a fault: %v", err)
+		}
 	}
 	world := s.drillWorld()
 	unsafe := drill.Unsafe(drill.Check(world, d))
@@ -82,7 +91,7 @@ func (s *Server) drillOf(ctx context.Context, spec []byte) (catalog.Drill, error
 		return d, err
 	}
 	// The caller may set only these fields.
-	d = catalog.Drill{ID: d.ID, Kind: d.Kind, Scope: d.Scope, Shape: d.Shape, Objective: d.Objective, Forced: d.Forced, Alarms: d.Alarms, Reason: d.Reason}
+	d = catalog.Drill{ID: d.ID, Kind: d.Kind, Scope: d.Scope, Shape: d.Shape, Fault: d.Fault, Objective: d.Objective, Forced: d.Forced, Alarms: d.Alarms, Reason: d.Reason}
 	d.Region, d.Actor, d.Created, d.State = s.Self.Region, s.actor(ctx), s.Now().UTC(), catalog.DrillPending
 	if d.ID == "" {
 		id, err := s.newDrillID(d.Scope.Region)

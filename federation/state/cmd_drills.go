@@ -32,13 +32,21 @@ type StartDrill struct {
 
 func (*StartDrill) kind() Type { return TypeStartDrill }
 
+// needs keeps a fault away from the replicas of earlier releases, which do not know the field.
+func (s *StartDrill) needs() int {
+	if s.Drill.Fault != nil {
+		return TrafficProtocol
+	}
+	return DrillProtocol
+}
+
 func (s *StartDrill) audit() (string, string) {
 	d := s.Drill
 	detail := string(d.Kind) + " " + d.Scope.String() + " for " + d.Shape.Length().String()
 	for _, extra := range []struct {
 		is   bool
 		text string
-	}{{d.Forced, ", forced"}, {d.Schedule != "", ", by schedule " + d.Schedule}, {d.Reason != "", ": " + d.Reason}, {s.Failed != "", "; failed: " + s.Failed}} {
+	}{{d.Fault != nil, ", " + d.Fault.Describe()}, {d.Forced, ", forced"}, {d.Schedule != "", ", by schedule " + d.Schedule}, {d.Reason != "", ": " + d.Reason}, {s.Failed != "", "; failed: " + s.Failed}} {
 		if extra.is {
 			detail += extra.text
 		}

@@ -2,7 +2,9 @@ package traffic
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -58,6 +60,35 @@ func (e Effective) At(now time.Time) Effective {
 		e.Fault = nil
 	}
 	return e
+}
+
+// Scaled returns a copy of the fault whose percentages are multiplied by a factor.
+func (f *Fault) Scaled(factor float64) *Fault {
+	scaled := *f
+	if f.Delay != nil {
+		scaled.Delay = new(*f.Delay)
+		scaled.Delay.Percentage *= factor
+	}
+	if f.Abort != nil {
+		scaled.Abort = new(*f.Abort)
+		scaled.Abort.Percentage *= factor
+	}
+	return &scaled
+}
+
+// Describe returns a phrase such as "status 503 for 10% of the requests", or "" for a nil fault.
+func (f *Fault) Describe() string {
+	if f == nil {
+		return ""
+	}
+	var effects []string
+	if d := f.Delay; d != nil {
+		effects = append(effects, fmt.Sprintf("a delay of %s for %g%%", d.FixedDelay, d.Percentage))
+	}
+	if a := f.Abort; a != nil {
+		effects = append(effects, fmt.Sprintf("status %s for %g%%", cmp.Or(a.GRPCStatus, fmt.Sprint(a.HTTPStatus)), a.Percentage))
+	}
+	return strings.Join(effects, " and ") + " of the requests"
 }
 
 // GRPCStatusCode returns the number of a gRPC status such as "UNAVAILABLE", or zero if the name is

@@ -54,7 +54,8 @@ spec:
           Drill takes traffic of one service of its namespace away from a region, a zone or a
           cluster, on purpose, for a bounded time, in every region of the federation. It
           begins when it is created, if that is safe and the regions agree; else it says why
-          not, and never begins later. Deleting it ends it.
+          not, and never begins later. Deleting it ends it. With a fault, it delays or fails
+          requests to the service instead of moving them.
         properties:
           apiVersion:
             description: |-
@@ -76,6 +77,43 @@ spec:
           spec:
             description: Spec is what is drilled. It never changes.
             properties:
+              fault:
+                description: |-
+                  Fault makes the xDS clients in the scope's region delay or fail requests to the
+                  service. No traffic is moved.
+                properties:
+                  delay:
+                    description: Delay is added to requests.
+                    maxLength: 16
+                    pattern: ^([0-9]{1,5}(h|m|s|ms))+$
+                    type: string
+                  grpcStatus:
+                    description: GRPCStatus fails calls with a gRPC status such as
+                      UNAVAILABLE.
+                    maxLength: 32
+                    type: string
+                  httpStatus:
+                    description: HTTPStatus fails requests. gRPC clients see the corresponding
+                      gRPC status.
+                    format: int32
+                    maximum: 599
+                    minimum: 400
+                    type: integer
+                  percent:
+                    description: Percent is the share of the requests that is delayed,
+                      and the share that fails.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                required:
+                - percent
+                type: object
+                x-kubernetes-validations:
+                - message: expected a delay, a status or both
+                  rule: has(self.delay) || has(self.httpStatus) || has(self.grpcStatus)
+                - message: expected httpStatus or grpcStatus, found both
+                  rule: '!has(self.httpStatus) || !has(self.grpcStatus)'
               objective:
                 description: |-
                   Objective is how long after the end of the ramp answers may still name the
@@ -163,6 +201,10 @@ spec:
             - message: 'a drill is what it was created as: delete it, which ends it,
                 and create another'
               rule: self == oldSelf
+            - message: a fault applies to a whole region and has no objective; remove
+                objective, scope.zone and scope.cluster
+              rule: '!has(self.fault) || !(has(self.objective) || has(self.scope.zone)
+                || has(self.scope.cluster))'
           status:
             description: Status is how it goes and went; federator writes it.
             properties:

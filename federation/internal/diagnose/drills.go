@@ -53,6 +53,9 @@ func (v *View) DrillInfo(d *catalog.DrillView) *pb.DrillInfo {
 	if !IsOver(d) {
 		out.Remaining = durationpb.New(max(0, d.Shape.Length()-d.Elapsed))
 		out.SharePercent = d.Share() / (locality.Unit / 100)
+		if d.Fault != nil {
+			out.Detail = "the hold injects " + d.Fault.Describe()
+		}
 		out.Ignored = describeIgnored(v.ignoredServices(d.ID))
 	}
 	for _, region := range v.KnownRegions {

@@ -261,7 +261,7 @@ func retired(objects []*catalog.Object, w *world, authority bool) []catalog.Obje
 		case o.Deleted:
 		case o.Kind == catalog.KindDrill && gone[o.Name]:
 			out = append(out, o.ObjectKey)
-		case o.Kind != catalog.KindBallot && o.Kind != catalog.KindDrillSamples || known:
+		case o.Kind != catalog.KindBallot && o.Kind != catalog.KindDrillSamples && o.Kind != catalog.KindDrillRequests || known:
 		case region == w.region && (deletedDrill(objects, id) || w.now.Sub(time.Unix(0, o.Version.HLC)) > forgetAfter),
 			authority && !slices.Contains(w.Members, region):
 			out = append(out, o.ObjectKey)

@@ -1,5 +1,5 @@
 // Package drillrun runs failover drills. The regions vote on a drill, and the coordinating region starts and
-// ends it. Every region watches for reasons to abort it, and records its DNS answers for the report.
+// ends it. Every region watches for reasons to abort it, and records its DNS answers and xDS requests for the report.
 package drillrun
 
 import (
@@ -72,7 +72,7 @@ type Runner struct {
 	Gate    *port.Gate
 	Log     *slog.Logger
 	Metrics *Metrics
-	Sampler *sampler // nil where no DNS is served
+	Sampler *sampler
 }
 
 // leader does a leader's part in the drills of the federation.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/internal/membership"
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -47,6 +47,7 @@ type Tally interface {
 type sampler struct {
 	dns     Tally
 	catalog *catalog.Catalog
+	load    *loadreport.Store
 
 	mu     sync.Mutex
 	last   dns.Tally
@@ -64,15 +65,26 @@ type recording struct {
 	filled int
 	ended  time.Time
 	tail   time.Duration
+	// countedUntil is the time up to which xDS requests have been added to the buckets.
+	countedUntil time.Time
 }
 
 // byRegion reports whether the scope is a whole region. Only then are there counts for it from before the
 // drill.
 func (r *recording) byRegion() bool { return r.scope == catalog.Scope{Region: r.scope.Region} }
 
-// NewSampler returns a sampler of the tally.
-func NewSampler(d Tally, c *catalog.Catalog) *sampler {
-	return &sampler{dns: d, catalog: c, drills: map[string]*recording{}}
+// noDNS is the tally of a replica that does not serve DNS.
+type noDNS struct{}
+
+func (noDNS) Tally() dns.Tally           { return dns.Tally{} }
+func (noDNS) Named(catalog.Scope) uint64 { return 0 }
+
+// NewSampler returns a sampler of DNS answers and of load reports. d is nil without DNS.
+func NewSampler(d Tally, c *catalog.Catalog, load *loadreport.Store) *sampler {
+	if d == nil {
+		d = noDNS{}
+	}
+	return &sampler{dns: d, catalog: c, load: load, drills: map[string]*recording{}}
 }
 
 // Run takes a sample each second until ctx ends.
@@ -127,6 +139,7 @@ func (s *sampler) sample(now time.Time, drills []catalog.DrillView) {
 			one.Scope = b.Named[r.scope.Region]
 		}
 		r.add(one)
+		r.countRequests(s.load, now)
 	}
 }
 
@@ -138,7 +151,7 @@ func (s *sampler) follow(now time.Time, drills []catalog.DrillView) {
 		r := s.drills[v.ID]
 		switch {
 		case r == nil && v.State != catalog.DrillEnded && len(s.drills) < maxRecordings:
-			r = &recording{scope: v.Scope, named: s.dns.Named(v.Scope)}
+			r = &recording{scope: v.Scope, named: s.dns.Named(v.Scope), countedUntil: now.Add(-requestsBefore)}
 			r.samples = catalog.DrillSamples{Drill: v.ID, Step: catalog.Duration(sampleStep), Start: now.Add(-time.Duration(len(s.before)) * sampleStep).UTC().Round(0)}
 			for _, b := range s.before {
 				if r.byRegion() {
@@ -206,7 +219,7 @@ func mergeBuckets(a, b catalog.SampleBucket) catalog.SampleBucket {
 		}
 	}
 	return catalog.SampleBucket{
-		Lookups: a.Lookups + b.Lookups, Failed: a.Failed + b.Failed, Named: named, Scope: a.Scope + b.Scope,
+		Lookups: a.Lookups + b.Lookups, Failed: a.Failed + b.Failed, Named: named, Scope: a.Scope + b.Scope, Requests: a.Requests.Plus(b.Requests),
 		P50: max(a.P50, b.P50), P99: max(a.P99, b.P99),
 	}
 }
@@ -227,7 +240,7 @@ func (s *sampler) samplesOf(drill string) (catalog.DrillSamples, bool) {
 // sumSamples adds the samples of several replicas bucket by bucket. It relies on the clocks within a region
 // being close.
 func sumSamples(all []catalog.DrillSamples) (sum catalog.DrillSamples, ok bool) {
-	for _, s := range all {
+	for _, s := range withRequestsOfOneReplica(all) {
 		if s.Step <= 0 || len(s.Buckets) == 0 || len(s.Buckets) > catalog.MaxSampleBuckets {
 			continue
 		}
@@ -318,7 +331,7 @@ func (r *Runner) CollectSamples(ctx context.Context) error {
 			continue
 		}
 		sum.Drill, sum.Region = v.ID, region
-		errs = append(errs, r.Propose(ctx, &state.PutSamples{Samples: publishableSamples(sum)}))
+		errs = append(errs, r.storeSamples(ctx, publishableSamples(sum)))
 	}
 	return errors.Join(errs...)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/state"
 )
 
@@ -38,7 +39,7 @@ func (f *fakeTally) second(lookups, named uint64) {
 
 func TestTheSamplerKeepsWhatWasAnsweredAroundADrill(t *testing.T) {
 	f := &fakeTally{total: dns.Tally{Named: map[string]uint64{}}}
-	s := NewSampler(f, nil)
+	s := NewSampler(f, nil, loadreport.NewStore())
 	now := drillNoon
 	pass := func(n int, lookups, named uint64, drills ...catalog.DrillView) {
 		for range n {
@@ -87,7 +88,7 @@ func TestSamplesGoOnForHalfADrillsLength(t *testing.T) {
 
 func TestLongDrillsAreSampledMoreCoarsely(t *testing.T) {
 	f := &fakeTally{total: dns.Tally{Named: map[string]uint64{}}}
-	s := NewSampler(f, nil)
+	s := NewSampler(f, nil, loadreport.NewStore())
 	v := standing(catalog.DrillRunning)
 	const seconds = 4000
 	for i := range seconds + 1 {
@@ -172,7 +173,7 @@ func TestSamplesOfSiblingsAddUp(t *testing.T) {
 
 func TestLookupsAfterAPauseKeepTheirTime(t *testing.T) {
 	f := &fakeTally{total: dns.Tally{Named: map[string]uint64{}}}
-	s := NewSampler(f, nil)
+	s := NewSampler(f, nil, loadreport.NewStore())
 	due := drillNoon
 	for _, second := range []time.Duration{0, 1, 6, 7} {
 		f.second(10, 0)

@@ -5,7 +5,8 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // Drill takes traffic of one service of its namespace away from a region, a zone or a
 // cluster, on purpose, for a bounded time, in every region of the federation. It
 // begins when it is created, if that is safe and the regions agree; else it says why
-// not, and never begins later. Deleting it ends it.
+// not, and never begins later. Deleting it ends it. With a fault, it delays or fails
+// requests to the service instead of moving them.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -43,6 +44,8 @@ type DrillList struct {
 }
 
 // DrillSpec is what is drilled.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.fault) || !(has(self.objective) || has(self.scope.zone) || has(self.scope.cluster))",message="a fault applies to a whole region and has no objective; remove objective, scope.zone and scope.cluster"
 type DrillSpec struct {
 	// Service is the name of the service, in the namespace of the drill.
 	// +required
@@ -53,6 +56,10 @@ type DrillSpec struct {
 	// Shape is how the drill goes over time.
 	// +required
 	Shape DrillShape `json:"shape"`
+	// Fault makes the xDS clients in the scope's region delay or fail requests to the
+	// service. No traffic is moved.
+	// +optional
+	Fault *DrillFault `json:"fault,omitempty"`
 	// Objective is how long after the end of the ramp answers may still name the
 	// scope; the verdict is by it.
 	// +optional
@@ -62,6 +69,30 @@ type DrillSpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	Reason string `json:"reason,omitempty"`
+}
+
+// DrillFault is what a drill injects during its hold.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.delay) || has(self.httpStatus) || has(self.grpcStatus)",message="expected a delay, a status or both"
+// +kubebuilder:validation:XValidation:rule="!has(self.httpStatus) || !has(self.grpcStatus)",message="expected httpStatus or grpcStatus, found both"
+type DrillFault struct {
+	// Delay is added to requests.
+	// +optional
+	Delay Duration `json:"delay,omitempty"`
+	// HTTPStatus fails requests. gRPC clients see the corresponding gRPC status.
+	// +optional
+	// +kubebuilder:validation:Minimum=400
+	// +kubebuilder:validation:Maximum=599
+	HTTPStatus int32 `json:"httpStatus,omitempty"`
+	// GRPCStatus fails calls with a gRPC status such as UNAVAILABLE.
+	// +optional
+	// +kubebuilder:validation:MaxLength=32
+	GRPCStatus string `json:"grpcStatus,omitempty"`
+	// Percent is the share of the requests that is delayed, and the share that fails.
+	// +required
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=100
+	Percent int32 `json:"percent"`
 }
 
 // DrillScope is a region, narrowed to a zone or a cluster of it.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,8 @@ func (a *app) drillCmd() *cobra.Command {
 	cmd := usage.Parent("drill", "Rehearse a failover safely")
 	cmd.Long = `A drill moves traffic away from a region, a zone, a cluster or one service for a limited
 time, so that you can test failover. A majority of regions must approve it. It ends
-automatically, and is aborted if a real failure violates a safety rule.
+automatically, and is aborted if a real failure violates a safety rule. A drill can also
+delay or fail the requests to one service, so that you can test its callers.
 
 In an emergency, use "federator evacuate" instead.`
 	cmd.AddCommand(a.drillPlanCmd(), a.drillStartCmd(), a.drillStopCmd(), a.drillExtendCmd(), a.drillListCmd(),
@@ -33,19 +35,30 @@ In an emergency, use "federator evacuate" instead.`
 }
 
 // scopeFlags select the kind and the scope of a drill.
-type scopeFlags struct{ evacuate, isolate, cluster, service string }
+type scopeFlags struct {
+	evacuate, isolate, fault, cluster, service string
+	effects                                    faultFlags
+}
 
 func (f *scopeFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.evacuate, "evacuate", "", "the REGION or REGION/ZONE to move traffic away from")
 	cmd.Flags().StringVar(&f.isolate, "isolate", "", "the REGION to cut off from the other regions; replaces --evacuate")
+	cmd.Flags().StringVar(&f.fault, "fault", "", "the REGION whose xDS clients get delays or errors from --service; replaces --evacuate")
+	f.effects.add(cmd)
 	cmd.Flags().StringVar(&f.cluster, "cluster", "", "limit the drill to this cluster of the region")
 	cmd.Flags().StringVar(&f.service, "service", "", "limit the drill to this service, as NAMESPACE/NAME")
 	usage.Before(cmd, f.check)
 }
 
 func (f *scopeFlags) check() error {
-	if (f.evacuate == "") == (f.isolate == "") {
-		return errors.New("the drill needs exactly one scope: pass either --evacuate REGION[/ZONE] or --isolate REGION")
+	if scopes := slices.DeleteFunc([]string{f.evacuate, f.isolate, f.fault}, func(s string) bool { return s == "" }); len(scopes) != 1 {
+		return errors.New("the drill needs exactly one scope: pass either --evacuate REGION[/ZONE] or --isolate REGION or --fault REGION")
+	}
+	if f.fault == "" && f.effects.given() {
+		return errors.New("--delay, --abort and --percent require --fault REGION")
+	}
+	if f.fault != "" && (f.service == "" || f.cluster != "" || strings.Contains(f.fault, "/")) {
+		return errors.New("--fault applies to the clients of one service in a whole region; pass --service NAMESPACE/NAME, and no zone or --cluster")
 	}
 	if f.isolate != "" && (f.cluster != "" || f.service != "") {
 		return errors.New("--isolate applies to a whole region; remove --cluster and --service")
@@ -60,6 +73,13 @@ func (f *scopeFlags) drill() (catalog.Drill, error) {
 	where := f.evacuate
 	if f.isolate != "" {
 		d.Kind, where = catalog.DrillIsolate, f.isolate
+	}
+	if f.fault != "" {
+		fault, err := f.effects.parse()
+		if err != nil {
+			return d, err
+		}
+		d.Kind, d.Fault, where = catalog.DrillFault, fault, f.fault
 	}
 	at, err := catalog.ParseLocality(where)
 	if err != nil {
@@ -123,6 +143,12 @@ func (a *app) showPlan(r *pb.PlanDrillResponse) error {
 }
 
 func printPlan(p *output.Printer, plan *drill.Plan) {
+	if plan.Kind == catalog.DrillFault {
+		p.Line("fault injection in %s: %s", plan.Scope, plan.Fault)
+		p.Gap()
+		printFindings(p, plan)
+		return
+	}
 	p.Line("%s of %s: %d of %d services", kindNoun(string(plan.Kind)), plan.Scope, plan.Concerned, plan.Services)
 	if len(plan.Load) > 0 {
 		p.Gap()
@@ -246,6 +272,8 @@ func kindNoun(kind string) string {
 		return "evacuation"
 	case catalog.DrillIsolate:
 		return "isolation"
+	case catalog.DrillFault:
+		return "fault drill"
 	}
 	return kind
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -62,7 +63,11 @@ func showDrill(p *output.Printer, d *pb.DrillInfo) {
 	if d.GetOutcome() != "" {
 		p.Line("ended\t%s", outcomeText(d))
 	} else {
-		p.Line("state\t%s, phase %s, %d %% of traffic moved away", d.GetState(), d.GetPhase(), d.GetSharePercent())
+		effect := fmt.Sprintf("%d %% of traffic moved away", d.GetSharePercent())
+		if d.GetKind() == string(catalog.DrillFault) {
+			effect = d.GetDetail()
+		}
+		p.Line("state\t%s, phase %s, %s", d.GetState(), d.GetPhase(), effect)
 		p.Line("time\t%s elapsed, %s remaining", output.Rounded(d.GetElapsed()), output.Rounded(d.GetRemaining()))
 	}
 	if d.GetIgnored() != "" {

@@ -47,6 +47,7 @@ func (a *app) drillStartCmd() *cobra.Command {
 		Use: "start --evacuate REGION[/ZONE]", Short: "Start a drill if its plan is safe", Args: usage.Args(cobra.NoArgs),
 		Long: `Start a drill. The regions vote on it first. If a majority approves, traffic moves away
 during --ramp, stays away during --hold, and moves back during --return.
+With --fault, the share of delayed or failed requests rises and falls in the same way.
 
 Every region ends the drill on time, even if it is cut off. The drill is aborted if it
 violates a safety rule, if a required gate closes, or if an alarm fires.
@@ -54,7 +55,8 @@ violates a safety rule, if a required gate closes, or if an alarm fires.
 With --wait, the exit code is 0 if the drill succeeded, 3 if it missed its objective,
 and 1 otherwise.`,
 		Example: "  federator drill start --evacuate us-west --ramp 2m --hold 5m --return 1m --objective 5s --wait\n" +
-			"  federator drill start --isolate eu-central --hold 2m --reason \"quarterly practice\"",
+			"  federator drill start --isolate eu-central --hold 2m --reason \"quarterly practice\"\n" +
+			"  federator drill start --fault us-west --service shop/checkout --abort 503 --percent 20 --hold 5m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			spec, err := f.spec(cmd)
 			if err != nil {
@@ -108,6 +110,9 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 		if !cmd.Flags().Changed("objective") {
 			f.objective = 0
 		}
+	}
+	if d.Kind == catalog.DrillFault && !cmd.Flags().Changed("objective") {
+		f.objective = 0
 	}
 	d.ID, d.Reason, d.Forced, d.Objective = f.id, f.reason, f.force, catalog.Duration(f.objective)
 	d.Shape = catalog.Shape{Ramp: catalog.Duration(f.ramp), Hold: catalog.Duration(f.hold), Return: catalog.Duration(f.back)}

@@ -1,0 +1,59 @@
+package catalog
+
+import (
+	"slices"
+	"time"
+)
+
+// KindDrillRequests is the kind of the objects whose Spec is a [DrillRequests], named by [BallotName].
+const KindDrillRequests ObjectKind = "drill-requests"
+
+// RequestCounts are the requests that xDS clients reported. Each retry counts as a request.
+type RequestCounts struct {
+	// Total includes Errors and Scope.
+	Total  uint64 `json:"total,omitempty"`
+	Errors uint64 `json:"errors,omitempty"`
+	// Scope counts the requests that went to an endpoint of the drill's scope.
+	Scope uint64 `json:"scope,omitempty"`
+}
+
+// Plus returns the sum of two counts.
+func (c RequestCounts) Plus(o RequestCounts) RequestCounts {
+	return RequestCounts{c.Total + o.Total, c.Errors + o.Errors, c.Scope + o.Scope}
+}
+
+// DrillRequests holds the request counts of a region's [DrillSamples]. They are stored apart, in an
+// object that earlier releases pass on unread. Otherwise any drill with xDS traffic would put a new
+// Raft protocol in force, and prevent a downgrade.
+type DrillRequests struct {
+	Start   time.Time       `json:"start"`
+	Step    Duration        `json:"step"`
+	Buckets []RequestCounts `json:"buckets"`
+}
+
+// SplitRequests returns the samples without their request counts, and those counts. The counts are
+// nil if there was no request.
+func (s DrillSamples) SplitRequests() (DrillSamples, *DrillRequests) {
+	if !slices.ContainsFunc(s.Buckets, func(b SampleBucket) bool { return b.Requests != RequestCounts{} }) {
+		return s, nil
+	}
+	requests := &DrillRequests{Start: s.Start, Step: s.Step}
+	s.Buckets = slices.Clone(s.Buckets)
+	for i := range s.Buckets {
+		requests.Buckets = append(requests.Buckets, s.Buckets[i].Requests)
+		s.Buckets[i].Requests = RequestCounts{}
+	}
+	return s, requests
+}
+
+// joinRequests reverses [DrillSamples.SplitRequests] with the counts that the same region stored.
+func (c *Catalog) joinRequests(s *DrillSamples) {
+	stored := specsOf(c, KindDrillRequests, func(o *Object, r *DrillRequests) bool {
+		return o.Name == BallotName(s.Drill, s.Region) && o.Version.Region == s.Region && r.Start.Equal(s.Start) && r.Step == s.Step
+	})
+	for _, r := range stored {
+		for i := range min(len(r.Buckets), len(s.Buckets)) {
+			s.Buckets[i].Requests = r.Buckets[i]
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package drill
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+const (
+	// requestGrace is added to the objective for xDS requests, which clients report up to a second
+	// after they end.
+	requestGrace = 2 * time.Second
+	// lateRequestPercent is the share of the requests after the objective that may still be served
+	// by the scope. A request is reported when it ends, so a long one may have begun in time.
+	lateRequestPercent = 1
+)
+
+// tallyRequests counts the requests of one bucket during the drill.
+func (t *Tally) tallyRequests(counts catalog.RequestCounts, from, to time.Time, drill times) {
+	t.Requests = t.Requests.Plus(counts)
+	if !drill.deadline.IsZero() && !from.Before(drill.deadline.Add(requestGrace)) && !to.After(drill.restored) {
+		t.TimedRequests, t.LateRequests = t.TimedRequests+counts.Total, t.LateRequests+counts.Scope
+	}
+}
+
+// tooManyLateRequests reports whether xDS clients missed the objective.
+func (t *Tally) tooManyLateRequests() bool {
+	return t.LateRequests*100 > t.TimedRequests*lateRequestPercent
+}
+
+// evaluateFault judges a region in which no lookup failed during a drill that injected a fault.
+// Clients do not report the requests that they abort, so those before the drill are evidence too.
+func (s *Story) evaluateFault(r *RegionReport) (Verdict, []string) {
+	if r.Region != s.Drill.Scope.Region {
+		return Passed, []string{"the fault did not apply to this region"}
+	}
+	if !slices.ContainsFunc(r.Samples.Buckets, func(b catalog.SampleBucket) bool { return b.Requests.Total > 0 }) {
+		return Unproven, []string{"no xDS client reported a request to " + s.Drill.Scope.Service.String()}
+	}
+	if len(s.Drill.Alarms) == 0 {
+		return Passed, []string{"the fault was injected, and no lookup failed; the drill had no alarm to judge its effect"}
+	}
+	return Passed, []string{"the fault was injected, no alarm fired, and no lookup failed"}
+}
+
+// describeRequests summarizes the requests of all regions.
+func (r *Report) describeRequests() string {
+	t := r.Totals
+	text := fmt.Sprintf("%d from xDS clients, %d errors", t.Requests.Total, t.Requests.Errors)
+	if r.Kind == catalog.DrillFault {
+		return text + "; clients do not report the requests that the fault aborted"
+	}
+	return fmt.Sprintf("%s, %d went to %s, %d of them late", text, t.Requests.Scope, r.Scope, t.LateRequests)
+}
+
+// requestTile is the headline figure for xDS requests.
+func (r *Report) requestTile() tile {
+	t := r.Totals
+	return tile{Value: number(float64(t.Requests.Total)), Label: "xDS requests", Note: number(float64(t.Requests.Errors)) + " errors, " + number(float64(t.LateRequests)) + " late"}
+}
+
+// requests draws the requests of each region's xDS clients.
+func (r *Report) requests(a axis, classes map[string]string) *chart {
+	c := newChart("requests", "Requests of xDS clients", "Requests per second, by the region of the clients", 110, a)
+	rate := func(of func(catalog.RequestCounts) uint64) func(*catalog.SampleBucket, time.Duration) float64 {
+		return func(b *catalog.SampleBucket, step time.Duration) float64 {
+			return float64(of(b.Requests)) / step.Seconds()
+		}
+	}
+	return r.metric(c, a, classes, number,
+		metricOf{"", " all", rate(func(c catalog.RequestCounts) uint64 { return c.Total })},
+		metricOf{" dashed", " to the scope", rate(func(c catalog.RequestCounts) uint64 { return c.Scope })})
+}

@@ -1,0 +1,124 @@
+package drill
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+)
+
+func shopService(name string) catalog.ServiceName {
+	return catalog.ServiceName{Namespace: "shop", Name: name}
+}
+
+func hasFinding(p Plan, code string) bool {
+	return slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Code == code })
+}
+
+func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
+	everywhere := []string{"asia-east", "eu-central", "us-west"}
+	w := newWorld(served("cart", everywhere...), served("checkout", everywhere...))
+	w = w.policy("default", catalog.Policy{RegionOrder: []string{"eu-central"}})
+	for _, tc := range []struct {
+		name    string
+		traffic Traffic
+		want    []Load
+		warns   bool
+		assumes string
+	}{
+		{
+			"a busy region overloads a quiet one",
+			Traffic{shopService("cart"): {"us-west": 300, "eu-central": 100}, shopService("checkout"): {"us-west": 500, "asia-east": 100}},
+			[]Load{{"us-west", true, 800_000, 0}, {"asia-east", false, 100_000, 100_000}, {"eu-central", false, 100_000, 900_000}},
+			true, "1000.0 requests per second that xDS clients report for 2 services",
+		},
+		{
+			"a service without reports counts like the average",
+			Traffic{shopService("cart"): {"eu-central": 300}, shopService("unaffected"): {"us-west": 9000}},
+			[]Load{{"us-west", true, 166_667, 0}, {"asia-east", false, 166_667, 166_667}, {"eu-central", false, 666_667, 833_333}},
+			false, "each other service gets their average",
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			w.Traffic = tc.traffic
+			p := MakePlan(w, evacuation("us-west"))
+			if diff := cmp.Diff(tc.want, p.Load); diff != "" {
+				t.Errorf("the load differs (-want +got):\n%s", diff)
+			}
+			if hasFinding(p, Loads) != tc.warns || !strings.Contains(p.Assumptions[0], tc.assumes) {
+				t.Errorf("found the findings %v and the assumptions %q", p.Findings, p.Assumptions)
+			}
+		})
+	}
+}
+
+func asFaultDrill(d *catalog.Drill) {
+	d.Kind, d.Objective, d.Scope.Service = catalog.DrillFault, 0, shopService("checkout")
+	d.Fault = &traffic.Fault{Abort: &traffic.FaultAbort{HTTPStatus: 503, Percentage: 20}}
+}
+
+func TestFaultDrillNeedsOpenGatesButNoOtherRegion(t *testing.T) {
+	d := evacuation("us-west")
+	asFaultDrill(&d)
+	w := newWorld(served("checkout", "eu-central")).safety("shop/checkout", catalog.Safety{MinRegions: 1, Gates: []string{"shop"}})
+	if p := MakePlan(w, d); len(p.Unsafe()) > 0 || !hasFinding(p, NoXDSTraffic) || p.Fault != "status 503 for 20% of the requests" {
+		t.Errorf("without traffic, expected only a warning, found %+v", p)
+	}
+	w.Traffic = Traffic{shopService("checkout"): {"us-west": 1}}
+	if p := MakePlan(w, d); len(p.Findings) > 0 {
+		t.Errorf("with traffic, expected no finding, found %v", p.Findings)
+	}
+	clear(w.Gates)
+	if p := MakePlan(w, d); !hasFinding(p, GateClosed) {
+		t.Errorf("expected the closed gate to block the drill, found %v", p.Findings)
+	}
+	d.Scope.Service = shopService("typo")
+	if p := MakePlan(w, d); !hasFinding(p, NoSuchScope) {
+		t.Errorf("expected the unknown service to block the drill, found %v", p.Findings)
+	}
+}
+
+// withOnlyRequests replaces the lookups of every second by 200 requests, of which some go to the scope.
+func withOnlyRequests(toScope uint64) Story {
+	s := practised()
+	for _, samples := range s.Samples {
+		for i := range samples.Buckets {
+			samples.Buckets[i] = catalog.SampleBucket{Requests: catalog.RequestCounts{Total: 200, Errors: 4, Scope: toScope}}
+		}
+	}
+	return s
+}
+
+func TestReportJudgesXDSRequests(t *testing.T) {
+	fault, unusedFault := withOnlyRequests(200), practised()
+	asFaultDrill(&fault.Drill.Drill)
+	asFaultDrill(&unusedFault.Drill.Drill)
+	for _, tc := range []struct {
+		name    string
+		story   Story
+		verdict Verdict
+		text    string
+	}{
+		{"requests are evidence without lookups", withOnlyRequests(0), Passed, "30000 from xDS clients, 600 errors, 0 went to us-west"},
+		{"a few long requests may end late", withOnlyRequests(2), Passed, "300 went to us-west, 138 of them late"},
+		{"more late requests miss the objective", withOnlyRequests(3), Failed, "69 of 4600 xDS requests still went to us-west"},
+		{"a fault moves nothing", fault, Passed, "the fault was injected"},
+		{"lookups do not prove a fault", unusedFault, Unproven, "us-west: no xDS client reported a request to shop/checkout"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			r := MakeReport(tc.story)
+			var text, page bytes.Buffer
+			if err := r.Text(&text); err != nil || r.Verdict != tc.verdict || !strings.Contains(text.String(), tc.text) {
+				t.Errorf("expected the verdict %s and %q, found %v:\n%s", tc.verdict, tc.text, err, &text)
+			}
+			if err := r.HTML(&page); err != nil || strings.Contains(page.String(), "Requests of xDS clients") != (r.Totals.Requests.Total > 0) {
+				t.Errorf("expected a chart of requests exactly if there are any; the error is %v", err)
+			}
+		})
+	}
+}

@@ -1,0 +1,72 @@
+package drillrun
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/federation/internal/loadreport"
+)
+
+var checkoutService = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
+
+func reported(service catalog.ServiceName, to string, requests, errors uint64) loadreport.Row {
+	return loadreport.Row{
+		Key:    loadreport.Key{Caller: "spiffe://td/a", ClientRegion: "us-west", Service: service, Locality: catalog.Locality{Region: to}},
+		Counts: loadreport.Counts{Requests: requests, Errors: errors},
+	}
+}
+
+func TestSamplerCountsEachReportedRequestOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := loadreport.NewStore()
+		replicas := []*sampler{NewSampler(nil, nil, store), NewSampler(nil, nil, store)}
+		d := standing(catalog.DrillRunning)
+		d.Scope = catalog.Scope{Region: "us-west", Service: checkoutService}
+		pass := func(seconds int, to string, drills ...catalog.DrillView) {
+			for range seconds {
+				store.Add(time.Now(), reported(checkoutService, to, 10, 1), reported(catalog.ServiceName{Namespace: "shop", Name: "other"}, to, 99, 0))
+				time.Sleep(time.Second)
+				for _, s := range replicas {
+					s.sample(time.Now(), drills)
+				}
+			}
+		}
+		pass(10, "us-west")
+		pass(400, "eu-central", d) // long enough for buckets to be merged
+		one, _ := replicas[0].samplesOf(d.ID)
+		other, _ := replicas[1].samplesOf(d.ID)
+		sum, _ := sumSamples([]catalog.DrillSamples{one, other})
+
+		stored, requests := sum.SplitRequests()
+		var total catalog.RequestCounts
+		for _, counts := range requests.Buckets {
+			total = total.Plus(counts)
+		}
+		// The first two seconds precede the first bucket, and the reports of the last two may still change.
+		if want := (catalog.RequestCounts{Total: 4060, Errors: 406, Scope: 80}); total != want {
+			t.Errorf("expected %+v, found %+v", want, total)
+		}
+		if _, left := stored.SplitRequests(); left != nil {
+			t.Error("the samples for the Raft command still have requests, at which earlier releases halt")
+		}
+	})
+}
+
+func TestMeasuredTrafficIncludesOtherRegions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := loadreport.NewStore()
+		time.Sleep(time.Minute)
+		store.Add(time.Now(), reported(checkoutService, "us-west", 30, 0), reported(checkoutService, "eu-central", 20, 0))
+		store.SetSummary(&loadreport.Summary{Region: "eu-central", Time: time.Now(), Window: 10 * time.Second, Rows: []loadreport.SummaryRow{{
+			Key: loadreport.Key{Service: checkoutService, ClientRegion: "eu-central"}, Weighted: loadreport.Weighted{Total: loadreport.Counts{Requests: 700}},
+		}}})
+		if diff := cmp.Diff(drill.Traffic{checkoutService: {"us-west": 5, "eu-central": 70}}, measuredTraffic(store)); diff != "" {
+			t.Errorf("-want +got:\n%s", diff)
+		}
+	})
+}

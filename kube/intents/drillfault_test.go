@@ -1,0 +1,21 @@
+package intents
+
+import (
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/kube/api/v1alpha1"
+)
+
+func TestDrillObjectWithAFaultBecomesAFaultDrill(t *testing.T) {
+	o, in := practice("slow"), Drills{Cluster: "w1", Region: "west"}
+	o.Spec.Objective, o.Spec.Fault = nil, &v1alpha1.DrillFault{Delay: "2s", GRPCStatus: "UNAVAILABLE", Percent: 25}
+	d, err := in.drill(o)
+	if want := "a delay of 2s for 25% and status UNAVAILABLE for 25% of the requests"; err != nil || d.Kind != catalog.DrillFault || d.Fault.Describe() != want {
+		t.Errorf("expected %q, found a drill of kind %s with %q, and the error %v", want, d.Kind, d.Fault.Describe(), err)
+	}
+	o.Spec.Fault.GRPCStatus = "BROKEN"
+	if _, err := in.drill(o); err == nil {
+		t.Error("an unknown gRPC status was accepted")
+	}
+}
