@@ -265,6 +265,7 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 		listen = []string{address}
 	}
 	if len(listen) == 0 {
+		r.drills.Sampler = drillrun.NewSampler(nil, r.catalog, r.load)
 		return nil
 	}
 	config := dns.Config{
@@ -282,7 +283,7 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 	r.dns, err = dns.New(config, r.catalog)
 	if err == nil {
 		r.ready.DNS = r.dns
-		r.drills.Sampler = drillrun.NewSampler(r.dns, r.catalog)
+		r.drills.Sampler = drillrun.NewSampler(r.dns, r.catalog, r.load)
 	}
 	return err
 }

@@ -124,6 +124,8 @@ type Conditions struct {
 	Evacuations map[string]Evacuation
 	// Drills that take traffic away now, in the order of [DrillInForce.Compare].
 	Drills []DrillInForce
+	// Faults are those that drills inject now into the requests of this region's xDS clients.
+	Faults map[ServiceName]*traffic.Fault
 	// CutOff is the running drill of kind [DrillIsolate] that cuts the replica's own
 	// region off from the others, "" if there is none.
 	CutOff string

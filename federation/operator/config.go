@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/membership"
@@ -81,6 +82,8 @@ type Config struct {
 	XDS       XDS       // may be nil
 	Rotations Rotations // may be nil
 	Workloads Workloads // may be nil
+	// MeasuredTraffic returns the request rates for the plans of drills; it may be nil.
+	MeasuredTraffic func() drill.Traffic
 	// Provenance records who created which credential; it may be nil.
 	Provenance *provenance.Tracker
 

@@ -167,6 +167,9 @@ func (in *Drills) drill(o *v1alpha1.Drill) (catalog.Drill, error) {
 		}
 		*part.to = *v
 	}
+	if err := setDrillFault(&d, o.Spec.Fault); err != nil {
+		return d, err
+	}
 	return d, catalog.ValidateDrill(d)
 }
 

@@ -75,7 +75,7 @@ federation/internal/ca/provenance: federation/internal/consensus federation/inte
 federation/internal/admission: federation/gossip federation/internal/registry federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state kube/attest peering/enroll peering/rpc peering/token
 federation/internal/ca/workloads: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/spiffe/jwtsvid peering/enroll peering/token
 federation/internal/ca/federatedbundles: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle
-federation/internal/drillrun: dns federation/drill federation/internal/consensus federation/internal/membership federation/state peering/port source/probe
+federation/internal/drillrun: dns federation/drill federation/internal/loadreport federation/internal/consensus federation/internal/membership federation/state peering/port source/probe
 federation/internal/kubecluster: federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
