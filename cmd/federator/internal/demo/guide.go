@@ -43,6 +43,7 @@ Cause a failure, then repeat the lookups:
   federator evacuate us-west --for 10m --reason practice
   federator evacuate us-west --stop
 
+%[13]s
 Run a failover drill, and read its report:
   federator drill plan --evacuate us-west
   federator drill start --evacuate us-west --ramp 10s --hold 30s --return 10s --wait
@@ -54,7 +55,7 @@ printed below whenever it changes. To connect your own client or Envoy, see docs
 
 Press Ctrl-C to stop the demo.`,
 		l.dir, dig(west[0]), dig(central[0]), dig(east[0]), checkout, catalog,
-		east[0].Socket, unhealthy.FailURL, unhealthy.RecoverURL, agents, unhealthy.PID, l.alias())
+		east[0].Socket, unhealthy.FailURL, unhealthy.RecoverURL, agents, unhealthy.PID, l.alias(), l.canaryGuide())
 }
 
 // alias makes the commands below work in a shell that does not find this program.

@@ -3,6 +3,7 @@ package demo
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -117,6 +118,10 @@ func (p *Plan) addEndpoints(s site, port int) {
 	for n := 1; n <= 3; n++ {
 		add("shop/checkout", n, "")
 	}
+	for _, v := range checkoutVersions() {
+		add(v.service, v.firstAddress, "")
+		add(v.service, v.firstAddress+1, "")
+	}
 	if s.catalog {
 		add("shop/catalog", 11, "")
 		add("shop/catalog", 12, "")
@@ -152,11 +157,12 @@ func (p *Plan) services(s site) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Services of cluster %s. Edit this file: the agents watch it.\n", s.cluster)
 	fmt.Fprintf(&b, "clients:\n  - {prefix: 127.10.%d.0/25, zone: a}\n  - {prefix: 127.10.%d.128/25, zone: b}\nservices:\n", s.k, s.k)
-	for _, service := range []string{"shop/checkout", "shop/catalog", "shop/ledger"} {
+	var services []string
+	for _, e := range p.at(s.region, "") {
+		services = append(services, e.Service)
+	}
+	for _, service := range slices.Compact(services) {
 		endpoints := p.at(s.region, service)
-		if len(endpoints) == 0 {
-			continue
-		}
 		_, port, _ := strings.Cut(endpoints[0].Address, ":")
 		fmt.Fprintf(&b, "  - name: %s\n    headless: %v\n", service, service == "shop/ledger")
 		fmt.Fprintf(&b, "    ports: [{name: http, port: %s, appProtocol: http}]\n", port)

@@ -41,6 +41,9 @@ func (l *Lab) Start(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := l.writeCanaryRoute(); err != nil {
+		return err
+	}
 	if err := l.resume(); err != nil {
 		return err
 	}

@@ -1,0 +1,15 @@
+package demo
+
+import (
+	"testing"
+
+	"github.com/federator/federator/internal/kinds"
+)
+
+func TestTheCanaryRouteIsValid(t *testing.T) {
+	l := &kinds.Loader{Kinds: kinds.Builtin()}
+	l.Load("canary.yaml", []byte(testPlan().canaryRoute()), nil)
+	if len(l.Mistakes) > 0 || len(l.Objects) != 1 {
+		t.Fatalf("expected one route, found %v and the mistakes %v", l.Objects, l.Mistakes)
+	}
+}
