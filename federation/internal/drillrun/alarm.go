@@ -44,11 +44,16 @@ type alarms struct {
 	mu      sync.Mutex
 	watched map[string]context.CancelFunc // by drill
 	bad     map[string]string             // by drill
+	// passing has the alarms whose last poll succeeded, by drill and index.
+	passing map[string]map[int]bool
+	// subject is "drill" or "rollout".
+	subject string
 }
 
 func newAlarms(log *slog.Logger) *alarms {
 	return &alarms{
 		every: alarmEvery, timeout: alarmTimeout, log: log, watched: map[string]context.CancelFunc{}, bad: map[string]string{},
+		passing: map[string]map[int]bool{}, subject: "drill",
 		client: &http.Client{
 			Transport: &http.Transport{MaxResponseHeaderBytes: 64 << 10, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute, Proxy: http.ProxyFromEnvironment},
 			CheckRedirect: func(_ *http.Request, via []*http.Request) error {
@@ -70,6 +75,7 @@ func (d *alarms) watch(ctx context.Context, alarms map[string][]catalog.Alarm) {
 			cancel()
 			delete(d.watched, id)
 			delete(d.bad, id)
+			delete(d.passing, id)
 		}
 	}
 	for id, list := range alarms {
@@ -78,8 +84,9 @@ func (d *alarms) watch(ctx context.Context, alarms map[string][]catalog.Alarm) {
 		}
 		one, cancel := context.WithCancel(ctx)
 		d.watched[id] = cancel
-		for _, a := range list {
-			d.work.Go(func() { d.poll(one, id, a) })
+		d.passing[id] = map[int]bool{}
+		for i, a := range list {
+			d.work.Go(func() { d.poll(one, id, i, a) })
 		}
 	}
 }
@@ -99,7 +106,7 @@ func (d *alarms) close() {
 }
 
 // poll polls one alarm. Once the alarm has failed, the drill stays failed.
-func (d *alarms) poll(ctx context.Context, drill string, a catalog.Alarm) {
+func (d *alarms) poll(ctx context.Context, drill string, index int, a catalog.Alarm) {
 	failed, blind := 0, 0
 	for {
 		err := d.ask(ctx, a)
@@ -111,18 +118,19 @@ func (d *alarms) poll(ctx context.Context, drill string, a catalog.Alarm) {
 		case interfaces.IsLocalError(err):
 			blind++
 			err = fmt.Errorf("cannot be checked because of a problem on the machine of the region's leader: %w", err)
-			d.log.Warn("an alarm of a drill keeps its last state", "drill", drill, "alarm", a.Name, "error", err)
+			d.log.Warn("an alarm of a "+d.subject+" keeps its last state", d.subject, drill, "alarm", a.Name, "error", err)
 		default:
 			failed, blind = failed+1, 0
-			d.log.Info("an alarm of a drill is failing", "drill", drill, "alarm", a.Name, "failures", failed, "error", err)
+			d.log.Info("an alarm of a "+d.subject+" is failing", d.subject, drill, "alarm", a.Name, "failures", failed, "error", err)
 		}
-		if failed >= alarmFailures || blind >= maxLocalErrors {
-			d.mu.Lock()
-			if d.watched[drill] != nil && ctx.Err() == nil {
+		d.mu.Lock()
+		if d.watched[drill] != nil && ctx.Err() == nil {
+			d.passing[drill][index] = err == nil
+			if failed >= alarmFailures || blind >= maxLocalErrors {
 				d.bad[drill] = fmt.Sprintf("alarm %s: %v", a.Name, err)
 			}
-			d.mu.Unlock()
 		}
+		d.mu.Unlock()
 		if !wait.For(ctx, d.every) {
 			return
 		}
@@ -131,13 +139,22 @@ func (d *alarms) poll(ctx context.Context, drill string, a catalog.Alarm) {
 
 // ask queries an alarm once and reports why it fails, if it does.
 func (d *alarms) ask(ctx context.Context, a catalog.Alarm) error {
+	value, err := d.fetch(ctx, a)
+	if err != nil || a.Query == "" {
+		return err
+	}
+	return inBounds(value, a.Min, a.Max)
+}
+
+// fetch requests an alarm's URL, or returns the value of its query.
+func (d *alarms) fetch(ctx context.Context, a catalog.Alarm) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	target := a.URL
 	if a.Query != "" {
 		base, err := url.Parse(a.Prometheus)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		base = base.JoinPath("api", "v1", "query")
 		base.RawQuery = url.Values{"query": {a.Query}, "timeout": {"2s"}}.Encode()
@@ -145,29 +162,25 @@ func (d *alarms) ask(ctx context.Context, a catalog.Alarm) error {
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	answer, err := d.client.Do(req)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer answer.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxAlarmBody+1))
 	switch {
 	case err != nil:
-		return fmt.Errorf("read the answer: %w", err)
+		return 0, fmt.Errorf("read the answer: %w", err)
 	case answer.StatusCode < 200 || answer.StatusCode > 299:
-		return fmt.Errorf("expected a status from 200 to 299, found %s", answer.Status)
+		return 0, fmt.Errorf("expected a status from 200 to 299, found %s", answer.Status)
 	case a.Query == "":
-		return nil
+		return 0, nil
 	case len(body) > maxAlarmBody:
-		return fmt.Errorf("expected an answer of at most %d bytes", maxAlarmBody)
+		return 0, fmt.Errorf("expected an answer of at most %d bytes", maxAlarmBody)
 	}
-	value, err := instantValue(body)
-	if err != nil {
-		return err
-	}
-	return inBounds(value, a.Min, a.Max)
+	return instantValue(body)
 }
 
 // inBounds returns an error for a value outside its bounds. NaN is outside all bounds.

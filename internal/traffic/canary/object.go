@@ -82,8 +82,10 @@ type Ballot struct {
 	Baseline Measurement `json:"baseline,omitzero"`
 	// Hold says why the region does not advance.
 	Hold Hold `json:"hold,omitzero"`
-	// Abort ends the rollout. The ballot does not change afterwards.
-	Abort *Abort `json:"abort,omitempty"`
+	// Abort ends the rollout. Afterwards only the last step's evidence changes, once, to include
+	// the reports that were still under way. Recounted records that.
+	Abort     *Abort `json:"abort,omitempty"`
+	Recounted bool   `json:"recounted,omitempty"`
 	// Final is the region's vote to finish. The region cannot abort by itself afterwards.
 	Final *Final `json:"final,omitempty"`
 
@@ -143,6 +145,7 @@ type Measurement struct {
 	// requests from a single caller that would give the same precision.
 	ErrorRate float64 `json:"errorRate"`
 	Samples   float64 `json:"samples"`
+	PerSecond float64 `json:"perSecond"`
 	// Latency is zero if it was not measured.
 	Latency traffic.Duration `json:"latency,omitempty"`
 }
@@ -164,6 +167,7 @@ const (
 	HoldRegions      HoldCode = "other-regions" // another region has to vote or pass first
 	HoldPaused       HoldCode = "paused"        // by an operator
 	HoldDisrupted    HoldCode = "disrupted"     // by a regional failure, an evacuation or a drill
+	HoldObjection    HoldCode = "objection"     // the region will refuse unless the cause goes away
 	HoldGate         HoldCode = "gate"
 	HoldAlarm        HoldCode = "alarm"
 	HoldUnhealthy    HoldCode = "unhealthy"

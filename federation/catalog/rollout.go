@@ -1,0 +1,115 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/canary"
+)
+
+// This file applies rollouts and active backends to the services that clients see.
+
+// standIn returns the exported endpoints of a backend that may answer for a parent, or nil. Their
+// clusters must pass the export rules of both names.
+func (c *Catalog) standIn(parent ServiceName, backend traffic.Name) *Service {
+	s := c.exported(ServiceName(backend))
+	naming := c.rules.naming(parent)
+	if s == nil || len(naming) == 0 {
+		return s
+	}
+	return serviceOf(s.Name, slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool {
+		return c.rules.refusing(naming, b.Region, b.Set.Cluster) != nil
+	}))
+}
+
+// RolloutBackend returns the endpoints with which a backend would answer for a parent, or nil. If
+// the backend is the parent, they are those that clusters export under its own name.
+func (c *Catalog) RolloutBackend(parent, backend ServiceName) *Service {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.standIn(parent, traffic.Name(backend))
+}
+
+func renamed(s *Service, name ServiceName) *Service {
+	if s == nil || s.Name == name {
+		return s
+	}
+	out := *s
+	out.Name = name
+	return &out
+}
+
+// activeBackend returns a service with the endpoints of its active backend. It returns nil if the
+// service answers for itself, or if that backend is not exported.
+func (c *Catalog) activeBackend(name ServiceName) *Service {
+	backend := c.rollouts.history(name).Active.Backend
+	if ServiceName(backend) == name {
+		return nil
+	}
+	return renamed(c.standIn(name, backend), name)
+}
+
+// answering returns a service with its stable endpoints, or nil. If those disappear during a
+// rollout, the new version keeps the name alive.
+func (c *Catalog) answering(name ServiceName) *Service {
+	s := cmp.Or(c.activeBackend(name), c.exported(name))
+	if s == nil && c.grantedRollout(name) != "" {
+		return renamed(c.standIn(name, c.rollouts.history(name).Open(c.region).To()), name)
+	}
+	return s
+}
+
+// grantedRollout returns the ID of the open rollout of a service if this region has agreed to it.
+func (c *Catalog) grantedRollout(name ServiceName) string {
+	if v := c.rollouts.history(name).Open(c.region); v != nil && !v.Ballot(c.region).Granted.IsZero() {
+		return v.ID
+	}
+	return ""
+}
+
+// withRollout adds the splits of the open rollout to a service, which may be nil. The new version
+// is present at weight zero from the start, so that clients know its identities before they use it.
+func (c *Catalog) withRollout(name ServiceName, s *Service) *Service {
+	v := c.rollouts.history(name).Open(c.region)
+	if s == nil || v == nil || s.Traffic != nil && len(s.Traffic.Rules) > 0 {
+		return s
+	}
+	next := c.standIn(name, v.To())
+	if next == nil {
+		return s
+	}
+	stable, out := *s, *s
+	stable.Name, stable.Traffic, stable.Versions = ServiceName(v.From), nil, nil
+	out.Versions = map[traffic.Target]*Service{{Service: v.From}: &stable, {Service: v.To()}: next}
+	out.Traffic = &traffic.Config{Policy: s.Traffic.ServicePolicy()}
+	var numbers []uint16
+	for _, p := range s.Ports {
+		if !slices.Contains(numbers, p.Number) {
+			numbers = append(numbers, p.Number)
+			out.Traffic.Splits = append(out.Traffic.Splits, rolloutSplits(v, p.Number)...)
+		}
+	}
+	if old := c.services[name]; old != nil && old.Traffic.Equal(out.Traffic) {
+		out.Traffic = old.Traffic // so that readers can compare pointers
+	}
+	return &out
+}
+
+// rolloutSplits returns the splits of a port: one for the clients of each region that has begun its
+// steps, and one for all other clients.
+func rolloutSplits(v *canary.View, port uint16) []traffic.Split {
+	split := func(region string, percent uint32) traffic.Split {
+		return traffic.Split{
+			Origin: traffic.Origin{Kind: "Rollout", Namespace: v.Service.Namespace, Name: v.ID}, Port: port, ClientRegion: region,
+			Backends: []traffic.Backend{{Service: v.From, Import: true, Port: port, Weight: 100 - percent}, {Service: v.To(), Import: true, Port: port, Weight: percent}},
+		}
+	}
+	splits := []traffic.Split{split("", 0)}
+	for _, region := range v.Members {
+		if percent := v.Percent(region); percent > 0 {
+			splits = append(splits, split(region, uint32(percent)))
+		}
+	}
+	return splits
+}

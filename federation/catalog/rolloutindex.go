@@ -1,0 +1,210 @@
+package catalog
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/canary"
+)
+
+// The kinds of object that make up rollouts. Only the region that an object names writes it.
+const (
+	KindRolloutRun    ObjectKind = canary.KindRollout
+	KindRolloutBallot ObjectKind = canary.KindBallot
+	KindActiveBackend ObjectKind = canary.KindActive
+)
+
+// rolloutIndex holds the decoded objects of rollouts, by service.
+type rolloutIndex struct {
+	owners    map[ObjectKey]ServiceName
+	byService map[ServiceName]*serviceRollouts
+	// byBackend has the services that depend on a backend's endpoints.
+	byBackend map[ServiceName]map[ServiceName]struct{}
+}
+
+type serviceRollouts struct {
+	// objects are of the types *canary.Rollout, *canary.Ballot and *canary.Active.
+	objects map[ObjectKey]any
+	history canary.History
+	// effect changes whenever the history changes the service. backends are those that it uses.
+	effect   string
+	backends []traffic.Name
+}
+
+func newRolloutIndex() rolloutIndex {
+	return rolloutIndex{map[ObjectKey]ServiceName{}, map[ServiceName]*serviceRollouts{}, map[ServiceName]map[ServiceName]struct{}{}}
+}
+
+// decodeRollout returns what an object holds, or nil if it is invalid or from the wrong region.
+func decodeRollout(o *Object) (value any, service traffic.Name) {
+	if o == nil || o.Deleted {
+		return nil, service
+	}
+	named := func(name string) bool { return o.Name == canary.ObjectName(name, o.Version.Region) }
+	switch o.Kind {
+	case KindRolloutRun:
+		var r canary.Rollout
+		if json.Unmarshal(o.Spec, &r) == nil && named(r.ID) && r.Region == o.Version.Region && r.Valid() && len(ValidateRolloutSpec(r.Spec)) == 0 {
+			return &r, r.Service
+		}
+	case KindRolloutBallot:
+		var b canary.Ballot
+		if json.Unmarshal(o.Spec, &b) == nil && named(b.Rollout) && b.Region == o.Version.Region && (b.Abort == nil || b.Abort.State.Ended() && b.Abort.State != canary.Finished) {
+			return &b, b.Service
+		}
+	case KindActiveBackend:
+		var a canary.Active
+		if json.Unmarshal(o.Spec, &a) == nil && named(a.Service.String()) && a.Backend.Namespace == a.Service.Namespace && ServiceName(a.Backend).Validate() == nil {
+			return &a, a.Service
+		}
+	}
+	return nil, service
+}
+
+// ValidateRolloutSpec returns everything that is wrong with the spec of a rollout.
+func ValidateRolloutSpec(s canary.Spec) []error {
+	errs := s.Validate()
+	for i, a := range s.Alarms {
+		if err := ValidateAlarm(Alarm(a)); err != nil {
+			errs = append(errs, inField(err, "alarms", fmt.Sprint(i)))
+		}
+	}
+	if q := s.Latency; q != nil {
+		if err := validateURL(fmt.Errorf, "latency.prometheus", q.Prometheus); err != nil {
+			errs = append(errs, inField(err, "latency", "prometheus"))
+		}
+		if len(q.Query) > canary.MaxText {
+			errs = append(errs, inField(fmt.Errorf("latency.query: expected at most %d bytes, found %d", canary.MaxText, len(q.Query)), "latency", "query"))
+		}
+	}
+	return errs
+}
+
+// updateRollouts reads the changed objects, and marks the services that they or a changed backend affect.
+func (c *Catalog) updateRollouts(d *dirty) {
+	x, touched := &c.rollouts, map[ServiceName]struct{}{}
+	if d.everyObject {
+		for k := range x.owners {
+			d.objects[k] = struct{}{}
+		}
+	}
+	for k := range d.objects {
+		if name, known := x.owners[k]; known {
+			delete(x.byService[name].objects, k)
+			delete(x.owners, k)
+			touched[name] = struct{}{}
+		}
+		if value, service := decodeRollout(c.objects.find(k)); value != nil {
+			name := ServiceName(service)
+			if x.byService[name] == nil {
+				x.byService[name] = &serviceRollouts{objects: map[ObjectKey]any{}}
+			}
+			x.byService[name].objects[k], x.owners[k], touched[name] = value, name, struct{}{}
+		}
+	}
+	if len(x.byBackend) > 0 {
+		for _, name := range slices.Collect(maps.Keys(d.services)) {
+			maps.Copy(d.services, x.byBackend[name])
+		}
+	}
+	for name := range touched {
+		if x.merge(name, c.region) {
+			d.services[name] = struct{}{}
+		}
+	}
+	if d.ownership || d.rules {
+		for name := range x.byService {
+			d.services[name] = struct{}{}
+		}
+	}
+}
+
+// merge recomputes the history of a service, and reports whether that changes the service.
+func (x *rolloutIndex) merge(name ServiceName, region string) bool {
+	s := x.byService[name]
+	active := canary.Active{Service: traffic.Name(name), Backend: traffic.Name(name)}
+	var rollouts []*canary.Rollout
+	var ballots []*canary.Ballot
+	for _, value := range s.objects {
+		switch value := value.(type) {
+		case *canary.Rollout:
+			rollouts = append(rollouts, value)
+		case *canary.Ballot:
+			ballots = append(ballots, value)
+		case *canary.Active:
+			if value.Compare(active) > 0 {
+				active = *value
+			}
+		}
+	}
+	s.history = canary.Merge(region, active, rollouts, ballots)
+	backends, effect := []traffic.Name{s.history.Active.Backend}, s.history.Active.Backend.String()
+	if v := s.history.Open(region); v != nil {
+		backends, effect = append(backends, v.To()), fmt.Sprintln(effect, v.ID, v.Ballot(region).Granted.IsZero())
+		for _, member := range v.Members {
+			effect += fmt.Sprintln(v.Percent(member))
+		}
+	}
+	if len(s.objects) == 0 {
+		delete(x.byService, name)
+		backends = nil
+	}
+	x.relink(name, s.backends, backends)
+	changed := effect != s.effect
+	s.effect, s.backends = effect, backends
+	return changed
+}
+
+func (x *rolloutIndex) relink(name ServiceName, before, after []traffic.Name) {
+	for _, b := range before {
+		if delete(x.byBackend[ServiceName(b)], name); len(x.byBackend[ServiceName(b)]) == 0 {
+			delete(x.byBackend, ServiceName(b))
+		}
+	}
+	for _, b := range after {
+		if x.byBackend[ServiceName(b)] == nil {
+			x.byBackend[ServiceName(b)] = map[ServiceName]struct{}{}
+		}
+		x.byBackend[ServiceName(b)][name] = struct{}{}
+	}
+}
+
+func (x *rolloutIndex) history(name ServiceName) canary.History {
+	if s := x.byService[name]; s != nil {
+		return s.history
+	}
+	return canary.History{Active: canary.Active{Service: traffic.Name(name), Backend: traffic.Name(name)}}
+}
+
+// RolloutsOf returns the rollouts and the active backend of a service.
+func (c *Catalog) RolloutsOf(name ServiceName) canary.History {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.rollouts.history(name)
+}
+
+// Rollouts returns the histories of all services that have one, ordered by service. A watch reports
+// their changes as changes of the conditions.
+func (c *Catalog) Rollouts() (all []canary.History) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, name := range slices.SortedFunc(maps.Keys(c.rollouts.byService), ServiceName.Compare) {
+		all = append(all, c.rollouts.history(name))
+	}
+	return all
+}
+
+// Rollout returns the rollout with an ID, or nil.
+func (c *Catalog) Rollout(id string) *canary.View {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, s := range c.rollouts.byService {
+		if i := slices.IndexFunc(s.history.Rollouts, func(v *canary.View) bool { return v.ID == id }); i >= 0 {
+			return s.history.Rollouts[i]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package rollout
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/federation/internal/loadreport"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/canary"
+)
+
+// Reports are the load reports of one region's clients during one period.
+type Reports struct {
+	Canary, Stable loadreport.Rows
+	Period         time.Duration
+}
+
+// group is a set of clients whose error rates are comparable between versions.
+type group struct {
+	caller string
+	kind   loadreport.ClientKind
+}
+
+func byGroup(rows loadreport.Rows) map[group]loadreport.Counts {
+	groups := map[group]loadreport.Counts{}
+	for _, r := range rows {
+		counts := groups[group{r.Caller, r.Kind}]
+		counts.Add(r.Counts)
+		groups[group{r.Caller, r.Kind}] = counts
+	}
+	return groups
+}
+
+// Measure summarizes both versions. Every caller with enough requests has the same weight, and
+// one with fewer has proportionally less.
+//
+// The stable version is measured with the canary's weights. Two versions that treat each caller and
+// each kind of client alike therefore get the same rate, even if their mix of clients differs.
+func (r Reports) Measure(enough uint64) (next, stable canary.Measurement) {
+	weighing := r.Canary
+	if len(weighing) == 0 {
+		weighing = r.Stable
+	}
+	totals, weights := map[string]uint64{}, map[group]float64{}
+	for _, row := range weighing {
+		totals[row.Caller] += row.Requests
+	}
+	for g, counts := range byGroup(weighing) {
+		weights[g] = float64(min(totals[g.caller], enough)) * float64(counts.Requests) / float64(max(1, totals[g.caller]))
+	}
+	return r.measure(r.Canary, weights, enough), r.measure(r.Stable, weights, enough)
+}
+
+func (r Reports) measure(rows loadreport.Rows, weights map[group]float64, enough uint64) canary.Measurement {
+	all, groups := loadreport.EqualWeight(rows, enough), byGroup(rows)
+	m := canary.Measurement{Requests: all.Total.Requests, Errors: all.Total.Errors, PerSecond: float64(all.Total.Requests) / max(1, r.Period.Seconds())}
+	if all.Total.Timed >= enough {
+		m.Latency = traffic.Duration(max(all.Latency, time.Microsecond))
+	}
+	var sum, variance float64
+	inOrder := func(a, b group) int { return cmp.Or(cmp.Compare(a.caller, b.caller), cmp.Compare(a.kind, b.kind)) }
+	for _, g := range slices.SortedFunc(maps.Keys(groups), inOrder) { // the order of a sum affects its rounding
+		w := weights[g]
+		sum += w
+		m.ErrorRate += w * groups[g].ErrorRate()
+		variance += w * w / float64(max(1, groups[g].Requests))
+	}
+	if sum > 0 {
+		m.ErrorRate, m.Samples = min(1, m.ErrorRate/sum), sum*sum/variance
+	}
+	return m
+}
+
+// confidence is the width of the intervals in standard deviations. It is wide because a step is
+// judged again after every report, in every region.
+const confidence = 4
+
+// bounds returns the Wilson score interval of an error rate. Without samples it is the rate itself.
+func bounds(m canary.Measurement) (low, high float64) {
+	if m.Samples <= 0 {
+		return m.ErrorRate, m.ErrorRate
+	}
+	p, k := m.ErrorRate, confidence*confidence/m.Samples
+	center, half := (p+k/2)/(1+k), math.Sqrt(k*p*(1-p)+k*k/4)/(1+k)
+	return center - half, center + half
+}
+
+// clearlyWorse reports whether Newcombe's interval for the difference of two error rates lies above zero.
+func clearlyWorse(next, stable canary.Measurement) bool {
+	low, _ := bounds(next)
+	_, high := bounds(stable)
+	return next.ErrorRate-stable.ErrorRate > math.Hypot(next.ErrorRate-low, high-stable.ErrorRate)
+}

@@ -1,0 +1,162 @@
+package rolloutrun
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/loadreport"
+	"github.com/federator/federator/federation/internal/rollout"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/wait"
+)
+
+const (
+	// reportDelay is how long after a request its report may arrive.
+	reportDelay = 2 * time.Second
+	// latencyEvery is how often the latency query runs.
+	latencyEvery = 2 * time.Second
+)
+
+// reports returns what this region's clients have reported about both versions since a time.
+// Outside a rollout, clients report the stable version under the service's own name.
+func (r *Runner) reports(v *canary.View, since time.Time) (out rollout.Reports) {
+	usage := r.Load.Read(loadreport.Query{Service: catalog.ServiceName(v.Service), Since: since})
+	out.Period = max(0, usage.To.Sub(usage.From))
+	for _, row := range usage.Rows {
+		switch version := traffic.Name(row.Version); {
+		case row.ClientRegion != r.self():
+		case version == v.To():
+			out.Canary = append(out.Canary, row)
+		case version == v.From || version == v.Service:
+			out.Stable = append(out.Stable, row)
+		}
+	}
+	return out
+}
+
+// baseline measures the stable version before a rollout, over the shortest period that suffices.
+// Reports from before the end of the previous rollout may be about another version.
+func (r *Runner) baseline(v *canary.View, now time.Time) (m canary.Measurement) {
+	var switched time.Time
+	for _, earlier := range r.Catalog.RolloutsOf(catalog.ServiceName(v.Service)).Rollouts {
+		if earlier.State == canary.Finished {
+			switched = earlier.Ballot(r.self()).Granted
+			if step := earlier.Ballot(r.self()).Current(); step != nil {
+				switched = step.Started.Add(reportDelay)
+			}
+		}
+	}
+	enough := uint64(v.Spec.Analysis.MinRequests)
+	for _, period := range []time.Duration{time.Minute, 10 * time.Minute, loadreport.Retention} {
+		reports := r.reports(v, slices.MaxFunc([]time.Time{switched, now.Add(-period)}, time.Time.Compare))
+		if v.To() == v.Service {
+			reports.Stable = append(reports.Stable, reports.Canary...)
+		}
+		reports.Canary = nil
+		if _, m = reports.Measure(enough); m.Requests >= enough {
+			break
+		}
+	}
+	return m
+}
+
+// observe reads the reports of this region's current step.
+func (r *Runner) observe(v *canary.View, now time.Time) rollout.Observation {
+	b := v.Ballot(r.self())
+	step, interval := b.Current(), time.Duration(v.Spec.Interval)
+	since := step.Started
+	if v.To() == v.Service && len(b.Steps) == 1 {
+		since = since.Add(reportDelay) // earlier reports under this name are about the stable version
+	}
+	o := rollout.Observation{Now: now.UTC(), Percent: step.Percent, Elapsed: now.Sub(step.Started), Baseline: b.Baseline, Step: r.reports(v, since)}
+	if now.Sub(since) > interval {
+		o.Recent = r.reports(v, now.Add(-interval))
+	}
+	return o
+}
+
+// latencies runs the latency queries of open rollouts in the background.
+type latencies struct {
+	query  func(ctx context.Context, prometheus, query string) (float64, error)
+	region string
+
+	work    sync.WaitGroup
+	mu      sync.Mutex
+	watched map[string]*latency
+}
+
+// latency is the latest result for one rollout.
+type latency struct {
+	cancel       context.CancelFunc
+	next, stable time.Duration
+	problem      string
+}
+
+func newLatencies(query func(context.Context, string, string) (float64, error), region string) *latencies {
+	return &latencies{query: query, region: region, watched: map[string]*latency{}}
+}
+
+// watch polls for these rollouts from now on, and stops polling for all others.
+func (l *latencies) watch(ctx context.Context, open []*canary.View) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.watched, func(id string, one *latency) bool {
+		ended := !slices.ContainsFunc(open, func(v *canary.View) bool { return v.ID == id })
+		if ended {
+			one.cancel()
+		}
+		return ended
+	})
+	for _, v := range open {
+		if v.Spec.Latency != nil && l.watched[v.ID] == nil {
+			ctx, cancel := context.WithCancel(ctx)
+			one := &latency{cancel: cancel, problem: "the latency query has not answered yet"}
+			l.watched[v.ID] = one
+			l.work.Go(func() { l.poll(ctx, v, one) })
+		}
+	}
+}
+
+func (l *latencies) poll(ctx context.Context, v *canary.View, into *latency) {
+	for {
+		var problem string
+		ask := func(version traffic.Name) time.Duration {
+			seconds, err := l.query(ctx, v.Spec.Latency.Prometheus, v.Spec.Latency.For(version, l.region))
+			if err == nil && !(seconds >= 0 && seconds < 1e6) {
+				err = fmt.Errorf("expected a number of seconds, found %g", seconds)
+			}
+			if err != nil {
+				problem = fmt.Sprintf("the latency query for %s failed: %v", version, err)
+				return 0
+			}
+			return max(time.Microsecond, time.Duration(seconds*float64(time.Second)))
+		}
+		stable, next := ask(v.From), ask(v.To())
+		l.mu.Lock()
+		into.next, into.stable, into.problem = next, stable, problem
+		l.mu.Unlock()
+		if !wait.For(ctx, latencyEvery) {
+			return
+		}
+	}
+}
+
+func (l *latencies) of(id string) (next, stable time.Duration, problem string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if one := l.watched[id]; one != nil {
+		return one.next, one.stable, one.problem
+	}
+	return 0, 0, ""
+}
+
+func (l *latencies) close() {
+	l.watch(context.Background(), nil)
+	l.work.Wait()
+}
