@@ -75,6 +75,8 @@ func (r *Replica) runLeaderTasks(ctx context.Context, changed <-chan struct{}) {
 	duties.Go(func() { r.every(ctx, askTrustEvery, "find the authority region", r.rotator.FindAuthority) })
 	foreign := &federatedbundles.Fetcher{Members: r.members, Region: r.region, Certs: r.certs, Log: r.log}
 	duties.Go(func() { r.every(ctx, dutyEvery, "refresh the bundles of other trust domains", foreign.Refresh) })
+	duties.Go(func() { r.rollouts.Lead(ctx) })
+	duties.Go(func() { r.every(ctx, drillrun.RetireEvery, "delete old rollouts", r.rollouts.Retire) })
 	duties.Go(func() { r.drills.Lead(ctx) })
 	duties.Go(func() {
 		r.every(ctx, drillrun.ScheduleEvery, "start scheduled drills", r.clock.Guard(r.drills.KeepSchedules))

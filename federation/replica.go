@@ -36,6 +36,7 @@ import (
 	"github.com/federator/federator/federation/internal/reachability"
 	"github.com/federator/federator/federation/internal/readiness"
 	"github.com/federator/federator/federation/internal/registry"
+	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/federation/internal/xdsserver"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/interfaces"
@@ -105,10 +106,11 @@ type Replica struct {
 
 	probeFault probeFault
 
-	drills *drillrun.Runner
-	panics diagnose.Panics
-	addrs  addresses.Tracker
-	ready  *readiness.Readiness
+	drills   *drillrun.Runner
+	rollouts *rolloutrun.Runner
+	panics   diagnose.Panics
+	addrs    addresses.Tracker
+	ready    *readiness.Readiness
 
 	changed  chan struct{} // tells the importer that the directory changed
 	founded  chan struct{} // closed when the founding commands are written, if any

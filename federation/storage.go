@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
@@ -101,6 +102,10 @@ func (r *Replica) openCatalog() (err error) {
 	}
 	r.feed = replication.NewFeed(r.catalog)
 	r.load = loadreport.NewStore()
+	r.rollouts = &rolloutrun.Runner{Region: r.region, Members: r.members, Catalog: r.catalog, Load: r.load, Log: r.log}
+	if err := r.rollouts.Register(r.metrics); err != nil {
+		return err
+	}
 	r.drills = &drillrun.Runner{Region: r.region, Members: r.members, Peers: r.peers, Catalog: r.catalog, Gate: r.gate, Log: r.log}
 	if r.drills.Metrics, err = drillrun.NewMetrics(r.metrics); err != nil {
 		return err

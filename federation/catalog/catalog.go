@@ -36,6 +36,7 @@ type Catalog struct {
 	published, services map[ServiceName]*Service
 
 	traffic  trafficIndex
+	rollouts rolloutIndex
 	breakers breakerIndex
 	objects  objects
 	refusals refusals
@@ -87,6 +88,7 @@ func New(region, authority string) *Catalog {
 		published: map[ServiceName]*Service{},
 		services:  map[ServiceName]*Service{},
 		traffic:   newTrafficIndex(),
+		rollouts:  newRolloutIndex(),
 		breakers:  breakerIndex{},
 		refusals:  newRefusals(),
 		rules:     NewExportRules(nil),

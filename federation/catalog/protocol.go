@@ -15,7 +15,7 @@ func (k ObjectKind) Protocol() int {
 		"accesspolicy", "clusteraccesspolicy",
 		"clustermtls",
 		KindBreaker,
-		"rollout":
+		"rollout", KindRolloutRun, KindRolloutBallot, KindActiveBackend:
 		return TrafficProtocol
 	}
 	return 0

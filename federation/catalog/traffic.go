@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -13,6 +14,7 @@ import (
 // serve rebuilds the services that a change affects, and adds them to d.services. before holds the
 // previous conditions.
 func (c *Catalog) serve(d *dirty, before *Conditions) {
+	c.updateRollouts(d)
 	for _, name := range c.changedBackends(d, before) {
 		addSubjects(c.traffic.byBackend[traffic.Name(name)], d.services)
 	}
@@ -36,7 +38,7 @@ func (c *Catalog) serve(d *dirty, before *Conditions) {
 		}
 	}
 	for name := range d.services {
-		if s := c.withTraffic(name, c.exported(name)); s != nil {
+		if s := c.withRollout(name, c.withTraffic(name, c.answering(name))); s != nil {
 			c.services[name] = s
 		} else {
 			delete(c.services, name)
@@ -98,7 +100,7 @@ func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
 	}
 	versions := map[traffic.Target]*Service{}
 	config, statuses := traffic.Merge(traffic.Input{
-		Name: traffic.Name(name), Service: c.describe(s), Objects: objects, Owns: c.mayWrite,
+		Name: traffic.Name(name), Service: c.describe(s), Objects: objects, Owns: c.mayWrite, Rollout: c.grantedRollout(name),
 		Grants: func(namespace string) []*traffic.Object {
 			return slices.Collect(maps.Keys(c.traffic.grants[namespace]))
 		},
@@ -131,7 +133,7 @@ func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
 // version returns the endpoints of a backend that may serve on behalf of a parent, or nil.
 func (c *Catalog) version(parent *Service, t traffic.Target) *Service {
 	name := ServiceName(t.Service)
-	all := c.published[name]
+	all := cmp.Or(c.activeBackend(name), c.published[name])
 	if name == parent.Name {
 		all = parent
 	}

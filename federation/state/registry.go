@@ -42,6 +42,9 @@ const (
 
 	// Since protocol 8.
 	TypeDropObjects Type = "drop-objects"
+
+	// Since protocol 9.
+	TypePutRollout Type = "put-rollout"
 )
 
 // newCommand returns an empty command of the type, or nil if it is unknown.
@@ -65,7 +68,7 @@ func allCommands() []Command {
 		&PutSecrets{}, &PutTrust{},
 		&RegisterRegion{}, &ClaimCluster{}, &SetIntermediate{}, &RemoveRegion{}, &NextEpoch{},
 		&StartDrill{}, &AdvanceDrill{}, &CastBallot{}, &MarkBallot{}, &PutSamples{},
-		&ReplaceKey{}, &MoveAuthority{}, &DropObjects{},
+		&ReplaceKey{}, &MoveAuthority{}, &DropObjects{}, &PutRollout{},
 	}
 }
 

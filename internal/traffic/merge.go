@@ -47,6 +47,8 @@ type Input struct {
 	Grants func(namespace string) []*Object
 	// Backend returns the endpoints that can serve on behalf of the service, or nil.
 	Backend func(Target) *Service
+	// Rollout is the ID of the rollout that governs the service now, if any. Routes wait for its end.
+	Rollout string
 	// Owns reports whether a cluster belongs to a region.
 	Owns func(region, cluster string) bool
 	// Refuses returns the export rules that forbid a cluster to export a service.
@@ -217,6 +219,9 @@ func (m *merger) refusal(o *Object, service Name) string {
 func (m *merger) judgeRoute(a *attachment) Condition {
 	if c := m.judge(a.Object, NoMatchingParent); c.Reason != Accepted {
 		return c
+	}
+	if m.Rollout != "" {
+		return Condition{Conflicted, fmt.Sprintf("rollout %s governs service %s; the route takes effect when the rollout has ended", m.Rollout, m.Name)}
 	}
 	if !slices.ContainsFunc(m.Service.Ports, a.selects) {
 		message := fmt.Sprintf("service %s has no TCP port", m.Name)
