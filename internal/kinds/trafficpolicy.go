@@ -14,8 +14,23 @@ func trafficPolicy() *Kind {
 		Info:     Info{Name: string(traffic.TrafficPolicy), Plural: "trafficpolicies", Aliases: []string{"tp"}, Namespaced: true, Role: catalog.RoleOperator},
 		Required: []string{"targetRefs"},
 		Validate: func(_ string, p traffic.Policy) []error { return append(p.Validate(), p.ValidateExpiry(time.Now())...) },
+		Read:     readTrafficPolicy,
 		Columns:  []Column[traffic.Policy]{{"TARGETS", policyTargets}, {"SETTINGS", policySections}},
 	})
+}
+
+// readTrafficPolicy warns of valid settings that may have no effect.
+func readTrafficPolicy(d *Document) (p traffic.Policy) {
+	if d.Decode(d.Spec, "spec", &p); !d.OK() {
+		return p
+	}
+	if f := p.Fault; f != nil && f.ExpiresAt != nil && f.ExpiresAt.Before(time.Now()) {
+		d.warn(traffic.FieldErrorf("fault.expiresAt", "the time has passed, so no fault is injected"))
+	}
+	if len(p.CallerLimits()) > 0 {
+		d.warn(traffic.FieldErrorf("rateLimits", "a limit by caller is enforced only on ports that require mTLS, by an Envoy with --serve"))
+	}
+	return p
 }
 
 func policyTargets(p traffic.Policy) string {

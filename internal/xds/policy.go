@@ -18,7 +18,13 @@ import (
 // activePolicy returns the policy of a service or a rule as it applies now, and the time at which
 // that changes, or zero. The view rebuilds the service at that time. The functions that translate
 // a policy receive its result, without the times in Sources. It must not modify its argument.
-func activePolicy(policy traffic.Effective, now time.Time) (active traffic.Effective, until time.Time) {
+//
+// The fault of a drill replaces that of the policy. The catalog removes it when the drill ends.
+func activePolicy(policy traffic.Effective, drill *traffic.Fault, now time.Time) (active traffic.Effective, until time.Time) {
+	if drill != nil {
+		policy.Fault = drill
+		return policy, time.Time{}
+	}
 	active = policy.At(now)
 	return active, active.FaultEnd()
 }

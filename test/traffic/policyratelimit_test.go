@@ -1,0 +1,67 @@
+package traffic
+
+import (
+	"net/http"
+	"strconv"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+)
+
+// allowed returns how many of ten requests are served. The others must be refused by a rate limit.
+func allowed(c *client, r request) (count int) {
+	c.s.Helper()
+	for range 10 {
+		answer := c.call(r)
+		wait, _ := strconv.Atoi(answer.header.Get("Retry-After"))
+		switch {
+		case answer.err == nil:
+			count++
+		case answer.code != codes.ResourceExhausted && (answer.status != http.StatusTooManyRequests || wait < 1 || wait > 3600):
+			c.s.Fatalf("%s: expected 429 with Retry-After, or RESOURCE_EXHAUSTED, found %+v", c.kind, answer)
+		}
+	}
+	return count
+}
+
+// This test has an Envoy of its own, because a change of any route refills Envoy's buckets.
+func TestRateLimits(t *testing.T) {
+	s := newScenario(t)
+	const rules = `
+- {name: search, matches: [{path: {value: /search}}], backendRefs: [{name: routed, port: 8080}]}
+- {matches: [{path: {value: /cart}}], backendRefs: [{name: routed, port: 8080}]}
+- {backendRefs: [{name: routed, port: 8080}]}`
+	server := s.server("west")
+	s.apply("west", serviceYAML("routed", "", server)+serviceYAML("keyed", "", server)+serviceYAML("rpc", "", server)+
+		routeYAML("HTTPRoute", "routed", rules)+
+		trafficPolicyYAML("routed", "kind: Service, name: routed", "rateLimits: [{requests: 1, unit: Hour, burst: 4}]")+
+		trafficPolicyYAML("search", "kind: HTTPRoute, name: routed, sectionName: search", "rateLimits: [{requests: 2, unit: Hour}]")+
+		trafficPolicyYAML("rpc", "kind: Service, name: rpc", "rateLimits: [{requests: 3, unit: Hour}]")+
+		trafficPolicyYAML("keyed", "kind: Service, name: keyed", `rateLimits: [
+			{requests: 3, unit: Hour, header: {name: X-Key}}, {requests: 1, unit: Hour, header: {name: x-plan, value: "100% free"}}]`))
+	proxy := s.envoy("west", "client")
+	routed, keyed := proxy.http("routed"), proxy.http("keyed")
+	keyed.await(request{}, "an answer", served)
+	with := func(name, value string) request { return request{header: map[string]string{name: value}} }
+	for _, step := range []struct {
+		what    string
+		client  *client
+		request request
+		want    int
+	}{
+		{"a rule has its own limit", routed, request{path: "/search"}, 2},
+		{"the service allows its burst", routed, request{path: "/cart"}, 4},
+		{"other rules share the service's limit", routed, request{path: "/"}, 0},
+		{"a request without the header is not limited", keyed, request{}, 10},
+		{"one value of the header", keyed, with("x-key", "a"), 3},
+		{"another value has its own limit", keyed, with("x-key", "b"), 3},
+		{"an exact value", keyed, with("x-plan", "100% free"), 1},
+		{"every limit applies", keyed, request{header: map[string]string{"x-key": "c", "x-plan": "100% free"}}, 0},
+		{"other values are not limited", keyed, with("x-plan", "paid"), 10},
+		{"gRPC through Envoy", proxy.grpc("rpc"), request{}, 3},
+	} {
+		if got := allowed(step.client, step.request); got != step.want {
+			t.Errorf("%s: expected %d of 10 requests to be served, found %d", step.what, step.want, got)
+		}
+	}
+}
