@@ -102,7 +102,7 @@ func (s *service) compileRules(config *traffic.Config, now time.Time) {
 
 // active returns a policy as it applies now. It omits the sources, which change with every write.
 func (c *ruleCompiler) active(policy traffic.Effective) traffic.Effective {
-	policy, until := activePolicy(policy, c.now)
+	policy, until := activePolicy(policy, c.input.Conditions.Faults[c.name], c.now)
 	c.expires = earliest(c.expires, until)
 	return traffic.Effective{Settings: policy.Settings}
 }
