@@ -86,7 +86,7 @@ func (c *client) handle(r request) (routine bool, err error) {
 		return expected, nil
 	}
 	defer c.inbox.wake()
-	return false, c.subscribe(k, added, dropped, r.versions)
+	return false, c.subscribe(k, added, dropped, r)
 }
 
 // readNode reads the node, which only the first request must have.
@@ -201,7 +201,7 @@ func (c *client) difference(k kind, r request) (added, dropped []string) {
 
 // subscribe changes what the client watches. Every added name gets a response, even if the client
 // has its current version, because Envoy's clusters wait for one after a reconnect.
-func (c *client) subscribe(k kind, added, dropped []string, versions map[string]string) error {
+func (c *client) subscribe(k kind, added, dropped []string, r request) error {
 	s := &c.subscriptions[k]
 	for _, name := range dropped {
 		if e := s.watched[name]; e != nil {
@@ -222,12 +222,12 @@ func (c *client) subscribe(k kind, added, dropped []string, versions map[string]
 	for _, name := range added {
 		c.watch(k, name)
 		if s.responseDue = true; name != wildcard {
-			s.held[name] = sentVersion{}
+			s.held[name] = sentVersion{inherited: !s.asked && !k.complete() && (r.version != "" || r.versions[name] != "")}
 		}
 	}
 	if !s.asked && k.complete() {
-		for name, version := range versions {
-			s.held[name] = sentVersion{version: version}
+		for name, version := range r.versions {
+			s.held[name] = sentVersion{version: version, inherited: true}
 		}
 	}
 	s.asked = true

@@ -12,15 +12,22 @@
 // sequencer (order.go) delays a change until the client has its dependencies. revocation.go changes
 // a listener when its open connections are no longer allowed.
 //
-// Pure functions build the resources: endpoints.go for all clients, and grpc.go and envoy.go for
-// each kind of client. Resources never contain keys or trust bundles; the bootstrap (bootstrap.go)
+// Pure functions build the resources. rules.go reduces the routes of a service to what each kind of
+// client supports, and names the clusters that they need. endpoints.go serves all clients, and
+// the files that start with grpc and envoy serve one kind. validate.go checks each service's routes
+// before they are sent.
+//
+// Resources never contain keys or trust bundles; the bootstrap (bootstrap.go)
 // names the files that do.
 //
 // The resources have these names:
 //
 //	checkout.shop[.svc.ZONE][:PORT]   the listener of a gRPC client; a host name at Envoy
 //	checkout.shop:8080                the cluster of a port, and its endpoints
-//	checkout.shop:8080/mtls-DIGEST    that cluster for gRPC, if the port requires mTLS
+//	checkout.shop:8080/to-v2.shop:80  the cluster of a rule or a mirror with one backend
+//	checkout.shop:8080/split-DIGEST   the cluster of a rule with several backends
+//	CLUSTER/policy-DIGEST             a cluster with the settings of a rule's own policy
+//	CLUSTER/mtls-DIGEST               a cluster for gRPC, if the port requires mTLS
 //	server/ADDRESS:PORT               the listener of a server, and its routes
 //	services                          Envoy's HTTP listener, and its routes
 //	forward/ADDRESS:PORT              Envoy's listener for one service

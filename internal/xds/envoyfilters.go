@@ -78,13 +78,10 @@ func redirectAction(r *traffic.Redirect, prefix string, servicePort uint16) *rou
 
 func mirrorPolicies(mirrors []mirror) (out []*routev3.RouteAction_RequestMirrorPolicy) {
 	for _, m := range mirrors {
+		share := &typev3.FractionalPercent{Numerator: m.perMillion, Denominator: typev3.FractionalPercent_MILLION}
 		out = append(out, &routev3.RouteAction_RequestMirrorPolicy{
-			Cluster: m.cluster, RuntimeFraction: fraction(m.perMillion, typev3.FractionalPercent_MILLION), DisableShadowHostSuffixAppend: true,
+			Cluster: m.cluster, RuntimeFraction: &corev3.RuntimeFractionalPercent{DefaultValue: share}, DisableShadowHostSuffixAppend: true,
 		})
 	}
 	return out
-}
-
-func fraction(numerator uint32, of typev3.FractionalPercent_DenominatorType) *corev3.RuntimeFractionalPercent {
-	return &corev3.RuntimeFractionalPercent{DefaultValue: &typev3.FractionalPercent{Numerator: numerator, Denominator: of}}
 }

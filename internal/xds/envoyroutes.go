@@ -9,7 +9,6 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -81,7 +80,7 @@ func (o *serviceConfig) domains(zone string) map[uint16][]string {
 func (o *serviceConfig) envoyRoutes(p catalog.Port, cluster string) (routes []*routev3.Route) {
 	rules := o.rulesFor(traffic.Envoy, p, cluster)
 	for i := range rules {
-		routes = append(routes, rules[i].envoyRoutes()...)
+		routes = append(routes, rules[i].envoyRoute())
 	}
 	if !slices.ContainsFunc(rules, func(r rule) bool { return r.match.All() }) {
 		message := fmt.Sprintf("no rule of the routes of service %s matches this request; see \"federator resolve %[1]s --path PATH\"", o.name)
@@ -90,37 +89,9 @@ func (o *serviceConfig) envoyRoutes(p catalog.Port, cluster string) (routes []*r
 	return routes
 }
 
-// envoyRoutes returns the routes of a rule. That is normally one, with a weighted cluster for each
-// branch. A branch that needs a route of its own comes first, and matches its share of the requests.
-func (r *rule) envoyRoutes() (routes []*routev3.Route) {
-	var total, taken uint64
-	var shared []branch
-	for _, b := range r.branches {
-		total += uint64(b.weight)
-	}
-	for _, b := range r.branches {
-		if !b.ownRoute {
-			shared = append(shared, b)
-			continue
-		}
-		// Envoy draws one number for each request, and compares it with the fraction of every
-		// route and mirror. So these fractions accumulate, and have another denominator than mirrors.
-		route := r.envoyRoute([]branch{b})
-		if taken += uint64(b.weight); taken < total {
-			route.Match.RuntimeFraction = fraction(uint32((taken*10_000+total/2)/total), typev3.FractionalPercent_TEN_THOUSAND)
-		}
-		routes = append(routes, route)
-	}
-	if len(shared) > 0 {
-		routes = append(routes, r.envoyRoute(shared))
-	}
-	return routes
-}
-
-// envoyRoute returns the route for one branch, or for several that differ only in their clusters,
-// headers and host names. A failing branch is never the first of several.
-func (r *rule) envoyRoute(branches []branch) *routev3.Route {
-	first := &branches[0]
+// envoyRoute translates a rule. A failing branch is never the first of several.
+func (r *rule) envoyRoute() *routev3.Route {
+	first := &r.branches[0]
 	route := &routev3.Route{Match: envoyMatch(&r.match)}
 	switch {
 	case first.failure != "":
@@ -129,38 +100,34 @@ func (r *rule) envoyRoute(branches []branch) *routev3.Route {
 			status = http.StatusServiceUnavailable // which Envoy sends as UNAVAILABLE
 		}
 		route = directResponse(route.GetMatch(), status, r.name+" cannot forward this request: "+first.failure)
-	case first.filters.Redirect != nil:
-		route.Action = &routev3.Route_Redirect{Redirect: redirectAction(first.filters.Redirect, r.match.Path, r.port)}
+	case r.redirect != nil:
+		route.Action = &routev3.Route_Redirect{Redirect: redirectAction(r.redirect, r.match.Path, r.port)}
 	default:
-		route.Action = &routev3.Route_Route{Route: r.envoyAction(branches)}
+		route.Action = &routev3.Route_Route{Route: r.envoyAction()}
 		applyEnvoyRoutePolicy(route, r.policy)
 	}
-	if route.Name = r.name; len(branches) == 1 {
-		route.RequestHeadersToAdd, route.RequestHeadersToRemove = headerChanges(first.filters.RequestHeaders)
-		route.ResponseHeadersToAdd, route.ResponseHeadersToRemove = headerChanges(first.filters.ResponseHeaders)
+	if route.Name = r.name; len(r.branches) == 1 {
+		route.RequestHeadersToAdd, route.RequestHeadersToRemove = headerChanges(first.requestHeaders)
+		route.ResponseHeadersToAdd, route.ResponseHeadersToRemove = headerChanges(first.responseHeaders)
 	}
 	return route
 }
 
-func (r *rule) envoyAction(branches []branch) *routev3.RouteAction {
-	first := &branches[0]
-	action := toCluster(first.cluster)
+func (r *rule) envoyAction() *routev3.RouteAction {
+	action := toCluster(r.branches[0].cluster)
 	action.Timeout, action.RetryPolicy = durationpb.New(0), retryUnsent() // deadlines are the caller's
-	action.RegexRewrite, action.RequestMirrorPolicies = pathRewrite(first.filters.Rewrite, r.match.Path), mirrorPolicies(first.mirrors)
-	if len(branches) == 1 {
-		if host := first.hostname(); host != "" {
-			action.HostRewriteSpecifier = &routev3.RouteAction_HostRewriteLiteral{HostRewriteLiteral: host}
-		}
+	action.RegexRewrite, action.RequestMirrorPolicies = pathRewrite(r.rewrite, r.match.Path), mirrorPolicies(r.mirrors)
+	if r.rewrite != nil && r.rewrite.Hostname != "" {
+		action.HostRewriteSpecifier = &routev3.RouteAction_HostRewriteLiteral{HostRewriteLiteral: r.rewrite.Hostname}
+	}
+	if len(r.branches) == 1 {
 		return action
 	}
 	weighted := &routev3.WeightedCluster{}
-	for _, b := range branches {
+	for _, b := range r.branches {
 		c := &routev3.WeightedCluster_ClusterWeight{Name: b.cluster, Weight: wrapperspb.UInt32(b.weight)}
-		c.RequestHeadersToAdd, c.RequestHeadersToRemove = headerChanges(b.filters.RequestHeaders)
-		c.ResponseHeadersToAdd, c.ResponseHeadersToRemove = headerChanges(b.filters.ResponseHeaders)
-		if host := b.hostname(); host != "" {
-			c.HostRewriteSpecifier = &routev3.WeightedCluster_ClusterWeight_HostRewriteLiteral{HostRewriteLiteral: host}
-		}
+		c.RequestHeadersToAdd, c.RequestHeadersToRemove = headerChanges(b.requestHeaders)
+		c.ResponseHeadersToAdd, c.ResponseHeadersToRemove = headerChanges(b.responseHeaders)
 		if b.failure != "" {
 			if c.Name = missingCluster; !r.grpc {
 				action.ClusterNotFoundResponseCode = routev3.RouteAction_INTERNAL_SERVER_ERROR
@@ -170,12 +137,4 @@ func (r *rule) envoyAction(branches []branch) *routev3.RouteAction {
 	}
 	action.ClusterSpecifier = &routev3.RouteAction_WeightedClusters{WeightedClusters: weighted}
 	return action
-}
-
-// hostname returns the host name that replaces that of a request, or "".
-func (b *branch) hostname() string {
-	if b.filters.Rewrite == nil {
-		return ""
-	}
-	return b.filters.Rewrite.Hostname
 }

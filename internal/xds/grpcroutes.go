@@ -63,11 +63,7 @@ func (o *serviceConfig) grpcAction(branches []branch, p catalog.Port) *routev3.R
 	var clusters []*routev3.WeightedCluster_ClusterWeight
 	for _, b := range branches {
 		name := cmp.Or(b.cluster, o.cluster(p)+noBackendSuffix) + o.tlsSuffix(p)
-		if i := slices.IndexFunc(clusters, func(c *routev3.WeightedCluster_ClusterWeight) bool { return c.GetName() == name }); i >= 0 {
-			clusters[i].Weight.Value += b.weight
-		} else {
-			clusters = append(clusters, &routev3.WeightedCluster_ClusterWeight{Name: name, Weight: wrapperspb.UInt32(b.weight)})
-		}
+		clusters = append(clusters, &routev3.WeightedCluster_ClusterWeight{Name: name, Weight: wrapperspb.UInt32(b.weight)})
 	}
 	if len(clusters) == 1 {
 		return toCluster(clusters[0].GetName())

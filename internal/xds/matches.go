@@ -1,11 +1,8 @@
 package xds
 
 import (
-	"math"
 	"net/http"
 	"regexp"
-	"regexp/syntax"
-	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
@@ -98,40 +95,19 @@ func segmentRegex(value string, isRegex bool) string {
 	case value == "":
 		return "[^/]+"
 	case isRegex:
-		return grouped(withoutAnchors(value))
+		return grouped(value)
 	}
 	return regexp.QuoteMeta(value)
 }
 
-// regexTokens finds the anchors of a regular expression, and the parts in which ^ and $ are not
-// anchors: quoted text, escapes and character classes.
-var regexTokens = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pP]\{[^}]*\}|\\.|\[\^?\]?(?:\[:[^\]]*:\]|\\.|[^\]])*\]|[$^]`)
-
-// withoutAnchors lets a regular expression match in the middle of a path.
-func withoutAnchors(pattern string) string {
-	return regexTokens.ReplaceAllStringFunc(pattern, func(token string) string {
-		if token == "^" || token == "$" || token == `\A` || token == `\z` {
-			return "(?:)"
-		}
-		return token
-	})
-}
-
 // grouped makes a regular expression one term. Node anchors "a|b" as "^a|b$".
-func grouped(pattern string) string {
-	if strings.Contains(pattern, `\Q`) {
-		if _, err := syntax.Parse("(?:"+pattern+")", syntax.Perl); err != nil {
-			pattern += `\E` // the quoted text extends to the end
-		}
-	}
-	return "(?:" + pattern + ")"
-}
+func grouped(pattern string) string { return "(?:" + pattern + ")" }
 
-// routeRegex lifts Envoy's limit on the size of a compiled expression. Its default of 100 is
-// exceeded by a UUID, and makes Envoy reject the routes of all services. Validation limits the size.
+// routeRegex raises Envoy's limit on the size of a compiled expression. Its default of 100 is
+// exceeded by a UUID, and makes Envoy reject the routes of all services.
 func routeRegex(pattern string) *matcherv3.RegexMatcher {
 	//lint:ignore SA1019 The alternative is a runtime flag, which existing bootstraps lack.
-	engine := &matcherv3.RegexMatcher_GoogleRe2{GoogleRe2: &matcherv3.RegexMatcher_GoogleRE2{MaxProgramSize: wrapperspb.UInt32(math.MaxInt32)}}
+	engine := &matcherv3.RegexMatcher_GoogleRe2{GoogleRe2: &matcherv3.RegexMatcher_GoogleRE2{MaxProgramSize: wrapperspb.UInt32(traffic.MaxRegexProgramSize)}}
 	return &matcherv3.RegexMatcher{Regex: pattern, EngineType: engine}
 }
 

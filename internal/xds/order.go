@@ -49,11 +49,16 @@ type sequencer struct {
 func (q *sequencer) stage(k kind, name string, latest *resource) *resource {
 	s := &q.subscriptions[k]
 	interim, timeout := latest, ackTimeout
-	if k == eds && q.awaitsIdentities(s.held[name].resource, latest) {
-		interim = s.held[name].resource
-	} else if k == cds || k == eds {
-		interim, timeout = q.beforeRemoval(s.held[name].resource, latest), removalTimeout
-	} else if latest != nil {
+	switch held := s.held[name].resource; {
+	case held == nil && s.held[name].inherited && q.needsInherited(k, name, latest):
+		if interim = keepInherited; k != rds {
+			timeout = removalTimeout
+		}
+	case k == eds && q.awaitsIdentities(held, latest):
+		interim = held
+	case k == cds || k == eds:
+		interim, timeout = q.beforeRemoval(held, latest), removalTimeout
+	case latest != nil:
 		latest = q.revocations.apply(latest)
 		interim = q.beforeRouting(s, latest)
 	}
@@ -66,6 +71,18 @@ func (q *sequencer) stage(k kind, name string, latest *resource) *resource {
 		s.delayed[name] = q.now.Add(timeout)
 	}
 	return interim
+}
+
+// needsInherited applies steps 2 and 3 to the clusters of rules, for a client whose routes changed
+// while it was disconnected. This stream does not know what the client has, and can only send nothing.
+func (q *sequencer) needsInherited(k kind, name string, latest *resource) bool {
+	switch routes := &q.subscriptions[rds]; {
+	case k == rds && latest != nil:
+		return slices.ContainsFunc(latest.clusters, func(cluster string) bool { return isRuleCluster(cluster) && !q.usable(cluster) })
+	case k == cds && latest == nil:
+		return isRuleCluster(name) && (routes.held[httpName].resource == nil || routes.unanswered())
+	}
+	return k == eds && latest != nil && latest.obsolete && isRuleCluster(name)
 }
 
 // awaitsIdentities reports whether new endpoints may have an identity that the client would still

@@ -22,21 +22,21 @@ type rule struct {
 	match traffic.Match
 	// branches share the requests by weight. There is at least one, and all have weight.
 	branches []branch
+	rewrite  *traffic.Rewrite
+	redirect *traffic.Redirect
+	mirrors  []mirror
 	policy   traffic.Effective
 }
 
-// branch is one way to handle a request: it forwards, redirects or fails.
+// branch is one way to handle the requests of a rule.
 type branch struct {
 	weight uint32
 	// cluster is empty unless the branch forwards.
 	cluster string
 	// failure says why the requests fail.
 	failure string
-	// filters are those of the rule and of the backends together, except for mirrors.
-	filters traffic.Filters
-	mirrors []mirror
-	// ownRoute is true if the backends have filters that a weighted cluster cannot apply.
-	ownRoute bool
+	// requestHeaders and responseHeaders are the changes of the rule and of the backends together.
+	requestHeaders, responseHeaders *traffic.HeaderChanges
 }
 
 type mirror struct {
@@ -115,18 +115,24 @@ func (c *ruleCompiler) compile(from *traffic.Rule) rule {
 	c.port, _ = c.first(func(p catalog.Port) bool { return p.Number == from.Port })
 	c.settings, c.identity = clusterSettings(r.policy), asJSON([]any{from.Cluster, from.Match})
 	filters := c.supported(from.Filters)
+	r.rewrite, r.redirect = filters.Rewrite, filters.Redirect
+	whole := branch{requestHeaders: filters.RequestHeaders, responseHeaders: filters.ResponseHeaders}
 	switch {
-	case filters.Redirect != nil:
-		r.branches = []branch{c.branch(filters, nil, 0)}
+	case r.redirect != nil:
 	case from.Default:
-		b := c.branch(filters, nil, 0)
-		b.cluster = c.addCluster("", nil)
-		r.branches = []branch{b}
+		whole.cluster = c.addCluster("", nil)
 	case len(from.Backends) == 0:
-		r.branches = []branch{{failure: "it has no backend", filters: filters}}
+		whole.failure = "it has no backend"
 	default:
-		if r.branches = c.branches(filters, from.Backends); len(r.branches) == 0 {
-			r.branches = []branch{{failure: "all of its backends have weight 0", filters: filters}}
+		r.branches = c.branches(whole, from.Backends)
+		whole.failure = "all of its backends have weight 0"
+	}
+	if len(r.branches) == 0 {
+		r.branches = []branch{whole}
+	}
+	for _, m := range filters.Mirrors {
+		if m.Backend.Problem == "" && m.PerMillion > 0 {
+			r.mirrors = append(r.mirrors, mirror{c.clusterOf([]traffic.Backend{m.Backend}, 0), m.PerMillion})
 		}
 	}
 	if len(r.branches) == 1 {
@@ -144,16 +150,16 @@ func (c *ruleCompiler) supported(f traffic.Filters) traffic.Filters {
 	if !traffic.Supports(c.client, traffic.FeatureRewrite) {
 		f.Rewrite = nil
 	}
-	if !traffic.Supports(c.client, traffic.FeatureMirror) || len(f.Mirrors) == 0 {
+	if !traffic.Supports(c.client, traffic.FeatureMirror) {
 		f.Mirrors = nil
 	}
 	return f
 }
 
 // branches returns one branch for all backends with the same filters, and one for all backends
-// that cannot be used.
-func (c *ruleCompiler) branches(filters traffic.Filters, backends []traffic.Backend) (out []branch) {
-	failing := branch{filters: filters}
+// that cannot be used. whole has the header changes of the rule.
+func (c *ruleCompiler) branches(whole branch, backends []traffic.Backend) (out []branch) {
+	failing := whole
 	var groups [][]traffic.Backend
 	for _, b := range backends {
 		if b.Problem != "" {
@@ -170,44 +176,34 @@ func (c *ruleCompiler) branches(filters traffic.Filters, backends []traffic.Back
 		}
 	}
 	for i, group := range groups {
-		own := group[0].Filters
-		b := c.branch(combineFilters(filters, own), group, i)
-		b.ownRoute = own.Redirect != nil || len(own.Mirrors) > 0 || own.Rewrite != nil && (own.Rewrite.FullPath != nil || own.Rewrite.Prefix != nil)
+		b := branch{
+			requestHeaders:  combineHeaders(whole.requestHeaders, group[0].Filters.RequestHeaders),
+			responseHeaders: combineHeaders(whole.responseHeaders, group[0].Filters.ResponseHeaders),
+		}
+		for _, backend := range group {
+			b.weight += backend.Weight
+		}
+		for j := 0; b.weight == 0 && j < len(group); j++ {
+			group[j].Weight = 1 // clients get these endpoints before their routes leave the cluster
+		}
+		b.cluster = c.clusterOf(group, i)
 		out = append(out, b)
 	}
 	return slices.DeleteFunc(append(out, failing), func(b branch) bool { return b.weight == 0 })
 }
 
-// branch returns the branch for the nth group of backends, which may be empty.
-func (c *ruleCompiler) branch(filters traffic.Filters, group []traffic.Backend, nth int) branch {
-	b := branch{filters: filters}
-	b.filters.Mirrors = nil
-	for _, backend := range group {
-		b.weight += backend.Weight
+// clusterOf returns the name of the cluster for the nth group of the rule's backends. All rules
+// share the cluster of a single backend.
+func (c *ruleCompiler) clusterOf(group []traffic.Backend, nth int) string {
+	if len(group) == 1 {
+		return c.addCluster(backendSuffix(group[0]), group)
 	}
-	if filters.Redirect != nil {
-		return b
+	var names []string
+	for _, b := range group {
+		names = append(names, backendSuffix(b))
 	}
-	for _, m := range filters.Mirrors {
-		if m.Backend.Problem == "" && m.PerMillion > 0 {
-			b.mirrors = append(b.mirrors, mirror{c.addCluster(backendSuffix(m.Backend), []traffic.Backend{m.Backend}), m.PerMillion})
-		}
-	}
-	switch len(group) {
-	case 0:
-	case 1:
-		b.cluster = c.addCluster(backendSuffix(group[0]), group)
-	default:
-		var names []string
-		for i := range group {
-			if names = append(names, backendSuffix(group[i])); b.weight == 0 {
-				group[i].Weight = 1 // clients get these endpoints before their routes leave the cluster
-			}
-		}
-		slices.Sort(names)
-		b.cluster = c.addCluster("/split-"+digest(append(names, c.identity, fmt.Sprint(nth))...), group)
-	}
-	return b
+	slices.Sort(names)
+	return c.addCluster("/split-"+digest(append(names, c.identity, fmt.Sprint(nth))...), group)
 }
 
 // backendSuffix ends the name of the cluster that has only one backend.
@@ -231,30 +227,20 @@ func (c *ruleCompiler) addCluster(suffix string, backends []traffic.Backend) str
 	return name
 }
 
+// isRuleCluster reports whether a base name is one that [ruleCompiler.addCluster] gives to a
+// cluster other than that of a port.
+func isRuleCluster(name string) bool {
+	_, suffix, _ := strings.Cut(name, "/")
+	return strings.HasPrefix(suffix, "to-") || strings.HasPrefix(suffix, "split-") || strings.HasPrefix(suffix, "policy-")
+}
+
 func asJSON(value any) string {
 	text, _ := json.Marshal(value) // the values of package traffic were read from JSON
 	return string(text)
 }
 
-// combineFilters returns the filters of a rule followed by those of one of its backends.
-func combineFilters(rule, backend traffic.Filters) traffic.Filters {
-	out := traffic.Filters{
-		RequestHeaders:  combineHeaders(rule.RequestHeaders, backend.RequestHeaders),
-		ResponseHeaders: combineHeaders(rule.ResponseHeaders, backend.ResponseHeaders),
-		Rewrite:         rule.Rewrite, Redirect: backend.Redirect, Mirrors: slices.Concat(rule.Mirrors, backend.Mirrors),
-	}
-	if backend.Rewrite != nil {
-		out.Rewrite = new(*backend.Rewrite)
-		if rule.Rewrite != nil && out.Rewrite.Hostname == "" {
-			out.Rewrite.Hostname = rule.Rewrite.Hostname
-		}
-		if rule.Rewrite != nil && out.Rewrite.FullPath == nil && out.Rewrite.Prefix == nil {
-			out.Rewrite.FullPath, out.Rewrite.Prefix = rule.Rewrite.FullPath, rule.Rewrite.Prefix
-		}
-	}
-	return out
-}
-
+// combineHeaders returns the changes of a rule followed by those of one of its backends. Envoy
+// applies them in another order, so they must not contradict each other.
 func combineHeaders(first, second *traffic.HeaderChanges) *traffic.HeaderChanges {
 	if first == nil {
 		return second

@@ -32,6 +32,8 @@ type sentVersion struct {
 	// had any version, because they may change faster than a client replies.
 	since    uint64
 	resource *resource // nil if only the version is known, from an earlier stream
+	// inherited is true while the client has only the copy that it got on an earlier stream.
+	inherited bool
 }
 
 // response is one message, in terms that both protocols share.
@@ -61,6 +63,9 @@ func (s *subscription) current() map[string]*resource {
 // [sequencer.stage].
 type stageFunc func(name string, latest *resource) *resource
 
+// keepInherited is the result of a [stageFunc] that leaves the client with its inherited copy.
+var keepInherited = &resource{}
+
 // compareAll returns all that the client should hold, what of it differs from what it does
 // hold, and what it has to drop.
 func (s *subscription) compareAll(stage stageFunc) (all, changed []*resource, removed []string) {
@@ -73,6 +78,8 @@ func (s *subscription) compareAll(stage stageFunc) (all, changed []*resource, re
 	for _, name := range slices.Sorted(maps.Keys(latest)) {
 		r, have := stage(name, latest[name]), s.held[name]
 		switch {
+		case r == keepInherited:
+			continue
 		case r == nil:
 			removed = append(removed, name)
 			continue
@@ -98,6 +105,7 @@ func (s *subscription) compare(stale map[string]bool, stage stageFunc) (changed 
 		}
 		have, known := s.held[name]
 		switch r := stage(name, latest); {
+		case r == keepInherited:
 		case r != nil && r.version != have.version:
 			changed = append(changed, r)
 		case r != nil: // the same body may come with other identities

@@ -1,0 +1,282 @@
+package xds
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+)
+
+// toService is service n of a [replica] as a backend.
+func toService(n int, weight uint32) traffic.Backend {
+	return traffic.Backend{Service: traffic.Name{Namespace: "n", Name: fmt.Sprintf("s%05d", n)}, Weight: weight}
+}
+
+func ruleTo(path string, backends ...traffic.Backend) traffic.RouteRule {
+	return traffic.RouteRule{Matches: []traffic.Match{{Path: path}}, Action: traffic.Action{Backends: backends}}
+}
+
+func (r *replica) write(kind, name string, spec any) {
+	r.put(catalog.Record{Object: &catalog.Object{
+		ObjectKey: catalog.ObjectKey{Kind: catalog.ObjectKind(kind), Name: name}, Spec: []byte(asJSON(spec)),
+		Version: catalog.ObjectVersion{Generation: r.Catalog.Version("r").Seq, Region: "r"},
+	}})
+}
+
+func routeOfService0(rules ...traffic.RouteRule) traffic.Route {
+	return traffic.Route{Parents: []traffic.Parent{{Service: toService(0, 0).Service}}, Rules: rules}
+}
+
+// writeRoute replaces the operator's route of service 0.
+func (r *replica) writeRoute(rules ...traffic.RouteRule) {
+	r.write(traffic.HTTPRoute.StoredAs(), "n/route", routeOfService0(rules...))
+}
+
+func (r *replica) service0() *service {
+	return r.view.service(catalog.ServiceName(toService(0, 0).Service))
+}
+
+// settle plays a client that subscribes to the clusters of its routes and acknowledges everything.
+// It returns the kinds of the responses.
+func (r *replica) settle(c *client) (sent []string) {
+	r.t.Helper()
+	for {
+		responses, err := c.due()
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		if len(responses) == 0 {
+			return sent
+		}
+		for _, response := range responses {
+			valid(r.t, response)
+			sent = append(sent, response.kind.String())
+			_, _ = c.handle(ack(c, response.kind)) // nothing exceeds a limit
+		}
+		clusters := slices.Collect(maps.Keys(c.subscriptions[cds].held))
+		if c.proxy == nil {
+			clusters = c.subscriptions[lds].held[plainCluster].resource.clusters
+			_, _ = c.handle(watch(cds, clusters...))
+		}
+		var added []string
+		for _, name := range clusters {
+			if !c.delta || c.subscriptions[eds].watched[name] == nil {
+				added = append(added, baseName(name))
+			}
+		}
+		_, _ = c.handle(watch(eds, added...))
+	}
+}
+
+// bothClients returns a settled gRPC client of service 0, and a settled Envoy.
+func (r *replica) bothClients() (grpc, envoy *client) {
+	grpc, envoy = r.connect("a", false), r.connect("b", true)
+	_, _ = grpc.handle(ask(lds, 0))
+	_, _ = envoy.handle(request{node: envoyNode(everyService), url: cds.url()})
+	_, _ = envoy.handle(watch(rds, httpName))
+	for _, c := range []*client{grpc, envoy} {
+		r.settle(c)
+		r.t.Cleanup(c.close)
+	}
+	return grpc, envoy
+}
+
+func heldJSON(c *client, k kind, name string) string {
+	return string(envoyJSON(c.subscriptions[k].held[name].resource.body))
+}
+
+func TestWeightChangesSendOnlyEndpoints(t *testing.T) {
+	r := newReplica(t, 3, 2)
+	split := func(v1, v2 uint32) {
+		r.writeRoute(ruleTo("", toService(1, v1), toService(2, v2)), ruleTo("/a", toService(2, v1), toService(1, v2)))
+	}
+	split(100, 0)
+	grpc, envoy := r.bothClients()
+	for _, weights := range [][2]uint32{{90, 10}, {0, 100}, {100, 0}} {
+		revision := r.service0().revision
+		if split(weights[0], weights[1]); r.service0().revision != revision {
+			t.Errorf("the weights %v changed the configuration of the service", weights)
+		}
+		for _, c := range []*client{grpc, envoy} {
+			if sent := r.settle(c); !slices.Equal(sent, []string{"EDS"}) {
+				t.Errorf("the weights %v sent %v, want one EDS response", weights, sent)
+			}
+		}
+	}
+	split(90, 10)
+	r.settle(grpc)
+	if summary, _ := Summarize(heldJSON(grpc, eds, plainCluster)); summary.Detail != "active r/c@n/s00001 (2) 90%, r/c@n/s00002 (2) 10%" {
+		t.Errorf("the endpoints are %q, want a locality for each version", summary.Detail)
+	}
+}
+
+func TestInsertingARuleKeepsTheClustersOfOthers(t *testing.T) {
+	r := newReplica(t, 3, 2)
+	first := ruleTo("/a", toService(1, 1), toService(2, 9))
+	r.writeRoute(first)
+	before := r.service0().backends
+	r.writeRoute(ruleTo("/longer", toService(1, 9), toService(2, 1)), first)
+	after := r.service0().backends
+	for name, backends := range before {
+		if asJSON(after[name]) != asJSON(backends) || len(after) != 2 {
+			t.Errorf("cluster %s had the backends %v, and the clusters are now %v", name, backends, after)
+		}
+	}
+}
+
+func TestARuleWithClusterSettingsGetsItsOwnCluster(t *testing.T) {
+	r := newReplica(t, 2, 2)
+	limited := ruleTo("/limited", toService(1, 1))
+	limited.Name = "limited"
+	r.writeRoute(limited, ruleTo("/free", toService(1, 1)))
+	r.write(traffic.TrafficPolicy.StoredAs(), "n/policy", traffic.Policy{
+		TargetRefs: []traffic.TargetRef{{Kind: "HTTPRoute", Name: "route", SectionName: "limited"}},
+		Settings:   traffic.Settings{LoadBalancer: &traffic.LoadBalancer{Type: traffic.LeastRequest}},
+	})
+	grpc, _ := r.bothClients()
+	var found []string
+	for _, name := range slices.Sorted(maps.Keys(grpc.subscriptions[cds].held)) {
+		found = append(found, fmt.Sprint(strings.Count(name, "/"), strings.Contains(heldJSON(grpc, cds, name), "least_request")))
+	}
+	if want := "[1 false 1 false 2 true]"; fmt.Sprint(found) != want {
+		t.Errorf("the clusters %v are %v, want %s", slices.Collect(maps.Keys(grpc.subscriptions[cds].held)), found, want)
+	}
+}
+
+func TestEndpointsOfANewIdentityWaitForItsCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, 3, 2)
+		for n, id := range []string{"n/parent", "n/stable", "n/canary"} {
+			set := r.set(n)
+			set.Identities = []string{id}
+			r.put(catalog.Record{Set: set})
+		}
+		r.require("n/s00000", "{}")
+		r.writeRoute(ruleTo("", toService(1, 1)))
+		grpc, envoy := r.bothClients()
+		r.writeRoute(ruleTo("", toService(2, 1)))
+		for c, cluster := range map[*client]string{grpc: grpc.subscriptions[lds].held[plainCluster].resource.clusters[0], envoy: plainCluster} {
+			_, _ = c.due()
+			if tls := heldJSON(c, cds, cluster); !strings.Contains(tls, "sa/canary") || !strings.Contains(tls, "sa/stable") {
+				t.Errorf("the cluster is %s, want it to accept both versions", tls)
+			}
+			if endpoints := heldJSON(c, eds, plainCluster); strings.Contains(endpoints, "@n/s00002") {
+				t.Errorf("the canary was sent before the client acknowledged its identity: %s", endpoints)
+			}
+			_, _ = c.handle(ack(c, cds))
+			if r.settle(c); !strings.Contains(heldJSON(c, eds, plainCluster), "@n/s00002") {
+				t.Error("the canary was not sent after the acknowledgement")
+			}
+		}
+		time.Sleep(removalTimeout)
+		r.cache.invalidate(r.view.stepRamps(time.Now()))
+		if r.settle(envoy); strings.Contains(heldJSON(envoy, cds, plainCluster), "sa/stable") {
+			t.Error("the identity of the removed version is still accepted")
+		}
+	})
+}
+
+func TestRoutesThatChangedDuringAReconnectionKeepTheOldCluster(t *testing.T) {
+	const old, next = plainCluster + "/to-s00001.n:80", plainCluster + "/to-s00002.n:80"
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, 3, 2)
+		r.writeRoute(ruleTo("/a", toService(2, 1)))
+		inherited := func(k kind, names ...string) request {
+			return request{url: k.url(), names: names, versions: map[string]string{old: "v", httpName: "v"}}
+		}
+		envoy := r.connect("a", true)
+		defer envoy.close()
+		hello := request{node: envoyNode(`{"listen":"127.0.0.1:1","secrets":"/s","services":["n/s00000"]}`), url: cds.url(), versions: map[string]string{old: "v"}}
+		r.expect(envoy, "CDS 0 0/to-2; EDS; RDS", hello, inherited(eds, old), inherited(rds, httpName))
+		r.expect(envoy, "EDS 0/to-2", ack(envoy, cds), ack(envoy, rds), watch(eds, next))
+		r.expect(envoy, "RDS services", ack(envoy, eds))
+		r.expect(envoy, "CDS -0/to-1", ack(envoy, rds))
+
+		grpc := r.connect("b", false)
+		defer grpc.close()
+		resumed := func(k kind, name string) request { return request{url: k.url(), names: []string{name}, version: "7"} }
+		r.expect(grpc, "CDS 0/to-1; EDS; LDS 0", resumed(lds, plainCluster), resumed(cds, old), resumed(eds, old))
+	})
+}
+
+func TestAClusterLocalRouteGovernsOnlyThatClustersClients(t *testing.T) {
+	r := newReplica(t, 2, 2)
+	r.write(traffic.HTTPRoute.StoredFromClusterAs(), "c/n/route", traffic.FromCluster[traffic.Route]{Spec: routeOfService0(ruleTo("/local", toService(1, 1)))})
+	grpc, envoy := r.bothClients()
+	obey := func() string {
+		r.settle(grpc)
+		r.settle(envoy)
+		return fmt.Sprint(strings.Contains(heldJSON(grpc, lds, plainCluster), "/local"), strings.Contains(heldJSON(envoy, rds, httpName), "/local"))
+	}
+	if found := obey(); found != "true true" {
+		t.Errorf("clients in no network obey the route of the replica's cluster: %s, want both", found)
+	}
+	r.put(catalog.Record{Cluster: &catalog.Cluster{Name: "other", Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("192.0.2.0/24")}}}})
+	if found := obey(); found != "false false" {
+		t.Errorf("clients in the network of another cluster obey the route: %s, want neither", found)
+	}
+}
+
+func TestHomeCluster(t *testing.T) {
+	networks := func(prefix string) []catalog.ClientPrefix {
+		return []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix(prefix)}}
+	}
+	cond := &catalog.Conditions{
+		Region: "west", ClusterRegion: map[string]string{"a-far": "east", "b-near": "west", "c-own": "west", "narrow": "east"},
+		Networks: map[string][]catalog.ClientPrefix{"a-far": networks("10.0.0.0/8"), "b-near": networks("10.0.0.0/8"), "c-own": networks("10.0.0.0/8"), "narrow": networks("10.1.0.0/16")},
+	}
+	for _, tt := range [][3]string{{"10.1.0.1", "c-own", "narrow"}, {"10.2.0.1", "c-own", "c-own"}, {"10.2.0.1", "d", "b-near"}, {"192.0.2.1", "d", "d"}} {
+		if found := homeCluster(cond, netip.MustParseAddr(tt[0]), tt[1]); found != tt[2] {
+			t.Errorf("%s at a replica of %s is in %s, want %s", tt[0], tt[1], found, tt[2])
+		}
+	}
+}
+
+// The catalog rejects these rules, so the test puts them into the view directly.
+func TestAnUntranslatableRuleFailsOnlyItsService(t *testing.T) {
+	for name, tt := range map[string]struct {
+		rule      traffic.Rule
+		grpcFails bool
+	}{
+		"regular expression": {traffic.Rule{Match: traffic.Match{Path: "(", PathType: traffic.PathRegex}}, true},
+		"header name":        {traffic.Rule{Match: traffic.Match{Headers: []traffic.ValueMatch{{Name: "a\nb", Value: "c"}}}}, true},
+		"prefix":             {traffic.Rule{Match: traffic.Match{Path: "/a?"}}, false},
+		"pseudo-header":      {traffic.Rule{Action: traffic.Action{Filters: traffic.Filters{RequestHeaders: &traffic.HeaderChanges{Remove: []string{":path"}}}}}, false},
+	} {
+		r := newReplica(t, 2, 1)
+		s := r.service0()
+		tt.rule.Port, tt.rule.Default = 80, true
+		s.compileRules(&traffic.Config{Rules: []traffic.Rule{tt.rule}}, time.Now())
+		grpc, envoy := r.bothClients() // which validates every resource
+		routes := envoy.subscriptions[rds].held[httpName].resource
+		if !strings.Contains(heldJSON(envoy, rds, httpName), "n/s00000 cannot be translated") || !slices.Equal(routes.clusters, []string{"s00001.n:80"}) {
+			t.Errorf("%s: Envoy has routes to %v, want only the other service", name, routes.clusters)
+		}
+		if strings.Contains(heldJSON(grpc, lds, plainCluster), invalidRoutesSuffix) != tt.grpcFails {
+			t.Errorf("%s: gRPC has the listener %s", name, heldJSON(grpc, lds, plainCluster))
+		}
+	}
+}
+
+func TestEnvoyTranslatesOnlyTheServiceThatChanged(t *testing.T) {
+	r := newReplica(t, 3, 1)
+	var built []string
+	parts := perService[int]{build: func(s *service) int {
+		built = append(built, s.name.Name)
+		return 0
+	}}
+	parts.of(r.view.matching([]string{wildcard}))
+	r.shrink(2)
+	r.writeRoute(ruleTo("/a", toService(1, 1)))
+	parts.of(r.view.matching([]string{wildcard}))
+	if want := "[s00000 s00001 s00002 s00000]"; fmt.Sprint(built) != want {
+		t.Errorf("built %v, want %s", built, want)
+	}
+}
