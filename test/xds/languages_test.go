@@ -91,6 +91,7 @@ func (l language) start(t *testing.T, bootstrap string, args ...string) (io.Writ
 }
 
 // client makes a call for each line of its input, and prints "ok NAME" or "error REASON".
+// Every call has the header "x-user: ann".
 func (l language) client(t *testing.T, bootstrap string) client {
 	in, out := l.start(t, bootstrap, "call", "xds:///checkout.shop")
 	var mu sync.Mutex

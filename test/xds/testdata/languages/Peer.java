@@ -37,7 +37,10 @@ public class Peer {
   static void call(String target) throws IOException {
     var credentials = XdsChannelCredentials.create(InsecureChannelCredentials.create());
     var headers = new AtomicReference<Metadata>();
+    var user = new Metadata();
+    user.put(Metadata.Key.of("x-user", Metadata.ASCII_STRING_MARSHALLER), "ann");
     var channel = Grpc.newChannelBuilder(target, credentials)
+        .intercept(MetadataUtils.newAttachHeadersInterceptor(user))
         .intercept(MetadataUtils.newCaptureMetadataInterceptor(headers, new AtomicReference<>())).build();
     var check = method(MethodDescriptor.MethodType.UNARY, "grpc.health.v1.Health/Check");
     var input = new BufferedReader(new InputStreamReader(System.in));

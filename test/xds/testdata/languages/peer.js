@@ -9,7 +9,9 @@ function call(target) {
   const client = new grpc.Client(target, new xds.XdsChannelCredentials(grpc.credentials.createInsecure()));
   readline.createInterface({input: process.stdin}).on('line', () => {
     let name;
-    client.makeUnaryRequest('/grpc.health.v1.Health/Check', bytes, bytes, Buffer.alloc(0), {deadline: Date.now() + 30000}, error => {
+    const metadata = new grpc.Metadata();
+    metadata.set('x-user', 'ann');
+    client.makeUnaryRequest('/grpc.health.v1.Health/Check', bytes, bytes, Buffer.alloc(0), metadata, {deadline: Date.now() + 30000}, error => {
       console.log(error ? `error ${JSON.stringify(error.message)}` : `ok ${name}`);
     }).on('metadata', headers => { name = headers.get('name')[0]; });
   });

@@ -12,7 +12,7 @@ def call(target):
     check = grpc.secure_channel(target, credentials).unary_unary("/grpc.health.v1.Health/Check")
     for _ in sys.stdin:
         try:
-            _, reply = check.with_call(b"", timeout=30)
+            _, reply = check.with_call(b"", timeout=30, metadata=[("x-user", "ann")])
             print("ok", dict(reply.initial_metadata())["name"], flush=True)
         except grpc.RpcError as e:
             print("error", e.code(), repr(e.details()), flush=True)
