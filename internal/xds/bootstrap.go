@@ -124,15 +124,15 @@ func (b *Bootstrap) Envoy(p Proxy, admin netip.AddrPort) Document {
 		}
 	}
 	p = b.withCapabilities(p)
+	p.LoadReports = true
+	toReplicas := []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}}
 	out := Document{
 		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{metadataKey: p}},
 		"dynamic_resources": Document{
-			"ads_config": Document{
-				"api_type": "DELTA_GRPC", "set_node_on_first_message_only": true,
-				"grpc_services": []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}},
-			},
+			"ads_config": Document{"api_type": "DELTA_GRPC", "set_node_on_first_message_only": true, "grpc_services": toReplicas},
 			"cds_config": envoyJSON(overADS()), "lds_config": envoyJSON(overADS()),
 		},
+		"cluster_manager":  Document{"load_stats_config": Document{"api_type": "GRPC", "grpc_services": toReplicas}},
 		"static_resources": Document{"clusters": clusters},
 		"layered_runtime":  envoyRuntime(),
 	}

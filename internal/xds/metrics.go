@@ -19,6 +19,7 @@ const (
 
 type metrics struct {
 	clients       prometheus.Gauge
+	reporters     prometheus.Gauge
 	sent, refused [kinds]prometheus.Counter
 	dropped       *prometheus.CounterVec
 }
@@ -27,8 +28,9 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	sent := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_resources_sent_total", Help: "Resources sent to xDS clients."}, []string{"type"})
 	refused := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_refusals_total", Help: "Responses that xDS clients refused."}, []string{"type"})
 	m := &metrics{
-		clients: prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_xds_clients", Help: "Open xDS streams."}),
-		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_dropped_streams_total", Help: "xDS streams that the replica ended."}, []string{"reason"}),
+		clients:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_xds_clients", Help: "Open xDS streams."}),
+		reporters: prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_xds_load_report_streams", Help: "Open streams of load reports."}),
+		dropped:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_dropped_streams_total", Help: "xDS streams that the replica ended."}, []string{"reason"}),
 	}
 	for k := range kinds {
 		m.sent[k], m.refused[k] = sent.WithLabelValues(k.String()), refused.WithLabelValues(k.String())
@@ -36,7 +38,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	for _, reason := range []string{droppedLimit, droppedInvalid, droppedSlow} {
 		m.dropped.WithLabelValues(reason)
 	}
-	r.MustRegister(sent, refused, m.clients, m.dropped)
+	r.MustRegister(sent, refused, m.clients, m.reporters, m.dropped)
 	return m
 }
 

@@ -33,6 +33,9 @@ type Proxy struct {
 	// ListenerKeepalive asks for TCP keepalive on the ports of Serve. [Bootstrap.Envoy] sets it only
 	// if all replicas support it: Envoy rejects a listener whose socket options change.
 	ListenerKeepalive bool `json:"listenerKeepalive,omitempty"`
+	// LoadReports says that the bootstrap has load_stats_config. [Bootstrap.Envoy] sets it;
+	// bootstraps of release 0.2.0 lack it.
+	LoadReports bool `json:"loadReports,omitempty"`
 }
 
 const (

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	lrsv3 "github.com/envoyproxy/go-control-plane/envoy/service/load_stats/v3"
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
@@ -38,6 +39,8 @@ type Config struct {
 	Metrics     prometheus.Registerer
 	// Refused is called for each rejection that is logged. It may be nil, and must not block.
 	Refused func(client identity.ID, message string)
+	// Reported is called for each load report that has entries. It may be nil, and must not block.
+	Reported func(LoadReport)
 }
 
 // Server serves xDS.
@@ -51,6 +54,8 @@ type Server struct {
 	warnings *rate.Limiter
 	readers  sync.WaitGroup
 
+	destinations destinations
+
 	mu      sync.Mutex
 	clients map[*client]bool
 	streams uint64 // ever
@@ -61,7 +66,7 @@ func New(c Config) *Server {
 	return &Server{
 		Config: c, view: newView(c.Catalog, c.TrustDomain), cache: newCache(), quota: quota{by: map[string]int{}}, metrics: newMetrics(c.Metrics),
 		arrivals: throttle.New(streamRate, streamBurst, 4096, time.Now), warnings: rate.NewLimiter(rate.Every(time.Second), 20),
-		clients: map[*client]bool{},
+		clients: map[*client]bool{}, destinations: destinations{found: map[Destination]foundDestination{}},
 	}
 }
 
@@ -107,6 +112,7 @@ func (s *Server) newGRPC() *grpc.Server {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	)
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(server, ads{s})
+	lrsv3.RegisterLoadReportingServiceServer(server, lrs{s})
 	return server
 }
 

@@ -35,6 +35,11 @@ func (c *client) describe() *pb.XDSClient {
 		Locality: c.place.String(), PlacedBy: c.placedBy, Delta: c.delta, Since: timestamppb.New(c.since),
 	}
 	c.describeTargets(out)
+	if strings.Contains(out.GetRole(), "client") {
+		if out.LoadReports = "no"; c.reportsLoad() {
+			out.LoadReports = "yes"
+		}
+	}
 	for _, k := range []kind{lds, rds, cds, eds} {
 		s := &c.subscriptions[k]
 		if len(s.watched) == 0 {

@@ -1,0 +1,275 @@
+package loadreport
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/wait"
+)
+
+// How often a replica asks the others. The leader needs fresh summaries for failover on errors.
+const (
+	reportsEvery, idleReportsEvery = 250 * time.Millisecond, time.Second
+	leaderSummaryEvery             = 500 * time.Millisecond
+	summaryEvery, idleSummaryEvery = 2 * time.Second, 4 * time.Second
+	// summaryReuse is how long one computed summary answers all callers.
+	summaryReuse   = 100 * time.Millisecond
+	retryAfter     = 2 * time.Second
+	retryOldAfter  = 30 * time.Second // a replica whose release has no load reports
+	requestTimeout = 3 * time.Second
+)
+
+// Members lists the replicas of the federation.
+type Members interface {
+	Siblings() []catalog.Replica
+	Others() []string
+	Of(region string) []catalog.Replica
+}
+
+// Config is what an [Exchange] works with.
+type Config struct {
+	Store               *Store
+	Region, TrustDomain string
+	Members             Members
+	// Dial opens a dedicated connection. Polling a replica that is down would keep a shared
+	// connection in backoff, and so delay other calls after the replica returns.
+	Dial     func(context.Context, catalog.Replica) (grpc.ClientConnInterface, io.Closer, error)
+	IsLeader func() bool
+	Metrics  prometheus.Registerer
+}
+
+// Exchange fills a store with the reports of this replica's clients, those of the region's other
+// replicas, and the summaries of the other regions. It serves the gRPC services of package loadpb.
+type Exchange struct {
+	Config
+	loadpb.UnimplementedLoadServer
+	loadpb.UnimplementedLoadExchangeServer
+	journal *journal
+	metrics *metrics
+
+	summaryMu    sync.Mutex
+	summary      *loadpb.SummaryResponse
+	summarizedAt time.Time
+
+	mu   sync.Mutex
+	gaps map[source]string
+}
+
+// source is a replica of this region, or another region if the replica is empty.
+type source struct{ region, replica string }
+
+// NewExchange returns an exchange that is ready to [Exchange.Run].
+func NewExchange(c Config) *Exchange {
+	return &Exchange{Config: c, journal: newJournal(), metrics: newMetrics(c.Metrics, c.Store), gaps: map[source]string{}}
+}
+
+// Receive counts one report of a client of this replica. invalid is the number of its entries
+// that were ignored. Receive may change rows.
+func (x *Exchange) Receive(rows Rows, invalid int) {
+	now, all := time.Now(), len(rows)
+	rows = slices.DeleteFunc(rows, func(r Row) bool { return x.Store.Add(now, r) > 0 })
+	x.journal.add(now, rows)
+	x.metrics.count(now, rows, invalid, all-len(rows))
+}
+
+// Reports implements [loadpb.LoadExchangeServer].
+func (x *Exchange) Reports(_ context.Context, r *loadpb.ReportsRequest) (*loadpb.ReportsResponse, error) {
+	return x.journal.after(r.GetAfter(), time.Now()), nil
+}
+
+// Summary implements [loadpb.LoadExchangeServer].
+func (x *Exchange) Summary(context.Context, *loadpb.SummaryRequest) (*loadpb.SummaryResponse, error) {
+	x.summaryMu.Lock()
+	defer x.summaryMu.Unlock()
+	if time.Since(x.summarizedAt) > summaryReuse {
+		x.summarizedAt, x.summary = time.Now(), encodeSummary(x.Store.Summarize(x.Region))
+	}
+	return x.summary, nil
+}
+
+// Run polls each other replica of the region, and each other region, until ctx ends.
+func (x *Exchange) Run(ctx context.Context) error {
+	var pollers sync.WaitGroup
+	defer pollers.Wait()
+	running := map[source]context.CancelFunc{}
+	// A cursor outlives its poller. Otherwise a replica that is briefly missing from the list of
+	// members would send its journal again.
+	copiers := map[source]*copier{}
+	for ctx.Err() == nil {
+		wanted := x.sources()
+		for from, stop := range running {
+			if !wanted[from] {
+				stop()
+				delete(running, from)
+			}
+		}
+		maps.DeleteFunc(copiers, func(from source, c *copier) bool { return !wanted[from] && c.idle() })
+		for from := range wanted {
+			if running[from] != nil {
+				continue
+			}
+			ask := x.summaryOf(from.region)
+			if from.replica != "" {
+				copiers[from] = cmp.Or(copiers[from], &copier{store: x.Store})
+				ask = copiers[from].copy
+			}
+			polling, stop := context.WithCancel(ctx)
+			running[from] = stop
+			pollers.Go(func() { x.poll(polling, from, ask) })
+		}
+		wait.For(ctx, time.Second)
+	}
+	return nil
+}
+
+func (x *Exchange) sources() map[source]bool {
+	all := map[source]bool{}
+	for _, r := range x.Members.Siblings() {
+		all[source{x.Region, r.Name}] = true
+	}
+	for _, region := range x.Members.Others() {
+		all[source{region: region}] = true
+	}
+	return all
+}
+
+// askFunc makes one request, and returns how long to wait before the next.
+type askFunc func(context.Context, loadpb.LoadExchangeClient) (time.Duration, error)
+
+// poll asks one source until ctx ends. After a failure it tries the source's next address or replica.
+func (x *Exchange) poll(ctx context.Context, from source, ask askFunc) {
+	defer x.noteGap(from, nil)
+	for turn, failures := rand.IntN(1<<16), 0; ctx.Err() == nil; turn++ {
+		replicas := x.Members.Of(from.region)
+		if from.replica != "" {
+			replicas = slices.DeleteFunc(x.Members.Siblings(), func(r catalog.Replica) bool { return r.Name != from.replica })
+		}
+		err := status.Error(codes.Unavailable, "no address is known")
+		if len(replicas) > 0 {
+			err = x.askUntilFailure(ctx, replicas[turn%len(replicas)], from, ask)
+		}
+		x.noteGap(from, err)
+		if failures++; failures < len(replicas) {
+			continue
+		}
+		if failures = 0; status.Code(err) == codes.Unimplemented {
+			wait.For(ctx, retryOldAfter)
+		} else {
+			wait.For(ctx, retryAfter)
+		}
+	}
+}
+
+func (x *Exchange) askUntilFailure(ctx context.Context, replica catalog.Replica, from source, ask askFunc) error {
+	conn, closer, err := x.Dial(ctx, replica)
+	if err != nil {
+		return err
+	}
+	defer closer.Close()
+	for {
+		one, cancel := context.WithTimeout(ctx, requestTimeout)
+		pause, err := ask(one, loadpb.NewLoadExchangeClient(conn))
+		cancel()
+		if err != nil {
+			return err
+		}
+		if x.noteGap(from, nil); !wait.For(ctx, pause) {
+			return ctx.Err()
+		}
+	}
+}
+
+// copier copies the journal of one other replica.
+type copier struct {
+	store *Store
+
+	mu         sync.Mutex
+	cursor     *loadpb.Cursor
+	lastReport time.Time
+}
+
+func (c *copier) copy(ctx context.Context, client loadpb.LoadExchangeClient) (time.Duration, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r, err := client.Reports(ctx, &loadpb.ReportsRequest{After: c.cursor})
+	if err != nil {
+		return 0, err
+	}
+	if c.cursor = r.GetCursor(); len(r.GetBatches()) > 0 {
+		c.lastReport = time.Now()
+		c.store.addBatches(r.GetBatches(), c.lastReport)
+	}
+	switch {
+	case r.GetMore():
+		return time.Millisecond, nil
+	case time.Since(c.lastReport) > journalFor:
+		return idleReportsEvery, nil
+	}
+	return reportsEvery, nil
+}
+
+// idle reports whether the other replica's journal no longer holds anything that was copied.
+func (c *copier) idle() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.lastReport) > journalFor
+}
+
+func (x *Exchange) summaryOf(region string) askFunc {
+	return func(ctx context.Context, client loadpb.LoadExchangeClient) (time.Duration, error) {
+		asked := time.Now()
+		r, err := client.Summary(ctx, &loadpb.SummaryRequest{})
+		if err != nil {
+			return 0, err
+		}
+		x.Store.SetSummary(decodeSummary(r, region, asked.Add(-summaryReuse)))
+		switch busy, leader := len(r.GetRows()) > 0, x.IsLeader(); {
+		case busy && leader:
+			return leaderSummaryEvery, nil
+		case busy || leader:
+			return summaryEvery, nil
+		}
+		return idleSummaryEvery, nil
+	}
+}
+
+// noteGap records why a source is missing, or with a nil error that it is not.
+func (x *Exchange) noteGap(from source, err error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	switch {
+	case err == nil:
+		delete(x.gaps, from)
+	case status.Code(err) == codes.Unimplemented:
+		x.gaps[from] = "runs a release without load reports"
+	default:
+		x.gaps[from] = "does not answer: " + status.Convert(err).Message()
+	}
+}
+
+// Gaps lists the replicas of this region, and the other regions, whose reports are missing now.
+func (x *Exchange) Gaps() (gaps []*loadpb.Gap) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for from, reason := range x.gaps {
+		gaps = append(gaps, &loadpb.Gap{Region: from.region, Replica: from.replica, Reason: reason})
+	}
+	slices.SortFunc(gaps, func(a, b *loadpb.Gap) int {
+		return cmp.Or(strings.Compare(a.GetRegion(), b.GetRegion()), strings.Compare(a.GetReplica(), b.GetReplica()))
+	})
+	return gaps
+}

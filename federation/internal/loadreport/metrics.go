@@ -1,0 +1,138 @@
+package loadreport
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+const (
+	// Beyond these numbers of label sets, requests are counted under the caller "other". Beyond
+	// twice maxLabelSets, all their labels are "other".
+	maxLabelSets, maxLabelSetsPerCaller = 2_000, 500
+	labelSetLifetime                    = 10 * time.Minute
+	other                               = "other"
+)
+
+// metrics exports the reports of this replica's own clients, so that a sum over all replicas counts
+// each request once.
+type metrics struct {
+	requests, errors, latency *prometheus.Desc
+	invalid, overLimit        prometheus.Counter
+
+	mu        sync.Mutex
+	totals    map[Key]*total
+	perCaller map[string]int
+	swept     time.Time
+}
+
+type total struct {
+	Counts
+	updated time.Time
+}
+
+func newMetrics(r prometheus.Registerer, store *Store) *metrics {
+	labels := []string{"caller", "client_kind", "destination_service", "destination_version", "destination_region", "destination_cluster"}
+	ignored := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_load_ignored_entries_total", Help: "Entries of load reports that were not counted."}, []string{"reason"})
+	m := &metrics{
+		requests: prometheus.NewDesc("federator_load_requests_total", "Finished requests that the xDS clients of this replica reported.", labels, nil),
+		errors:   prometheus.NewDesc("federator_load_errors_total", "Failed requests that the xDS clients of this replica reported.", labels, nil),
+		latency:  prometheus.NewDesc("federator_load_latency_seconds", "Handling time of the requests whose server sent it through ORCA.", labels, nil),
+		invalid:  ignored.WithLabelValues("invalid"), overLimit: ignored.WithLabelValues("limit"),
+		totals: map[Key]*total{}, perCaller: map[string]int{},
+	}
+	r.MustRegister(m, ignored, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "federator_load_series", Help: "Series of load reports in memory."}, func() float64 {
+		store.mu.RLock()
+		defer store.mu.RUnlock()
+		return float64(store.size)
+	}))
+	return m
+}
+
+func (m *metrics) count(now time.Time, rows Rows, invalid, overLimit int) {
+	m.invalid.Add(float64(invalid))
+	m.overLimit.Add(float64(overLimit))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sweep(now)
+	for _, r := range rows {
+		t := m.totalOf(r.Key)
+		t.Add(r.Counts)
+		t.updated = now
+	}
+}
+
+func (m *metrics) totalOf(k Key) *total {
+	k.ClientRegion, k.Locality.Zone = "", ""
+	if m.totals[k] == nil && (len(m.totals) >= maxLabelSets || m.perCaller[k.Caller] >= maxLabelSetsPerCaller) {
+		k.Caller = other
+	}
+	if m.totals[k] == nil && len(m.totals) >= 2*maxLabelSets {
+		k = Key{Caller: other, Kind: other, Locality: catalog.Locality{Region: other}, Cluster: other}
+	}
+	if m.totals[k] == nil {
+		m.totals[k] = &total{}
+		m.perCaller[k.Caller]++
+	}
+	return m.totals[k]
+}
+
+func (m *metrics) sweep(now time.Time) {
+	if now.Sub(m.swept) < time.Minute {
+		return
+	}
+	m.swept = now
+	for k, t := range m.totals {
+		if now.Sub(t.updated) <= labelSetLifetime {
+			continue
+		}
+		delete(m.totals, k)
+		if m.perCaller[k.Caller]--; m.perCaller[k.Caller] == 0 {
+			delete(m.perCaller, k.Caller)
+		}
+	}
+}
+
+// Describe implements [prometheus.Collector].
+func (m *metrics) Describe(out chan<- *prometheus.Desc) {
+	out <- m.requests
+	out <- m.errors
+	out <- m.latency
+}
+
+// Collect implements [prometheus.Collector].
+func (m *metrics) Collect(out chan<- prometheus.Metric) {
+	m.mu.Lock()
+	m.sweep(time.Now())
+	rows := make(Rows, 0, len(m.totals))
+	for k, t := range m.totals {
+		rows = append(rows, Row{k, t.Counts})
+	}
+	m.mu.Unlock()
+	for _, r := range rows {
+		service, version := other, other
+		if r.Service.Name != "" {
+			service, version = r.Service.String(), r.Version.String()
+		}
+		labels := []string{shortCaller(r.Caller), string(r.Kind), service, version, r.Locality.Region, r.Cluster}
+		out <- prometheus.MustNewConstMetric(m.requests, prometheus.CounterValue, float64(r.Requests), labels...)
+		out <- prometheus.MustNewConstMetric(m.errors, prometheus.CounterValue, float64(r.Errors), labels...)
+		if r.Timed > 0 {
+			out <- prometheus.MustNewConstSummary(m.latency, r.Timed, r.Seconds, nil, labels...)
+		}
+	}
+}
+
+// shortCaller returns NAMESPACE/SERVICEACCOUNT for the SPIFFE ID of a workload, and any other
+// text as it is.
+func shortCaller(id string) string {
+	_, path, _ := strings.Cut(id, "/ns/")
+	if namespace, account, ok := strings.Cut(path, "/sa/"); ok {
+		return namespace + "/" + account
+	}
+	return id
+}
