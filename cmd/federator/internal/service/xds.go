@@ -32,13 +32,12 @@ func (a *app) xdsClientsCmd() *cobra.Command {
 	return cli.List(a.App, "clients", "List the xDS clients of this region and their state", cobra.NoArgs, pb.OperatorClient.ListXDSClients,
 		func([]string) *pb.ListXDSClientsRequest { return &pb.ListXDSClientsRequest{Page: &pb.Page{}} },
 		func(p *output.Printer, r *pb.ListXDSClientsResponse) {
-			p.Heading("ID", "IDENTITY", "NODE", "ADDRESS", "PLACE", "KIND", "ROLE", "TARGETS", "TLS", "AGE", "HOLDS", "STATE")
+			p.Heading("ID", "IDENTITY", "NODE", "ADDRESS", "PLACE", "KIND", "ROLE", "TARGETS", "TLS", "REPORTS", "AGE", "HOLDS", "STATE")
 			for _, c := range r.GetClients() {
-				_, path, _ := strings.Cut(c.GetIdentity(), "/ns/")
 				holds, state := subscriptions(c)
 				age := output.Duration(max(0, time.Since(c.GetSince().AsTime())).Round(time.Second))
-				p.Row(c.GetId(), strings.Replace(path, "/sa/", "/", 1), c.GetNode(), c.GetAddress(), c.GetLocality(), c.GetUserAgent(),
-					c.GetRole(), xdsTargets(c), c.GetTls(), age, holds, state)
+				p.Row(c.GetId(), shortIdentity(c.GetIdentity()), c.GetNode(), c.GetAddress(), c.GetLocality(), c.GetUserAgent(),
+					c.GetRole(), xdsTargets(c), c.GetTls(), c.GetLoadReports(), age, holds, state)
 			}
 			for _, gap := range r.GetGaps() {
 				p.Line("Not listed: %s", gap)
