@@ -1,6 +1,9 @@
 package federation
 
 import (
+	"context"
+
+	"github.com/federator/federator/federation/internal/errorfailover"
 	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/internal/xds"
 )
@@ -28,4 +31,10 @@ func (r *Replica) receiveLoad(report xds.LoadReport) {
 		}
 	}
 	r.loadExchange.Receive(rows, report.Ignored)
+}
+
+// failOverOnErrors opens and closes the breakers of this region's clients. It runs on the leader.
+func (r *Replica) failOverOnErrors(ctx context.Context) {
+	runner := errorfailover.Runner{Region: r.info.Replica.Region, Catalog: r.catalog, Store: r.load, Raft: r.region, Log: r.log}
+	runner.Lead(ctx)
 }

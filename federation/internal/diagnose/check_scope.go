@@ -13,6 +13,7 @@ const (
 	checksPods        = "certificates of pods"
 	checksImports     = "imports of the Kubernetes cluster"
 	checksPermissions = "permissions in the Kubernetes cluster"
+	checksBreakers    = "failover on errors"
 	checksXDS         = "xDS and its clients"
 )
 
@@ -28,6 +29,8 @@ func (v *View) applies(name string) bool {
 		return slices.ContainsFunc(v.Regions, func(r *RegionView) bool { return !r.Own && !r.removed() })
 	case checksPods, checksImports, checksPermissions:
 		return v.Imports != nil
+	case checksBreakers:
+		return v.usesErrorFailover()
 	case checksXDS:
 		return v.XDS.GetAddress() != ""
 	}

@@ -1,0 +1,31 @@
+package diagnose
+
+import (
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/peering/pb"
+)
+
+func withErrorFailover(v *View, breakers ...catalog.Breaker) {
+	s := serviceOf("guarded", catalog.Healthy)
+	s.Traffic = &traffic.Config{Policy: traffic.Effective{Settings: traffic.Settings{ErrorFailover: &traffic.ErrorFailover{}}}}
+	s.Breakers = map[string]*catalog.BreakerDecision{"us-west": {Breakers: breakers}}
+	v.Services = append(v.Services, s)
+}
+
+func withSilentClient(v *View) {
+	v.XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", LoadReports: "no"}, {Id: "a/2", LoadReports: "yes"}}}
+}
+
+var _ = provoke(
+	problemCase{"a breaker is open", func(v *View) {
+		withErrorFailover(v, catalog.Breaker{
+			Locality: catalog.Locality{Region: "us-west", Zone: "a"}, State: catalog.BreakerOpen, Since: noon, RetryAt: noon.Add(time.Minute),
+			Observed: catalog.ErrorRate{Requests: 40, Errors: 30, PerMillion: 750_000}, Elsewhere: catalog.ErrorRate{Requests: 100},
+		})
+	}, "warning error-failover service shop/guarded in us-west/a, for clients in us-west", "75.0% errors (30 of 40 requests), against 0.0% errors (0 of 100 requests) elsewhere"},
+	problemCase{"a client does not report", func(v *View) { withErrorFailover(v); withSilentClient(v) }, "info xds-no-load-reports xDS client a/1 (ID at AT)", "xds bootstrap --envoy"},
+	problemCase{"a client need not report without failover on errors", withSilentClient, "", ""},
+)

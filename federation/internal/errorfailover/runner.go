@@ -1,0 +1,227 @@
+package errorfailover
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/loadreport"
+	"github.com/federator/federator/federation/state"
+)
+
+const (
+	stepEvery    = 200 * time.Millisecond
+	cleanEvery   = 10 * time.Second
+	writeTimeout = 5 * time.Second
+)
+
+// Raft reads and writes the state of the region.
+type Raft interface {
+	Read(func(*state.State))
+	Write(context.Context, state.Command) error
+}
+
+// Runner applies the decisions of [State.Step] to every service whose policy enables failover on
+// errors. It writes to Raft when a breaker changes its state, and to renew a decision at half of
+// its lifetime.
+type Runner struct {
+	Region  string
+	Catalog *catalog.Catalog
+	Store   *loadreport.Store
+	Raft    Raft
+	Log     *slog.Logger
+}
+
+// Lead runs until ctx ends. It must run on the region's leader only.
+func (r *Runner) Lead(ctx context.Context) {
+	watch := r.Catalog.Watch()
+	defer watch.Close()
+	tick := time.NewTicker(stepEvery)
+	defer tick.Stop()
+	enabled := map[catalog.ServiceName]*State{}
+	r.follow(catalog.Changes{All: true}, enabled)
+	clean, warn := rate.Sometimes{Interval: cleanEvery}, rate.Sometimes{Interval: time.Minute}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		r.follow(watch.Take(), enabled)
+		var errs []error
+		for name, s := range enabled {
+			errs = append(errs, r.step(ctx, name, s))
+		}
+		clean.Do(func() { errs = append(errs, r.deleteUnused(ctx, enabled)) })
+		if err := errors.Join(errs...); err != nil && ctx.Err() == nil {
+			warn.Do(func() { r.Log.Warn("could not store a decision of failover on errors; trying again", "error", err) })
+		}
+	}
+}
+
+// follow keeps an entry for each service that has failover on errors.
+func (r *Runner) follow(ch catalog.Changes, enabled map[catalog.ServiceName]*State) {
+	names := ch.Services
+	if ch.All {
+		names = nil
+		for _, s := range r.Catalog.Services() {
+			names = append(names, s.Name)
+		}
+		for name := range enabled {
+			names = append(names, name)
+		}
+	}
+	for _, name := range names {
+		if s := r.Catalog.Service(name); s == nil || s.Traffic.ServicePolicy().ErrorFailover == nil {
+			delete(enabled, name)
+		} else if enabled[name] == nil {
+			enabled[name] = &State{}
+		}
+	}
+}
+
+// step advances the breakers of one service. They are always read from Raft, so a write that
+// failed or whose outcome is unknown needs no special care.
+func (r *Runner) step(ctx context.Context, name catalog.ServiceName, s *State) error {
+	service, now := r.Catalog.Service(name), time.Now()
+	if service == nil || service.Traffic.ServicePolicy().ErrorFailover == nil {
+		return nil
+	}
+	key := catalog.BreakerKey(r.Region, name)
+	var current *catalog.BreakerDecision
+	r.Raft.Read(func(st *state.State) { _, _, current = catalog.ReadBreakerDecision(st.Object(key)) })
+	in := Input{Now: now, Service: name, Rule: service.Traffic.ServicePolicy().ErrorFailover.Rule(), Reports: r.reports(name)}
+	recent := in.Reports(now.Add(-in.Rule.Window))
+	if current == nil && recent.Total().Errors == 0 && len(s.closed) == 0 {
+		return nil
+	}
+	expired := current != nil && !now.Before(current.Until())
+	if s.Breakers = nil; current != nil && !expired {
+		s.Breakers = current.Breakers
+	}
+	in.Serving, in.Summaries = serving(service), r.Store.Summaries()
+	next, changes := s.Step(in)
+	lifetime := lifetimeOf(in.Rule.Window)
+	renew := len(next.Breakers) > 0 && len(changes) == 0 && len(recent) > 0 && current.Until().Sub(now) < lifetime/2
+	if len(changes) > 0 || renew || expired {
+		if err := r.store(ctx, key, catalog.BreakerDecision{DecidedAt: now, Duration: catalog.Duration(lifetime), Breakers: next.Breakers}); err != nil {
+			return err
+		}
+	}
+	*s = next
+	if expired {
+		for _, b := range current.Breakers {
+			changes = slices.Insert(changes, 0, Change{catalog.Breaker{Locality: b.Locality, State: Closed}, "the decision has expired"})
+		}
+	}
+	return r.record(ctx, name, changes)
+}
+
+// lifetimeOf returns how long a decision lasts unless it is renewed.
+func lifetimeOf(window time.Duration) time.Duration { return min(4*window, catalog.MaxBreakerDuration) }
+
+func (r *Runner) reports(name catalog.ServiceName) func(time.Time) loadreport.Rows {
+	return func(since time.Time) loadreport.Rows {
+		all := r.Store.Read(loadreport.Query{Service: name, Since: since}).Rows
+		return slices.DeleteFunc(all, func(row loadreport.Row) bool { return row.ClientRegion != r.Region })
+	}
+}
+
+// serving returns, for each locality, the versions of a service with an available endpoint there.
+func serving(s *catalog.Service) map[catalog.Locality][]catalog.ServiceName {
+	out := map[catalog.Locality][]catalog.ServiceName{}
+	add := func(version *catalog.Service) {
+		for _, b := range version.Backends {
+			for i, health := range b.Health {
+				at := catalog.Locality{Region: b.Region, Zone: b.Set.Endpoints[i].Zone}
+				if health != catalog.Unhealthy && health != catalog.Draining && !slices.Contains(out[at], version.Name) {
+					out[at] = append(out[at], version.Name)
+				}
+			}
+		}
+	}
+	add(s)
+	for _, version := range s.Versions {
+		if version != nil {
+			add(version)
+		}
+	}
+	return out
+}
+
+// store writes a decision, or deletes the object if all breakers are closed.
+func (r *Runner) store(ctx context.Context, key catalog.ObjectKey, d catalog.BreakerDecision) (err error) {
+	put := &state.PutObject{ObjectKey: key, Deleted: len(d.Breakers) == 0}
+	if !put.Deleted {
+		if put.Spec, err = json.Marshal(d); err != nil {
+			return err
+		}
+	}
+	return r.write(ctx, put)
+}
+
+func (r *Runner) write(ctx context.Context, cmd state.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	return r.Raft.Write(ctx, cmd)
+}
+
+// record explains changes in the log and in the audit log.
+func (r *Runner) record(ctx context.Context, name catalog.ServiceName, changes []Change) error {
+	var errs []error
+	for _, c := range changes {
+		r.Log.Warn("failover on errors: "+c.String(), "service", name.String())
+		errs = append(errs, r.write(ctx, &state.Audit{Action: "failover on errors", Target: "service/" + name.String(), Detail: c.String()}))
+	}
+	return errors.Join(errs...)
+}
+
+// deleteUnused deletes this region's expired decisions for services that no longer have the policy.
+// The authority region also deletes those of removed regions.
+func (r *Runner) deleteUnused(ctx context.Context, enabled map[catalog.ServiceName]*State) error {
+	var unused []catalog.ObjectKey
+	members := r.Catalog.Conditions().Reach
+	r.Raft.Read(func(s *state.State) {
+		for _, o := range s.Objects() {
+			region, name, d := catalog.ReadBreakerDecision(o)
+			if d == nil || time.Now().Before(d.Until()) {
+				continue
+			}
+			if _, member := members[region]; region == r.Region && enabled[name] == nil || !member && s.About().Authority {
+				unused = append(unused, o.ObjectKey)
+			}
+		}
+	})
+	var errs []error
+	for _, key := range unused {
+		errs = append(errs, r.store(ctx, key, catalog.BreakerDecision{}))
+	}
+	return errors.Join(errs...)
+}
+
+// String describes the change with its numbers.
+func (c Change) String() string {
+	parts := []string{fmt.Sprintf("the breaker of %s is %s, because %s", c.Locality, c.State, c.Reason)}
+	if c.Observed.Requests > 0 && c.State != catalog.BreakerHalfOpen {
+		parts = append(parts, describe(c.Observed))
+	}
+	if c.Elsewhere.Requests > 0 && (c.Reason == reasonStandsOut || c.Reason == reasonAlike) {
+		parts = append(parts, "elsewhere "+describe(c.Elsewhere))
+	}
+	if c.State == catalog.BreakerOpen {
+		parts = append(parts, "next trial in "+c.RetryAt.Sub(c.Since).String())
+	}
+	return strings.Join(parts, "; ")
+}
+
+func describe(r catalog.ErrorRate) string {
+	return fmt.Sprintf("%.1f%% errors (%d of %d requests, %d callers)", float64(r.PerMillion)/1e4, r.Errors, r.Requests, r.Callers)
+}

@@ -1,0 +1,71 @@
+package traffic
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	orcav3 "github.com/cncf/xds/go/xds/data/orca/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+)
+
+// reported returns the sum of a region's metric over the series that have all of the labels.
+func (s *scenario) reported(region, metric string, labels ...string) (sum float64) {
+	s.Helper()
+	page := s.httpClient(s.replica(region).HTTP, "replica").call(request{path: "/metrics"})
+	s.must(page.err)
+	for line := range strings.Lines(page.body) {
+		matches := strings.HasPrefix(line, metric+"{")
+		for _, label := range labels {
+			matches = matches && strings.Contains(line, s.expand(label))
+		}
+		if matches {
+			value, err := strconv.ParseFloat(strings.Fields(line)[1], 64)
+			s.must(err)
+			sum += value
+		}
+	}
+	return sum
+}
+
+func TestClientsReportRequestsErrorsAndLatency(t *testing.T) {
+	s := newScenario(t)
+	server := s.server("east")
+	orca, err := proto.Marshal(&orcav3.OrcaLoadReport{NamedMetrics: map[string]float64{"latency_seconds": 0.25}})
+	s.must(err)
+	server.setBehavior(func(e echo) behavior {
+		b := behavior{trailer: map[string]string{"endpoint-load-metrics-bin": string(orca)}, header: map[string]string{"endpoint-load-metrics": "TEXT named_metrics.latency_seconds=0.25"}}
+		if strings.HasSuffix(e.Path, "/Fail") {
+			b.status, b.code = http.StatusInternalServerError, codes.Internal
+		}
+		return b
+	})
+	s.export("east", "shop", server)
+	clients := map[string]*client{"grpc": s.grpcClient("west", "grpc", "shop"), "envoy": s.envoy("west", "envoy").http("shop")}
+	for _, c := range clients {
+		c.reaches(request{}, "east")
+		c.load(request{}, 50*time.Millisecond)
+	}
+	for kind, c := range clients {
+		s.awaitOutput("west", `(?m)^$NS/shop +$NS/`+kind+` +west +east +[1-9][0-9.]* +0\.0 +0\.0% +250\.0ms$`, "top", "$NS/*")
+		for range 7 {
+			c.call(request{path: "/test.Echo/Fail"})
+		}
+		s.await("seven errors of "+kind, func() error {
+			if n := s.reported("west", "federator_load_errors_total", `caller="$NS/`+kind, `client_kind="`+kind, `destination_region="east"`); n != 7 {
+				return fmt.Errorf("found %v", n)
+			}
+			return nil
+		})
+	}
+	summary := s.awaitOutput("south", `(?m)^$NS/shop +- +west +east +[1-9]`, "top", "$NS/shop").Out
+	if !strings.Contains(summary, "Callers are named only for region south") {
+		t.Errorf("expected a note on the callers of other regions, found\n%s", summary)
+	}
+	s.awaitOutput("west", `$NS/envoy .* plaintext +yes `, "xds", "clients")
+	s.awaitOutput("west", `$NS/grpc .* plaintext +yes `, "xds", "clients")
+}
