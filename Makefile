@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build pkcs11 image dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-controls lab-table soak verdicts race lint generate fuzz bench ci
+.PHONY: help build pkcs11 image dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-controls lab-table soak verdicts race lint generate fuzz bench ci
 
 COMMIT = $(shell test -e .git && git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null)
 
@@ -59,6 +59,9 @@ e2e-servers: ## nginx, HAProxy, Prometheus, PostgreSQL, Java and Envoy from the 
 
 e2e-xds-timeouts: envoy ## the tests of test/xds that wait for real timeouts; root on Linux, with iptables
 	FEDERATOR_XDS_TIMEOUTS=1 go test -count=1 -v -run 'DropsAllPackets|WithoutAHandshake' ./test/xds
+
+failover-time: envoy ## how long failover on errors takes, with grpc-go and Envoy
+	FEDERATOR_FAILOVER_TIME=1 go test -count=1 -v -run TimeOfFailoverOnErrors ./test/traffic
 
 e2e-java-spiffe: ## the test of the Workload API with java-spiffe too; needs Maven
 	mvn -q -B -f test/servers/testdata/pom.xml dependency:build-classpath -Dmdep.outputFile=$(CURDIR)/bin/java-spiffe

@@ -78,6 +78,7 @@ func (r *Replica) runLeaderTasks(ctx context.Context, changed <-chan struct{}) {
 	duties.Go(func() { r.rollouts.Lead(ctx) })
 	duties.Go(func() { r.every(ctx, drillrun.RetireEvery, "delete old rollouts", r.rollouts.Retire) })
 	duties.Go(func() { r.drills.Lead(ctx) })
+	duties.Go(func() { r.failOverOnErrors(ctx) })
 	duties.Go(func() {
 		r.every(ctx, drillrun.ScheduleEvery, "start scheduled drills", r.clock.Guard(r.drills.KeepSchedules))
 	})

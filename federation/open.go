@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/federation/internal/xdsserver"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
@@ -177,7 +178,7 @@ func (r *Replica) xdsName() string {
 func (r *Replica) openXDS() error {
 	host, _, err := net.SplitHostPort(r.port.Addr().String())
 	r.xds = &xdsserver.Server{
-		Server:  xds.New(xds.Config{Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics}),
+		Server:  xds.New(xds.Config{Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics, Reported: r.receiveLoad}),
 		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.xdsPort(), SharedName: r.xdsName(), InPod: r.pod != nil,
 	}
 	if r.kube != nil {
@@ -217,6 +218,8 @@ func (r *Replica) openServers() (err error) {
 	operators := r.operatorServer()
 	pb.RegisterOperatorServer(r.servers.Main, operators)
 	kindspb.RegisterObjectsServer(r.servers.Main, operators.Objects(kinds.Builtin(), access.RequireRole))
+	loadpb.RegisterLoadServer(r.servers.Main, r.loadExchange)
+	loadpb.RegisterLoadExchangeServer(r.servers.Main, r.loadExchange)
 	strangers := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
 	strangers.Reports, strangers.Workloads = r.rotator.Reported, r.workloads
 	pb.RegisterEnrollmentServer(r.servers.Enroll, strangers)

@@ -104,7 +104,8 @@ type Replica struct {
 	servers   *rpc.Servers
 	founding  *datadir.Founding
 
-	probeFault probeFault
+	probeFault   probeFault
+	loadExchange *loadreport.Exchange
 
 	drills   *drillrun.Runner
 	rollouts *rolloutrun.Runner
@@ -172,7 +173,7 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 func (r *Replica) open(ctx context.Context, log *slog.Logger) error {
 	for _, step := range []func() error{
 		r.openDirectory, func() error { return r.openIdentity(log) }, r.openCatalog, func() error { return r.openPort(ctx) },
-		r.openRaft, r.openImports, func() error { return r.openGossip(ctx) }, r.openHealth, r.openXDS, r.openServers, func() error { return r.openListeners(ctx) },
+		r.openRaft, r.openImports, func() error { return r.openGossip(ctx) }, r.openHealth, r.openLoad, r.openXDS, r.openServers, func() error { return r.openListeners(ctx) },
 	} {
 		if err := step(); err != nil {
 			return err

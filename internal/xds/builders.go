@@ -71,7 +71,7 @@ func (a clientContext) endpoints(cluster string) resourceBuilder {
 	if name.Name == "" {
 		return resourceBuilder{}
 	}
-	return resourceBuilder{fmt.Sprintln(a.place, a.homeCluster, a.rust), []topic{{endpointsOf, name}}, func() []*resource {
+	return resourceBuilder{fmt.Sprintln(a.place, a.homeCluster, a.rust, a.reportsLoad()), []topic{{endpointsOf, name}}, func() []*resource {
 		out := &endpointv3.ClusterLoadAssignment{ClusterName: cluster}
 		s, exists := a.view.service(name), false
 		if s != nil {
@@ -79,7 +79,7 @@ func (a clientContext) endpoints(cluster string) resourceBuilder {
 		}
 		if exists {
 			in := s.input
-			in.Client, in.Cluster = a.place, a.homeCluster
+			in.Client, in.Cluster, in.Reporting = a.place, a.homeCluster, a.reportsLoad()
 			out.Endpoints = s.endpoints(cluster, in, a.view.trustDomain)
 		}
 		if a.rust {

@@ -24,12 +24,12 @@ func forAnyHost(name string, routes ...*routev3.Route) *routev3.RouteConfigurati
 
 // edsCluster is what the clusters of all clients have in common.
 func edsCluster(name string) *clusterv3.Cluster {
-	return &clusterv3.Cluster{
+	return withLoadReports(&clusterv3.Cluster{
 		Name:                 name,
 		ClusterDiscoveryType: &clusterv3.Cluster_Type{Type: clusterv3.Cluster_EDS},
 		EdsClusterConfig:     &clusterv3.Cluster_EdsClusterConfig{EdsConfig: overADS()},
 		CircuitBreakers:      noBreakers(),
-	}
+	})
 }
 
 // noBreakers disables the circuit breakers, which by default fail the 1,025th concurrent call.

@@ -65,7 +65,8 @@ federation/internal/consensus: federation/internal/membership federation/state p
 federation/internal/readiness: dns federation/internal/consensus federation/internal/addresses
 federation/internal/publisher: federation/state source source/probe
 federation/internal/diagnose: federation/drill federation/gossip federation/internal/ca/provenance federation/internal/ca/rotation federation/internal/membership federation/internal/publisher federation/state internal/spiffe/bundle locality peering/replication peering/rpc source/file
-federation/internal/loadreport:
+federation/internal/loadreport: internal/api/loadpb peering/rpc
+federation/internal/errorfailover: federation/internal/loadreport federation/state
 federation/internal/reachability: source/probe
 federation/internal/objects: federation/internal/consensus federation/internal/membership federation/internal/reachability federation/state
 federation/internal/ca/issuer: federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/ca/keystore federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle peering/enroll
@@ -81,7 +82,7 @@ federation/internal/rolloutrun: federation/internal/consensus federation/interna
 federation/internal/kubecluster: federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
-federation: federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
+federation: federation/internal/errorfailover internal/api/loadpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
 federation/inpod: federation kube kube/pod peering/enroll peering/token
 
 internal/api/loadpb:

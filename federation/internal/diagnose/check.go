@@ -60,6 +60,7 @@ func (v *View) examinations() []examination {
 		{"services and their endpoints", (*View).checkServices},
 		{"health checks", (*View).checkProbes},
 		{"panic mode", (*View).checkPanics},
+		{checksBreakers, (*View).checkBreakers},
 		{"endpoint addresses", (*View).checkEndpointAddresses},
 		{checksImports, (*View).checkImports},
 		{checksPermissions, (*View).checkPermissions},
