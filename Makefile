@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build pkcs11 image dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-controls lab-table soak verdicts race lint generate fuzz bench ci
+.PHONY: help build pkcs11 image packages e2e-packages dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-controls lab-table soak verdicts race lint generate fuzz bench ci
 
 COMMIT = $(shell test -e .git && git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null)
 
@@ -14,6 +14,9 @@ pkcs11: ## build bin/federator-pkcs11, which signs with a key in an HSM; needs a
 
 image: ## the container image as an OCI tar, with SBOMs, into bin
 	CGO_ENABLED=0 go run -C tools -trimpath ./image -out $(CURDIR)/bin/federator-image.tar
+
+packages: ## tar archives, deb and rpm packages with their checksums, into bin/packages; PLATFORMS=linux/amd64 builds only that one
+	go run -C tools ./packages -out $(CURDIR)/bin/packages $(if $(PLATFORMS),-platforms $(PLATFORMS))
 
 # go run fails on Ctrl-C, however well its program ended.
 dev: build ## three regions on this machine
@@ -56,6 +59,9 @@ e2e-dependencies: ## the agent with each of its dependencies missing, slow and b
 
 e2e-servers: ## nginx, HAProxy, Prometheus, PostgreSQL, Java and Envoy from the samples of the manual; root on Linux, with those installed
 	FEDERATOR_SERVERS=1 go test -count=1 -v -parallel 3 ./test/servers
+
+e2e-packages: ## install, upgrade and remove the deb in a chroot; root on Linux, with debootstrap and rpm
+	FEDERATOR_PACKAGES=1 go test -count=1 -timeout 30m -v ./test/packages
 
 e2e-xds-timeouts: envoy ## the tests of test/xds that wait for real timeouts; root on Linux, with iptables
 	FEDERATOR_XDS_TIMEOUTS=1 go test -count=1 -v -run 'DropsAllPackets|WithoutAHandshake' ./test/xds

@@ -1,0 +1,113 @@
+package packages
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func run(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s %s: %v\n%s", program, strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}
+
+// system is the root directory of a Debian system.
+type system string
+
+// shell runs a script in the system. The script has namespaces of its own, so its ports are private,
+// and its processes and mounts end with it.
+func (s system) shell(t *testing.T, script string) string {
+	t.Helper()
+	const enter = `ip link set lo up && mount -t proc proc "$0/proc" && exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin chroot "$0" /bin/sh -ec "$1"`
+	const functions = `
+		as_user() { setpriv --reuid federator --regid federator --clear-groups "$@"; }
+		eventually() { for _ in $(seq 600); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done; cat /tmp/log; "$@"; }
+		start_agent() {
+			as_user $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/federator.service) >/tmp/log 2>&1 &
+			eventually federator endpoints shop/checkout
+		}
+	`
+	return run(t, "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-c", enter, string(s), functions+script)
+}
+
+func expect(t *testing.T, got string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(got, part) {
+			t.Errorf("expected %q in:\n%s", part, got)
+		}
+	}
+}
+
+func TestPackages(t *testing.T) {
+	if os.Getenv("FEDERATOR_PACKAGES") == "" {
+		t.Skip("run make e2e-packages")
+	}
+	root := system(t.TempDir())
+	run(t, "debootstrap", "--variant=minbase", "bookworm", string(root))
+	if err := os.Chmod(string(root), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	file := func(version, extension string) string {
+		return "/srv/" + version + "/federator_" + version + "_linux_" + runtime.GOARCH + extension
+	}
+	const older, newer = "1.0.0-dev", "1.0.0"
+	for _, version := range []string{older, newer} {
+		run(t, "go", "run", "-C", "../../tools", "./packages", "-platforms", "linux/"+runtime.GOARCH, "-version", version, "-out", filepath.Join(string(root), "srv", version))
+	}
+
+	t.Run("the checksums are right, and the rpm has the same files", func(t *testing.T) {
+		expect(t, root.shell(t, "cd /srv/"+newer+" && sha256sum -c SHA256SUMS"), ".deb: OK", ".rpm: OK", ".tar.gz: OK")
+		expect(t, run(t, "rpm", "--query", "--list", "--scripts", "--package", string(root)+file(newer, ".rpm")),
+			"/usr/bin/federator\n", "/etc/federator/config.yaml", "/usr/lib/systemd/system/federator.service", "/usr/share/man/man1/federator-ca-status.1.gz", "useradd")
+	})
+	t.Run("the deb installs a replica", func(t *testing.T) {
+		expect(t, root.shell(t, "dpkg -i "+file(older, ".deb")+`
+			stat -c '%U %a' /var/lib/federator
+			ls /usr/share/man/man1/federator-drill-start.1.gz /usr/share/bash-completion/completions/federator
+			as_user federator init --trust-domain acme.example --region west --cluster west-1 \
+				--peer-address 127.0.0.1:7443 --gossip-address 127.0.0.1:7946 --dns-address 127.0.0.1:8600
+			echo 'services: [{name: shop/checkout, ports: [{port: 80}], endpoints: [{address: 192.0.2.1}]}]' >/etc/federator/services.yaml
+			echo 'dns: {ttl: 7s}' >>/etc/federator/config.yaml
+			start_agent
+			echo '{kind: Policy, name: kept/policy, spec: {regionOrder: [west]}}' | federator policy apply -
+		`), "federator dev", "federator 700")
+	})
+	t.Run("an upgrade keeps the configuration and the data", func(t *testing.T) {
+		expect(t, root.shell(t, "dpkg --compare-versions $(dpkg-query -Wf '${Version}' federator) lt "+newer+" && dpkg -i "+file(newer, ".deb")+`
+			cat /etc/federator/config.yaml
+			start_agent
+			federator policy list
+		`), "was not restarted", "ttl: 7s", "kept/policy")
+	})
+	t.Run("the installed program runs dev", func(t *testing.T) {
+		expect(t, root.shell(t, `
+			cd /tmp && federator dev >/tmp/log 2>&1 &
+			eventually grep 'dig @' /tmp/log
+			cat /tmp/log
+		`), "checkout.shop.svc.clusterset.local")
+	})
+	t.Run("removal keeps the data", func(t *testing.T) {
+		expect(t, root.shell(t, `
+			dpkg --remove federator
+			test ! -e /usr/bin/federator
+			cat /etc/federator/config.yaml
+			dpkg --purge federator
+			test ! -e /etc/federator/config.yaml
+			ls /etc/federator/services.yaml /var/lib/federator/*.db
+		`), "ttl: 7s", "were kept")
+	})
+	t.Run("the archive unpacks into /usr/local", func(t *testing.T) {
+		expect(t, root.shell(t, "tar -C /usr/local --strip-components=1 -xf "+file(newer, ".tar.gz")+`
+			federator version
+			cat /usr/local/lib/systemd/system/federator.service /usr/local/lib/sysusers.d/federator.conf
+		`), "ExecStart=/usr/local/bin/federator", "u federator")
+	})
+}
