@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -20,10 +21,12 @@ import (
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
+	"github.com/federator/federator/federation/internal/support"
 	"github.com/federator/federator/federation/internal/xdsserver"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
@@ -220,6 +223,8 @@ func (r *Replica) openServers() (err error) {
 	kindspb.RegisterObjectsServer(r.servers.Main, operators.Objects(kinds.Builtin(), access.RequireRole))
 	loadpb.RegisterLoadServer(r.servers.Main, r.loadExchange)
 	loadpb.RegisterLoadExchangeServer(r.servers.Main, r.loadExchange)
+	config, _ := json.Marshal(r.cfg) // it has only plain values
+	supportpb.RegisterSupportServer(r.servers.Main, &support.Server{Config: config, Metrics: r.metrics})
 	strangers := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
 	strangers.Reports, strangers.Workloads = r.rotator.Reported, r.workloads
 	pb.RegisterEnrollmentServer(r.servers.Enroll, strangers)

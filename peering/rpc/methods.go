@@ -3,6 +3,7 @@ package rpc
 import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
 )
@@ -72,6 +73,10 @@ var methods = map[string]need{
 	loadpb.Load_History_FullMethodName:         viewer,
 
 	// Apply and Delete also require the role that each kind declares.
+	supportpb.Support_GetConfig_FullMethodName:  operator,
+	supportpb.Support_GetMetrics_FullMethodName: viewer,
+	supportpb.Support_GetProfile_FullMethodName: operator,
+
 	kindspb.Objects_List_FullMethodName:   viewer,
 	kindspb.Objects_Apply_FullMethodName:  operator,
 	kindspb.Objects_Delete_FullMethodName: operator,

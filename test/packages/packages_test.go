@@ -27,6 +27,7 @@ func (s system) shell(t *testing.T, script string) string {
 	t.Helper()
 	const enter = `ip link set lo up && mount -t proc proc "$0/proc" && exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin chroot "$0" /bin/sh -ec "$1"`
 	const functions = `
+		cd /
 		as_user() { setpriv --reuid federator --regid federator --clear-groups "$@"; }
 		eventually() { for _ in $(seq 600); do "$@" >/dev/null 2>&1 && return; sleep 0.2; done; cat /tmp/log; "$@"; }
 		start_agent() {
@@ -84,13 +85,14 @@ func TestPackages(t *testing.T) {
 		expect(t, root.shell(t, "dpkg --compare-versions $(dpkg-query -Wf '${Version}' federator) lt "+newer+" && dpkg -i "+file(newer, ".deb")+`
 			cat /etc/federator/config.yaml
 			start_agent
+			eventually federator policy get kept/policy
 			federator policy list
 		`), "was not restarted", "ttl: 7s", "kept/policy")
 	})
 	t.Run("the installed program runs dev", func(t *testing.T) {
 		expect(t, root.shell(t, `
 			cd /tmp && federator dev >/tmp/log 2>&1 &
-			eventually grep 'dig @' /tmp/log
+			eventually grep 'Ctrl-C' /tmp/log
 			cat /tmp/log
 		`), "checkout.shop.svc.clusterset.local")
 	})
@@ -106,7 +108,7 @@ func TestPackages(t *testing.T) {
 	})
 	t.Run("the archive unpacks into /usr/local", func(t *testing.T) {
 		expect(t, root.shell(t, "tar -C /usr/local --strip-components=1 -xf "+file(newer, ".tar.gz")+`
-			federator version
+			/usr/local/bin/federator version
 			cat /usr/local/lib/systemd/system/federator.service /usr/local/lib/sysusers.d/federator.conf
 		`), "ExecStart=/usr/local/bin/federator", "u federator")
 	})

@@ -26,6 +26,7 @@ func Commands(shared *cli.App) []*cobra.Command {
 		a.checkCmd(),
 		a.membersCmd(),
 		a.auditCmd(),
+		a.debugCmd(),
 		a.versionCmd(),
 		a.regionCmd(),
 		a.leaveCmd(),
