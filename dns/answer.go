@@ -163,6 +163,9 @@ func (w *worker) service(snapshot *snapshot, d node, who clientInfo) {
 	key := d.pin
 	if key == 0 || snapshot.localities[who.at].Region == snapshot.localities[d.pin&^pinned].Region {
 		key = d.pin&pinned | tableKey(who.at)
+		if d.service.byCluster {
+			key |= tableKey(who.cluster) << clusterShift
+		}
 	}
 	t := d.service.peek(key)
 	if t == nil || t.generation != snapshot.generation {

@@ -173,6 +173,6 @@ func (s *Server) newSnapshot(c *catalog.Conditions) *snapshot {
 		w.regions[r] = s.ids.id(catalog.Locality{Region: r})
 	}
 	w.clients = newClients(own, c, &s.cfg, &s.ids)
-	w.localities = slices.Clone(s.ids.names)
+	w.localities, w.clusters = slices.Clone(s.ids.names), append([]string{""}, s.ids.clusters...)
 	return w
 }

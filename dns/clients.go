@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -12,11 +13,23 @@ import (
 // localityID numbers a client locality for as long as the server lives.
 type localityID uint32
 
-// localities numbers client localities. It is used by the goroutine that
+// clusterID numbers a cluster for as long as the server lives. It is 0 for an unknown cluster.
+type clusterID uint32
+
+// localities numbers client localities and clusters. It is used by the goroutine that
 // applies changes only.
 type localities struct {
-	ids   map[catalog.Locality]localityID
-	names []catalog.Locality
+	ids      map[catalog.Locality]localityID
+	names    []catalog.Locality
+	clusters []string // by clusterID - 1
+}
+
+func (l *localities) clusterID(name string) clusterID {
+	if name == "" {
+		return 0
+	}
+	l.clusters = appendNew(l.clusters, name)
+	return clusterID(slices.Index(l.clusters, name) + 1)
 }
 
 func (l *localities) id(at catalog.Locality) localityID {
@@ -34,15 +47,16 @@ func (l *localities) id(at catalog.Locality) localityID {
 
 // clients maps client addresses to localities. It is immutable.
 type clients struct {
-	own    localityID
+	own    clientLocation // of the clients that are in no announced network
 	table  bart.Table[clientLocation]
 	v4, v6 edges
 }
 
 // clientLocation is the locality of the clients in one network.
 type clientLocation struct {
-	at     localityID
-	inside bool // it is in the replica's own cluster
+	at      localityID
+	cluster clusterID
+	inside  bool // it is in the replica's own cluster
 }
 
 // edges are the sorted addresses at which the longest match can change: the first address of each
@@ -52,13 +66,15 @@ type edges []netip.Addr
 // newClients indexes the client networks of all clusters. If this cluster and another announce the
 // same network, this cluster wins.
 func newClients(own localityID, cond *catalog.Conditions, cfg *Config, ids *localities) *clients {
-	c := &clients{own: own}
+	local := cmp.Or(cfg.LocalCluster, cfg.Cluster)
+	c := &clients{own: clientLocation{at: own, cluster: ids.clusterID(local)}}
+	announcers := announcersOf(cond, local)
 	locations := make(map[netip.Prefix]clientLocation, len(cond.Prefixes))
 	for p, at := range cond.Prefixes {
-		locations[p.Masked()] = clientLocation{at: ids.id(at)}
+		locations[p.Masked()] = clientLocation{at: ids.id(at), cluster: ids.clusterID(announcers[p.Masked()])}
 	}
 	for _, p := range cond.Networks[cfg.Cluster] {
-		locations[p.Prefix.Masked()] = clientLocation{at: ids.id(catalog.Locality{Region: cfg.Own.Region, Zone: p.Zone}), inside: true}
+		locations[p.Prefix.Masked()] = clientLocation{at: ids.id(catalog.Locality{Region: cfg.Own.Region, Zone: p.Zone}), cluster: c.own.cluster, inside: true}
 	}
 	for p, s := range locations {
 		if !p.IsValid() {
@@ -81,6 +97,38 @@ func newClients(own localityID, cond *catalog.Conditions, cfg *Config, ids *loca
 	return c
 }
 
+// announcersOf returns the cluster of each client network. It is empty for a network that several
+// clusters announce in the region where its clients are placed, unless the local cluster is one.
+func announcersOf(cond *catalog.Conditions, local string) map[netip.Prefix]string {
+	clusters := make(map[netip.Prefix]string, len(cond.Prefixes))
+	for cluster, networks := range cond.Networks {
+		for _, n := range networks {
+			if cond.Prefixes[n.Prefix].Region != cond.ClusterRegion[cluster] {
+				continue
+			}
+			if other, twice := clusters[n.Prefix.Masked()]; twice && other != cluster {
+				clusters[n.Prefix.Masked()] = ""
+			} else {
+				clusters[n.Prefix.Masked()] = cluster
+			}
+		}
+	}
+	for _, n := range cond.Networks[local] {
+		clusters[n.Prefix.Masked()] = local
+	}
+	return clusters
+}
+
+// ClusterOf returns the cluster in which a replica of cluster own places a client, or "" if that
+// is ambiguous.
+func ClusterOf(cond *catalog.Conditions, client netip.Addr, own string) string {
+	_, network, inside := cond.Place(client, own)
+	if inside || !network.IsValid() {
+		return own
+	}
+	return announcersOf(cond, own)[network.Masked()]
+}
+
 // lastOf returns the highest address of a prefix.
 func lastOf(p netip.Prefix) netip.Addr {
 	b := p.Addr().AsSlice()
@@ -93,11 +141,12 @@ func lastOf(p netip.Prefix) netip.Addr {
 
 // clientInfo is what the server has found out about the sender of a query.
 type clientInfo struct {
-	at     localityID
-	shared bool // may be a resolver that many clients share
-	inside bool // in the replica's own cluster
-	scope  int  // of the client subnet (RFC 7871): the bits that the answer depends on
-	key    uint64
+	at      localityID
+	cluster clusterID
+	shared  bool // may be a resolver that many clients share
+	inside  bool // in the replica's own cluster
+	scope   int  // of the client subnet (RFC 7871): the bits that the answer depends on
+	key     uint64
 }
 
 // locate looks up a sender by its client subnet if ecs is set, and otherwise by its address.
@@ -105,15 +154,15 @@ func (c *clients) locate(ecs netip.Prefix, from netip.Addr, resolver bool) clien
 	if ecs.IsValid() && ecs.Bits() > 0 {
 		s, ok := c.table.LookupPrefix(ecs)
 		if !ok {
-			s.at = c.own
+			s = c.own
 		}
-		return clientInfo{at: s.at, shared: !ok, inside: s.inside, scope: c.scope(ecs.Addr()), key: hashAddr(ecs.Addr())}
+		return clientInfo{at: s.at, cluster: s.cluster, shared: !ok, inside: s.inside, scope: c.scope(ecs.Addr()), key: hashAddr(ecs.Addr())}
 	}
 	s, ok := c.table.Lookup(from)
 	if !ok {
-		s.at = c.own
+		s = c.own
 	}
-	return clientInfo{at: s.at, shared: !ok || resolver, inside: s.inside, key: hashAddr(from)}
+	return clientInfo{at: s.at, cluster: s.cluster, shared: !ok || resolver, inside: s.inside, key: hashAddr(from)}
 }
 
 // scope returns the ECS scope of an address: the length of a prefix in which all addresses have the

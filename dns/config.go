@@ -41,6 +41,9 @@ type Config struct {
 	Cluster string
 	// VIPs are the clusterset IPs of that cluster; nil: it has none.
 	VIPs VIPs
+	// LocalCluster is the cluster of the clients that match no network, for services that prefer
+	// the local cluster. The default is Cluster, which is set only on Kubernetes.
+	LocalCluster string
 	// Listen has one IP:PORT per address, UDP and TCP alike; ":PORT" means every
 	// address, port 0 any free one.
 	Listen []string

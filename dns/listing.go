@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/locality"
 )
 
 // listing is a prepared answer that lists endpoints: SRV records, or the addresses of an
@@ -77,8 +78,7 @@ func (w *worker) listingFor(snapshot *snapshot, d *node, t *table) *listing {
 		}
 	}
 	b := listingBuilder{key: key, service: d.service.service, tallyIndex: d.service.tallyIndex, zone: w.s.zone, ttl: w.s.ttl}
-	res := d.service.resolve(snapshot, t.key)
-	l := b.build(&res)
+	l := b.build(func(port uint16) locality.Resolution { return d.service.resolve(snapshot, t.key, port) })
 	next := append(slices.Clip(known), l)
 	t.listings.CompareAndSwap(old, &next) // if another worker was faster, a later query builds it again
 	return l

@@ -51,9 +51,10 @@ type candidate struct {
 	hash uint64
 }
 
-func (b *listingBuilder) build(res *locality.Resolution) *listing {
-	b.exposed, b.byID = b.exposedPorts(), map[recordID]*listedRecord{}
-	b.addLocalities(res)
+// build builds the listing. resolve resolves the service for a TCP port, or for 0.
+func (b *listingBuilder) build(resolve func(port uint16) locality.Resolution) *listing {
+	b.byID = map[recordID]*listedRecord{}
+	b.addPorts(resolve)
 	b.order()
 	l := &listing{key: b.key}
 	for _, r := range b.records {
@@ -86,12 +87,41 @@ func (b *listingBuilder) writeSRV(l *listing) {
 	}
 }
 
-// exposedPorts returns, by cluster, those of the listed ports that the cluster exposes.
-func (b *listingBuilder) exposedPorts() map[string][]catalog.Port {
+// addPorts adds the records of the listed ports. An SRV record names a port, so each port can
+// follow a split of its own.
+func (b *listingBuilder) addPorts(resolve func(port uint16) locality.Resolution) {
 	ports := b.service.Ports
 	if b.key.port != (catalog.Port{}) {
 		ports = []catalog.Port{b.key.port}
 	}
+	add := func(number uint16, ports ...catalog.Port) {
+		res := resolve(number)
+		b.exposed = b.exposedPorts(ports)
+		b.addLocalities(&res)
+	}
+	if b.key.qtype != typeSRV || b.service.Headless || len(b.service.Versions) == 0 {
+		add(0, ports...)
+		return
+	}
+	for _, p := range ports {
+		if p.Protocol == catalog.TCP {
+			add(p.Number, p)
+		} else {
+			add(0, p) // no split applies, because this port has none
+		}
+	}
+}
+
+// portCount returns how many of the listed ports an endpoint has.
+func (b *listingBuilder) portCount(c candidate) int {
+	if c.Port != 0 {
+		return 1
+	}
+	return len(b.exposed[c.Cluster])
+}
+
+// exposedPorts returns, by cluster, those of the ports that the cluster exposes.
+func (b *listingBuilder) exposedPorts(ports []catalog.Port) map[string][]catalog.Port {
 	exposed := map[string][]catalog.Port{}
 	for _, backend := range b.service.Backends {
 		if backend.Set == nil {
@@ -143,7 +173,7 @@ func (b *listingBuilder) addLocality(priority uint16, l *locality.Locality, weig
 	for _, c := range candidates {
 		share := float64(weight) * float64(c.Weight) / float64(total)
 		if len(b.records)-first >= maxRecords { // no answer has room for it, but its share counts
-			b.groups[group].share += share * float64(len(b.exposed[c.Cluster]))
+			b.groups[group].share += share * float64(b.portCount(c))
 			continue
 		}
 		for _, id := range b.recordIDs(c) {
@@ -169,7 +199,7 @@ func (b *listingBuilder) candidates(l *locality.Locality) (list []candidate, tot
 	for i := range l.Endpoints {
 		c := candidate{Endpoint: &l.Endpoints[i]}
 		total += uint64(c.Weight)
-		wanted := len(b.exposed[c.Cluster]) > 0
+		wanted := b.portCount(c) > 0
 		if b.key.qtype != typeSRV {
 			wanted = familyOf(c.address()) == b.key.qtype
 		}
@@ -201,7 +231,7 @@ func (b *listingBuilder) hash(c candidate) uint64 {
 // priority the localities take turns, so that a short answer has endpoints of each. An
 // endpoint that comes or goes thus replaces at most one other in an answer of any length.
 func (b *listingBuilder) order() {
-	slices.SortFunc(b.records, func(x, y *listedRecord) int {
+	slices.SortStableFunc(b.records, func(x, y *listedRecord) int {
 		return cmp.Or(cmp.Compare(x.priority, y.priority), cmp.Compare(x.rank, y.rank), x.at.Compare(y.at))
 	})
 	b.records = b.records[:min(len(b.records), maxRecords)]
@@ -214,6 +244,9 @@ func (b *listingBuilder) recordIDs(c candidate) (ids []recordID) {
 		return []recordID{{address: c.address()}}
 	}
 	name := string(b.target(c))
+	if c.Port != 0 {
+		return []recordID{{name: name, number: c.Port}}
+	}
 	for _, p := range b.exposed[c.Cluster] {
 		ids = appendNew(ids, recordID{name: name, number: c.PortNumber(p)})
 	}

@@ -16,15 +16,22 @@ type snapshot struct {
 	conditions *catalog.Conditions
 	clients    *clients
 	localities []catalog.Locality    // by localityID
+	clusters   []string              // by clusterID
 	regions    map[string]localityID // the known regions, as client localities
 	eager      []localityID          // those of the own region
 }
 
 // tableKey identifies a table: a client locality, and whether the queried name is pinned to that
-// locality's region.
+// locality's region. For a service that prefers the local cluster it also has the client's cluster.
 type tableKey uint64
 
-const pinned tableKey = 1 << 32
+const (
+	pinned       tableKey = 1 << 32
+	clusterShift          = 33
+)
+
+func (k tableKey) locality() localityID { return localityID(k) }
+func (k tableKey) cluster() clusterID   { return clusterID(k >> clusterShift) }
 
 // table is the prepared resolution of one service for one client locality. It is valid for one
 // generation of the snapshot.
@@ -65,6 +72,9 @@ type prepared struct {
 	families   [2]bool // whether it has endpoints with A and AAAA records
 	absent     bool    // it has no names; see isAbsent
 	vip        *vip    // nil if it has none here
+	byCluster  bool    // its answers depend on the client's cluster
+	// backends are the service's own, and those of its versions unless it is headless.
+	backends []catalog.Backend
 
 	tables atomic.Pointer[[]*table] // ordered by key, replaced as a whole
 	mu     sync.Mutex               // serialises building
@@ -74,7 +84,11 @@ type prepared struct {
 }
 
 func newPrepared(s *catalog.Service, ramp locality.Factors, ttl uint32, c *tallyIndex) *prepared {
-	p := &prepared{service: s, ramp: ramp, ttl: ttl, tallyIndex: c, families: familiesOf(s), absent: isAbsent(s)}
+	p := &prepared{service: s, ramp: ramp, ttl: ttl, tallyIndex: c, absent: isAbsent(s), backends: s.Backends}
+	if !s.Headless {
+		p.backends = locality.AllBackends(s)
+	}
+	p.families, p.byCluster = familiesOf(p.backends), locality.PrefersLocalCluster(s)
 	for _, c := range []byte(s.Name.String()) {
 		p.hash = mix64(p.hash, uint64(c))
 	}
@@ -117,7 +131,7 @@ func (p *prepared) build(w *snapshot, key tableKey, b *budget) *table {
 	if t := p.peek(key); t != nil && t.generation == w.generation {
 		return t
 	}
-	res := p.resolve(w, key)
+	res := p.resolve(w, key, 0)
 	if p.placed != w.generation {
 		p.places, p.placed = nil, w.generation
 	}
@@ -129,9 +143,10 @@ func (p *prepared) build(w *snapshot, key tableKey, b *budget) *table {
 	return t
 }
 
-func (p *prepared) resolve(w *snapshot, key tableKey) locality.Resolution {
-	at := w.localities[key&^pinned]
-	in := locality.Input{Service: p.service, Conditions: w.conditions, Client: at, Ramp: p.ramp}
+// resolve resolves the service for the clients of a TCP port, or of its addresses if port is 0.
+func (p *prepared) resolve(w *snapshot, key tableKey, port uint16) locality.Resolution {
+	at := w.localities[key.locality()]
+	in := locality.Input{Service: p.service, Conditions: w.conditions, Client: at, Ramp: p.ramp, Port: port, Cluster: w.clusters[key.cluster()]}
 	if key&pinned != 0 {
 		in.Pin = at.Region
 	}
@@ -141,11 +156,11 @@ func (p *prepared) resolve(w *snapshot, key tableKey) locality.Resolution {
 // unconfirmed reports whether endpoints may exist that this replica does not know: the queried region,
 // or a region with the service, cannot confirm its state.
 func (p *prepared) unconfirmed(w *snapshot, key tableKey) bool {
-	region := w.localities[key&^pinned].Region
+	region := w.localities[key.locality()].Region
 	if w.conditions.Isolated || w.conditions.Reach[region] >= catalog.ControlPlaneLost {
 		return true
 	}
-	return slices.ContainsFunc(p.service.Backends, func(b catalog.Backend) bool {
+	return slices.ContainsFunc(p.backends, func(b catalog.Backend) bool {
 		return b.Stale && (key&pinned == 0 || b.Region == region)
 	})
 }

@@ -26,8 +26,7 @@ type recordShare struct {
 	share float64
 }
 
-// groupShare is the share of one locality within its SRV priority. Groups are ordered by
-// priority.
+// groupShare is the share of one locality within its SRV priority.
 type groupShare struct {
 	priority uint16
 	share    float64
@@ -71,7 +70,7 @@ func (w *weigher) weigh(all *srvWeights, n int, active bool) []uint16 {
 
 // byPriority scales the weights of each priority to a sum of about priorityWeight.
 func (w *weigher) byPriority(records []recordShare, groups []groupShare) {
-	w.priorities = zeroed(w.priorities, int(groups[len(groups)-1].priority)+1)
+	w.priorities = zeroed(w.priorities, int(groups[records[len(records)-1].group].priority)+1) // records are ordered by priority
 	for i, r := range records {
 		w.priorities[groups[r.group].priority] += w.shares[i]
 	}

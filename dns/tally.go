@@ -357,13 +357,13 @@ func (p *prepared) expects(qtype uint16) bool {
 
 // familiesOf tells for which of A and AAAA a service has endpoints, whatever their
 // health.
-func familiesOf(s *catalog.Service) (has [2]bool) {
-	for i := range s.Backends {
-		if s.Backends[i].Set == nil {
+func familiesOf(backends []catalog.Backend) (has [2]bool) {
+	for i := range backends {
+		if backends[i].Set == nil {
 			continue
 		}
-		for j := range s.Backends[i].Set.Endpoints {
-			if a := s.Backends[i].Set.Endpoints[j].Address.Unmap(); a.IsValid() {
+		for j := range backends[i].Set.Endpoints {
+			if a := backends[i].Set.Endpoints[j].Address.Unmap(); a.IsValid() {
 				has[familyIndex(familyOf(a))] = true
 			}
 		}

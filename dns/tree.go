@@ -215,8 +215,8 @@ func endsIn(cluster string, name []byte) bool {
 // any reports whether ok holds for an endpoint that the node names.
 func (d *node) any(ok func(b *catalog.Backend, i int) bool) bool {
 	s := d.service.service
-	for i := range s.Backends {
-		b := &s.Backends[i]
+	for i := range d.service.backends {
+		b := &d.service.backends[i]
 		if b.Set == nil || s.Headless && b.Set.Cluster != d.cluster {
 			continue
 		}

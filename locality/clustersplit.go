@@ -10,13 +10,10 @@ import (
 // byCluster resolves splits that each divide the share of one cluster. The parent is resolved
 // first, which gives each cluster its share. The backends are then resolved within their cluster.
 func (s *splitter) byCluster(splits []*traffic.Split) Resolution {
-	backends := map[string][]*backend{}
-	for _, split := range splits {
-		backends[split.Cluster] = s.backends(split)
-	}
-	outer := s.resolveClusters(backends, false)
+	backends := s.backendsByCluster(splits)
+	outer := resolveSet(s.withStandIns(backends, false), setOptions{})
 	if !outer.ready() {
-		outer = s.resolveClusters(backends, true)
+		outer = resolveSet(s.withStandIns(backends, true), setOptions{})
 	}
 	m := newMixer(s.in)
 	m.addExclusions(&outer, "")
@@ -28,8 +25,16 @@ func (s *splitter) byCluster(splits []*traffic.Split) Resolution {
 	return m.finish()
 }
 
-// resolveClusters resolves the parent, with a [standIn] for each cluster that has a split.
-func (s *splitter) resolveClusters(backends map[string][]*backend, lastResort bool) Resolution {
+func (s *splitter) backendsByCluster(splits []*traffic.Split) map[string][]*backend {
+	backends := map[string][]*backend{}
+	for _, split := range splits {
+		backends[split.Cluster] = s.backends(split)
+	}
+	return backends
+}
+
+// withStandIns returns the input for the parent, with a [standIn] for each cluster that has a split.
+func (s *splitter) withStandIns(backends map[string][]*backend, lastResort bool) Input {
 	var clusters []catalog.Backend
 	for _, b := range s.in.Service.Backends {
 		if b.Set != nil && backends[b.Set.Cluster] != nil {
@@ -40,7 +45,7 @@ func (s *splitter) resolveClusters(backends map[string][]*backend, lastResort bo
 	}
 	in := s.in
 	in.Service = withBackends(in.Service, clusters)
-	return resolveSet(in, setOptions{})
+	return in
 }
 
 // standIn returns the endpoints that determine the share of a cluster with a split.

@@ -9,7 +9,8 @@
 //     weighted 0, or that a drill removes. An exclusion that would leave no endpoint is
 //     ignored, except for failoverRegions and a pinned name. Every replica applies them in
 //     the same order, so two regions cannot drain a service between them.
-//  3. Rank. Order the rest into priorities: the client's zone, its region, the regions in
+//  3. Rank. Order the rest into priorities: the client's cluster if the traffic policy
+//     prefers it, the client's zone, its region, the regions in
 //     the policy's order, and then by round-trip time and name. Regions with weights share
 //     one priority.
 //  4. Load. Divide the traffic as Envoy does, with overprovisioning, spill-over, degraded
@@ -37,6 +38,20 @@
 // may remove only part of its scope's traffic (see blend.go). It is still evaluated as if it
 // removed all, so that a drill that starts can also finish. A drill must leave a healthy or
 // degraded endpoint; an evacuation only one that is not known to be dead.
+//
+// # Splits
+//
+// A split divides the traffic of a port among versions. Each version is resolved as above, under
+// the name and the policies of its parent, and the results are merged by weight (split.go, mix.go).
+// A version without ready endpoints gives its share to the others. A split of one cluster divides
+// only the share that the parent's resolution gives to that cluster (clustersplit.go). Clients that
+// get only addresses follow a split only if it is right for every port (addresssplit.go).
+//
+// # Breakers
+//
+// An open breaker ([catalog.Breaker]) excludes a locality for the clients of one region, after the
+// evacuations and before the drills. It must leave a healthy or degraded endpoint, and obeys the
+// safety rules. A probing or half-open breaker moves only part of the traffic (breaker.go).
 //
 // # Stale state
 //

@@ -1,6 +1,7 @@
 package locality
 
 import (
+	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -49,7 +50,7 @@ func (p *plan) apply(o setOptions) {
 		return
 	}
 	p.policy.Safety = nil
-	if o.outer.Drill == nil {
+	if p.drill != nil && slices.ContainsFunc(o.outer.Ignored, drilled(p.drill, "").sameExclusion) {
 		p.drill = nil
 	}
 }

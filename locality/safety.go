@@ -2,6 +2,7 @@ package locality
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/federator/federator/federation/catalog"
 )
@@ -51,10 +52,85 @@ type Judgement struct {
 	Ignored []Omission `json:"ignored,omitempty"`
 }
 
-// Safety evaluates the safety rules of one service, as [Resolve] does. The result does not depend
-// on the client.
+// Safety evaluates the safety rules of one service, as [Resolve] does. The client matters only in
+// that its region selects the open breakers and the step of a rollout.
+//
+// The result for a service with a split is that of its stable version. It also reports the rules
+// that another version would break.
 func Safety(in Input) Judgement {
+	versions := servingVersions(in)
+	if len(versions) == 0 {
+		return judge(in)
+	}
+	j := judge(versions[0].in)
+	skipsDrill := slices.ContainsFunc(j.Ignored, func(o Omission) bool { return o.Cause == Drilled }) && j.Drill == nil
+	for _, v := range versions[1:] {
+		other := judge(v.in)
+		for _, o := range other.Ignored {
+			if o.Version = v.name; o.Rule != "" && !slices.ContainsFunc(j.Ignored, o.sameExclusion) {
+				j.Ignored = append(j.Ignored, o)
+			}
+		}
+		if other.Drill == nil || skipsDrill {
+			continue
+		}
+		if other.Broken != "" && (j.Broken == "" || j.Drill == nil) {
+			j.Standing, j.Broken = other.Standing, other.Broken+forVersion(v.name)
+		} else if j.Drill == nil {
+			j.Standing, j.Broken = other.Standing, "" // the drill does not touch the stable version
+		}
+		j.Drill = other.Drill
+	}
+	return j
+}
+
+// servingVersion is a set of endpoints to which the safety rules apply.
+type servingVersion struct {
+	name string // empty for the parent itself
+	in   Input
+}
+
+// servingVersions returns the versions that have weight, the stable one first. The splits of single
+// clusters count as one version. The result is empty if the service has no split.
+func servingVersions(in Input) (versions []servingVersion) {
+	if in.Service == nil || len(in.Service.Versions) == 0 {
+		return nil
+	}
 	p := newPlan(in)
+	for _, port := range in.Service.Ports {
+		s := splitter{in: p.in, port: port.Number}
+		switch splits := SplitsOf(in.Service, port.Number, p.client.Region); {
+		case len(splits) == 0 || port.Protocol != catalog.TCP:
+		case splits[0].Cluster != "":
+			versions = append(versions, servingVersion{in: s.withStandIns(s.backendsByCluster(splits), false)})
+		default:
+			backends := s.backends(splits[0])
+			for _, b := range append([]*backend{s.stable(splits[0], backends)}, backends...) {
+				if b != nil && b.weight > 0 && !slices.ContainsFunc(versions, func(v servingVersion) bool { return v.name == s.versionName(b) }) {
+					versions = append(versions, servingVersion{s.versionName(b), b.in})
+				}
+			}
+		}
+	}
+	return versions
+}
+
+func forVersion(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " (backend " + name + ")"
+}
+
+// sameExclusion reports whether two omissions are of the same locality for the same cause.
+func (o Omission) sameExclusion(other Omission) bool {
+	return o.Locality == other.Locality && o.Cause == other.Cause && o.Drill == other.Drill
+}
+
+// judge evaluates the safety rules for the endpoints in in.Service.Backends.
+func judge(in Input) Judgement {
+	p := newPlan(in)
+	p.failing = failingAt(breakersOf(in), Unit, false)
 	p.gather()
 	p.choose()
 	j := Judgement{Policy: p.name, Drill: p.effect(), Ignored: p.ignored}
@@ -79,7 +155,7 @@ func (j Judgement) SetAside(drill string) (why string, aside bool) {
 // Reason explains why an exclusion was ignored, as a phrase that follows "it".
 func (o Omission) Reason() string {
 	if o.Rule != "" {
-		return o.Rule
+		return o.Rule + forVersion(o.Version)
 	}
 	return "would leave nothing that may serve"
 }

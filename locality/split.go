@@ -63,6 +63,23 @@ func SplitsOf(s *catalog.Service, port uint16, clientRegion string) (splits []*t
 	return splits
 }
 
+// AllBackends returns the clusters of a service, followed by those of every version that has weight
+// in one of its splits. The caller must not change the result.
+func AllBackends(s *catalog.Service) []catalog.Backend {
+	if s.Traffic == nil {
+		return s.Backends
+	}
+	all, seen := slices.Clip(s.Backends), map[traffic.Target]bool{}
+	for _, split := range s.Traffic.Splits {
+		for _, b := range split.Backends {
+			if version := s.Versions[b.Target()]; version != nil && version.Name != s.Name && b.Weight > 0 && !seen[b.Target()] {
+				seen[b.Target()], all = true, append(all, version.Backends...)
+			}
+		}
+	}
+	return all
+}
+
 // splitter resolves the backends of the splits of one port.
 type splitter struct {
 	in   Input  // its Service and Conditions are not nil
@@ -262,9 +279,7 @@ func isAvailable(h catalog.Health) bool { return h == catalog.Healthy || h == ca
 // ignored for leaving it no endpoint. Exclusions that the stable version ignores too do not count.
 func (r *Resolution) excluded(stable *Resolution) (lost uint64, cause string) {
 	for _, o := range r.Ignored {
-		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, func(other Omission) bool {
-			return other.Cause == o.Cause && other.Locality == o.Locality
-		}) {
+		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, o.sameExclusion) {
 			continue
 		}
 		part := uint64(Unit)

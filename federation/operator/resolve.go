@@ -29,7 +29,7 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 	if err != nil {
 		return nil, err
 	}
-	in := locality.Input{Service: service, Conditions: cond, Client: from.Locality}
+	in := locality.Input{Service: service, Conditions: cond, Client: from.Locality, Cluster: from.cluster}
 	if s.Ramp != nil {
 		in.Ramp = s.Ramp(service.Name)
 	}
@@ -41,6 +41,9 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 			return nil, err
 		}
 		in.Service = service.Offering(port, mtls, s.TrustDomain)
+		if port.Protocol == catalog.TCP {
+			in.Port = port.Number
+		}
 		shown = locality.Resolve(in)
 	}
 	out := resolution(shown, cond)
@@ -51,7 +54,7 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 		why := fmt.Sprintf("DNS answers clients in cluster %s with its clusterset IP %s, which forwards to these endpoints", s.Self.Cluster, strings.Join(vips, ", "))
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
-	for _, why := range xdsRemarks(service, mtls, s.TrustDomain) {
+	for _, why := range append(splitRemarks(res, shown), xdsRemarks(service, mtls, s.TrustDomain)...) {
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
 	for _, refusal := range s.Catalog.RefusalsOf(service.Name) {
@@ -60,6 +63,18 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 		out.Explanation = append(out.Explanation, why)
 	}
 	return out, nil
+}
+
+// splitRemarks explains a split that address records do not follow. res is the resolution for
+// those records, and shown is the one in the response.
+func splitRemarks(res, shown locality.Resolution) []string {
+	switch {
+	case res.Unsplit == "" || len(res.Versions) > 0:
+		return nil
+	case shown.Unsplit == res.Unsplit:
+		return []string{fmt.Sprintf("to see the split that xDS clients follow, run: federator resolve %s --port PORT", res.Service)}
+	}
+	return []string{"address records in DNS do not follow the split: " + res.Unsplit}
 }
 
 // clustersetIPs returns the clusterset IPs that DNS returns for a service, or nil if DNS returns endpoints.
@@ -109,9 +124,10 @@ func (s *Server) serviceNames() []string {
 // address as a single client instead of a shared resolver.
 type clientLocation struct {
 	catalog.Locality
-	reason string
-	known  bool
-	inside bool // in the replica's own cluster
+	cluster string // empty if unknown
+	reason  string
+	known   bool
+	inside  bool // in the replica's own cluster
 }
 
 // locateClient determines the client's locality from a request.
@@ -122,7 +138,7 @@ func (s *Server) locateClient(cond *catalog.Conditions, r *pb.ResolveRequest) (c
 	case r.GetClientAddress() != "":
 		return s.locateAddress(cond, r.GetClientAddress())
 	case r.GetFrom() == "":
-		return clientLocation{Locality: s.own(), reason: "(where this replica is)", known: true}, nil
+		return clientLocation{Locality: s.own(), cluster: s.Self.Cluster, reason: "(where this replica is)", known: true}, nil
 	}
 	from, err := catalog.ParseLocality(r.GetFrom())
 	if err != nil {
@@ -150,13 +166,14 @@ func (s *Server) locateAddress(cond *catalog.Conditions, written string) (client
 		return clientLocation{}, invalid("client address %q: expected an IP address, for example 10.1.2.3", written)
 	}
 	addr = addr.Unmap().WithZone("")
+	cluster := dns.ClusterOf(cond, addr, s.Self.Cluster)
 	switch at, network, inside := cond.Place(addr, s.Self.Cluster); {
 	case inside:
-		return clientLocation{Locality: at, reason: fmt.Sprintf("(%s is in %s of this cluster)", addr, network), known: true, inside: true}, nil
+		return clientLocation{Locality: at, cluster: cluster, reason: fmt.Sprintf("(%s is in %s of this cluster)", addr, network), known: true, inside: true}, nil
 	case network.IsValid():
-		return clientLocation{Locality: at, reason: fmt.Sprintf("(%s is in %s)", addr, network), known: true}, nil
+		return clientLocation{Locality: at, cluster: cluster, reason: fmt.Sprintf("(%s is in %s)", addr, network), known: true}, nil
 	}
-	return clientLocation{Locality: s.own(), reason: fmt.Sprintf("(no cluster announces a network with %s, so the locality of this replica is used)", addr)}, nil
+	return clientLocation{Locality: s.own(), cluster: cluster, reason: fmt.Sprintf("(no cluster announces a network with %s, so the locality of this replica is used)", addr)}, nil
 }
 
 // resolution converts a resolution and its explanation for the operator API.
@@ -218,6 +235,12 @@ func resolvedLocality(p *locality.Priority, l *locality.Locality, distances map[
 	if p.Weighted {
 		reason = "policy's weights"
 	}
+	if l.OwnCluster {
+		reason = "own cluster, " + reason
+	}
+	if l.Version != nil {
+		reason += ", backend " + l.Version.Service.String()
+	}
 	if l.Admitted < locality.Unit {
 		reason += fmt.Sprintf(", returning: %d %% of its capacity is in use", l.Admitted/(locality.Unit/100))
 	}
@@ -250,6 +273,9 @@ func resolvedEndpoint(p *locality.Priority, l *locality.Locality, e *locality.En
 		out.Reason = e.Health.String()
 	case l.Weight == 0:
 		out.Reason = "stands by"
+	}
+	if e.Version != nil {
+		out.Reason = strings.TrimPrefix(out.Reason+", backend "+e.Version.Service.String(), ", ")
 	}
 	return out
 }

@@ -36,11 +36,13 @@ type bin struct {
 	size  int    // endpoints that can serve
 	held  int    // of them in use now
 	count int    // the result
+	// optional is true if the bin may have no endpoint, whatever its share.
+	optional bool
 }
 
 // least returns the fewest endpoints that the bin may have.
 func (b *bin) least() int {
-	if b.share >= minimum || b.held > 0 && b.share >= minimum-hysteresis {
+	if !b.optional && (b.share >= minimum || b.held > 0 && b.share >= minimum-hysteresis) {
 		return 1
 	}
 	return 0

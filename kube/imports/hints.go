@@ -1,10 +1,5 @@
 package imports
 
-import (
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/locality"
-)
-
 const (
 	// hintShare is the share of a zone's traffic that must stay in the zone for hints to be
 	// accurate. A hint cannot express a partial share.
@@ -17,12 +12,12 @@ const (
 // addHints sets zone hints on all members or on none, because kube-proxy ignores partial hints.
 // It sets them if all ready members are in this cluster's zones, the resolution keeps each
 // zone's clients in that zone, and no zone's endpoints would exceed [overload].
-func addHints(in *Input, service *catalog.Service, members []member) {
+func addHints(in *Input, class portClass, members []member) {
 	if len(in.Zones) < 2 || !inZones(in, members) || !balancedZones(in.Zones, members) {
 		return
 	}
 	for zone := range in.Zones {
-		if !servedInZone(in, service, zone) {
+		if !servedInZone(in, class, zone) {
 			return
 		}
 	}
@@ -64,18 +59,14 @@ func balancedZones(zones map[string]int, members []member) bool {
 }
 
 // servedInZone reports whether clients in a zone of this region are served there.
-func servedInZone(in *Input, service *catalog.Service, zone string) bool {
-	res := locality.Resolve(locality.Input{
-		Service: service, Conditions: in.Conditions, Ramp: in.Ramp,
-		Client: catalog.Locality{Region: in.Region, Zone: zone},
-	})
-	for i := range res.Priorities {
-		for j := range res.Priorities[i].Localities {
-			l := &res.Priorities[i].Localities[j]
-			if l.Region == in.Region && l.Zone == zone {
-				return l.Weight >= hintShare
+func servedInZone(in *Input, class portClass, zone string) bool {
+	var share uint32
+	for _, p := range in.resolve(class, zone).Priorities {
+		for i := range p.Localities {
+			if l := &p.Localities[i]; l.Region == in.Region && l.Zone == zone {
+				share += l.Weight
 			}
 		}
 	}
-	return false
+	return share >= hintShare
 }

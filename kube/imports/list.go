@@ -21,17 +21,15 @@ func (p *planner) planSlices(state importState) importState {
 	served := false
 	classes := p.portClasses()
 	for _, class := range classes {
-		res := locality.Resolve(locality.Input{
-			Service: class.service, Conditions: p.Conditions, Ramp: p.Ramp, Client: catalog.Locality{Region: p.Region},
-		})
+		res := p.resolve(class, "")
 		listed := p.listed
 		if len(classes) > 1 {
 			listed = ready(slicesWith(p.Facts.Slices, p.Service.Ports, class.ports))
 		}
 		for _, four := range p.families() {
 			c := chooser{res: &res, four: four, cluster: p.Cluster, limit: max(1, maxEndpoints/len(classes)), listed: listed}
-			s := c.choose(p.Input, class.service)
-			groups = append(groups, grouped(p.Input, four, s.members, class.ports)...)
+			s := c.choose(p.Input, class)
+			groups = append(groups, grouped(p.Input, four, s.members, class)...)
 			p.choices = append(p.choices, s)
 			served = served || c.any()
 		}
@@ -41,6 +39,9 @@ func (p *planner) planSlices(state importState) importState {
 	}
 	layouts, rest := arrange(p.Input, groups, p.Facts.Slices)
 	slices.SortFunc(layouts, func(a, b *layout) int { return strings.Compare(a.name, b.name) })
+	if classes[0].split != 0 { // a port that moves to slices of its own must be there before it leaves the old ones
+		slices.SortStableFunc(layouts, func(a, b *layout) int { return btoi(a.have != nil) - btoi(b.have != nil) })
+	}
 	p.layouts = layouts
 	first := len(p.Writes)
 	for _, l := range layouts {
@@ -55,14 +56,23 @@ func (p *planner) planSlices(state importState) importState {
 	return state
 }
 
-// choose selects the endpoints of the chooser's family. service is the part of the input's
-// service that the resolution covers.
-func (c *chooser) choose(in *Input, service *catalog.Service) selection {
-	if service.Headless {
+// resolve resolves a class of ports for the clients in a zone of this cluster, or in any zone.
+func (in *Input) resolve(class portClass, zone string) locality.Resolution {
+	return locality.Resolve(locality.Input{
+		Service: class.service, Conditions: in.Conditions, Ramp: in.Ramp, Port: class.split,
+		Client: catalog.Locality{Region: in.Region, Zone: zone}, Cluster: in.Cluster,
+	})
+}
+
+// choose selects the endpoints of the chooser's family, for the class that it has resolved.
+func (c *chooser) choose(in *Input, class portClass) selection {
+	if class.service.Headless {
 		return c.headless()
 	}
 	s := c.balanced()
-	addHints(in, service, s.members)
+	if !c.divided() { // with hints, the share of a version would differ from zone to zone
+		addHints(in, class, s.members)
+	}
 	return s
 }
 

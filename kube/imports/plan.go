@@ -181,9 +181,9 @@ func (p *planner) write(v Verb, object metav1.Object, notes ...Note) {
 func (in *Input) origin() Origin { return in.Knowledge.origin(in.Service.Backends, in.was) }
 
 func (in *Input) sourceOrigin(cluster string) Origin {
-	for i := range in.Service.Backends {
-		if b := &in.Service.Backends[i]; b.Set.Cluster == cluster {
-			return in.Knowledge.origin(in.Service.Backends[i:i+1], Origin{})
+	for _, b := range locality.AllBackends(in.Service) {
+		if b.Set.Cluster == cluster {
+			return in.Knowledge.origin([]catalog.Backend{b}, Origin{})
 		}
 	}
 	return Origin{Federation: in.Knowledge.Federation}

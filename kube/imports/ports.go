@@ -56,11 +56,13 @@ func exposedBy(set *catalog.EndpointSet, ports []catalog.Port) []exposed {
 type portClass struct {
 	ports   []int // indexes of the service's ports
 	service *catalog.Service
+	// split is the number of the class's only port if that port has a split, and otherwise 0.
+	split uint16
 }
 
-// portClasses groups the service's ports, with the most widely exposed first. A headless
+// classesByExposure groups the service's ports, with the most widely exposed first. A headless
 // service has one class, because its clients look up the ports themselves.
-func (in *Input) portClasses() []portClass {
+func (in *Input) classesByExposure() []portClass {
 	s := in.Service
 	whole := portClass{service: s}
 	for i := range s.Ports {

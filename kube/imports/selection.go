@@ -26,6 +26,10 @@ type member struct {
 // resolution, and achieved by the number of endpoints.
 type Share struct {
 	Locality string `json:"locality"`
+	// Version is the backend of a split, if the port has one.
+	Version string `json:"version,omitempty"`
+	// Cluster is set if the share is that of one cluster in the locality.
+	Cluster  string `json:"cluster,omitempty"`
 	Wanted   int    `json:"wanted"`
 	Achieved int    `json:"achieved"`
 }
@@ -86,7 +90,12 @@ func (c *chooser) balanced() selection {
 	parts := c.parts()
 	bins := make([]bin, len(parts))
 	split(parts, bins)
-	s := selection{err: apportion(bins, c.limit)}
+	var s selection
+	if c.divided() {
+		s.err = apportionVersions(c.byVersion(parts), bins, c.limit)
+	} else {
+		s.err = apportion(bins, c.limit)
+	}
 	total := 0
 	for i := range bins {
 		total += bins[i].count
@@ -96,7 +105,7 @@ func (c *chooser) balanced() selection {
 			s.members = append(s.members, member{Endpoint: e.Endpoint, region: parts[i].Region, ready: true})
 		}
 	}
-	s.shares = sharesOf(parts, bins, total)
+	s.shares = c.sharesOf(parts, bins, total)
 	c.addUnready(&s, parts, bins)
 	return s
 }
@@ -196,7 +205,7 @@ func split(parts []part, bins []bin) {
 }
 
 // sharesOf sums the shares up by locality.
-func sharesOf(parts []part, bins []bin, total int) []Share {
+func (c *chooser) sharesOf(parts []part, bins []bin, total int) []Share {
 	var out []Share
 	var wanted, counted uint64
 	for i := range parts {
@@ -205,10 +214,17 @@ func sharesOf(parts []part, bins []bin, total int) []Share {
 		if i+1 < len(parts) && parts[i+1].Locality == parts[i].Locality {
 			continue
 		}
-		out = append(out, Share{
+		share := Share{
 			Locality: parts[i].Locality.Locality.String(),
 			Wanted:   percent(wanted, unit), Achieved: percent(counted, uint64(max(1, total))),
-		})
+		}
+		if v := c.versionOf(&parts[i]); v >= 0 {
+			share.Version, share.Cluster = c.res.Versions[v].Service.String(), c.res.Versions[v].Cluster
+		}
+		if parts[i].OwnCluster {
+			share.Cluster = c.cluster
+		}
+		out = append(out, share)
 		wanted, counted = 0, 0
 	}
 	return out

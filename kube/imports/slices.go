@@ -13,6 +13,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/locality"
 )
 
 // maxPerSlice bounds the endpoints of a slice, as Kubernetes' own controller does:
@@ -37,9 +38,9 @@ func familyOf(four bool) discoveryv1.AddressType {
 }
 
 // grouped puts the members into groups, in the order in which they were selected.
-// Their slices have those of the service's ports with the indexes only; members of a
+// Their slices have only the ports of the class; members of a
 // cluster that exposes none of them are left out.
-func grouped(in *Input, four bool, members []member, ports []int) []*group {
+func grouped(in *Input, four bool, members []member, class portClass) []*group {
 	var out []*group
 	names := portNames(in.Service.Ports)
 	type source struct {
@@ -47,9 +48,15 @@ func grouped(in *Input, four bool, members []member, ports []int) []*group {
 		groups  map[string]*group
 	}
 	sources := map[string]*source{}
-	for i := range in.Service.Backends {
-		set := in.Service.Backends[i].Set
-		exposes := slices.DeleteFunc(exposedBy(set, in.Service.Ports), func(x exposed) bool { return !slices.Contains(ports, x.index) })
+	for _, b := range locality.AllBackends(in.Service) {
+		set := b.Set
+		exposes := slices.DeleteFunc(exposedBy(set, in.Service.Ports), func(x exposed) bool { return !slices.Contains(class.ports, x.index) })
+		switch {
+		case sources[set.Cluster] != nil: // the service's own set comes first
+			continue
+		case class.split != 0:
+			exposes = []exposed{{index: class.ports[0]}}
+		}
 		sources[set.Cluster] = &source{exposes, map[string]*group{}}
 	}
 	var numbers []uint16
@@ -62,7 +69,7 @@ func grouped(in *Input, four bool, members []member, ports []int) []*group {
 		numbers = numbers[:0]
 		key := make([]byte, 0, 16)
 		for _, x := range s.exposes {
-			n := m.PortNumber(x.port)
+			n := cmp.Or(m.Port, m.PortNumber(x.port))
 			numbers = append(numbers, n)
 			key = append(key, byte(n>>8), byte(n))
 		}

@@ -44,7 +44,7 @@ func (v *View) ignored(region string) string {
 	}
 	var spared []string
 	for _, s := range v.Services {
-		if !slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return b.Region == region }) {
+		if !slices.ContainsFunc(locality.AllBackends(s), func(b catalog.Backend) bool { return b.Region == region }) {
 			continue
 		}
 		for _, o := range locality.Safety(locality.Input{Service: s, Conditions: v.Conditions}).Ignored {

@@ -1,0 +1,87 @@
+package catalog
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/internal/traffic"
+)
+
+func errorFailoverRecord() Record {
+	return jsonRecord("trafficpolicy", "shop/p", traffic.Policy{
+		TargetRefs: []traffic.TargetRef{{Kind: "Service", Name: "checkout"}},
+		Settings:   traffic.Settings{ErrorFailover: &traffic.ErrorFailover{}},
+	})
+}
+
+// breakerRecord is a decision for the clients of a region. The region west has written it.
+func breakerRecord(clientRegion string, decidedAt time.Time, duration time.Duration) Record {
+	return jsonRecord(string(KindBreaker), BreakerKey(clientRegion, checkout).Name, BreakerDecision{
+		DecidedAt: decidedAt, Duration: Duration(duration), Breakers: []Breaker{{Locality: Locality{Region: "west"}, State: BreakerOpen}},
+	})
+}
+
+func TestABreakerDecisionExpiresByWhicheverClockIsFirst(t *testing.T) {
+	for name, tt := range map[string]struct {
+		decidedAt       time.Time
+		duration, lasts time.Duration
+	}{
+		"the wall clock":              {t0.Add(-20 * time.Second), time.Minute, 40 * time.Second},
+		"the writer's clock is ahead": {t0.Add(time.Hour), time.Minute, time.Minute},
+		"the duration is too long":    {t0, 24 * time.Hour, MaxBreakerDuration},
+	} {
+		c := New("west", "west")
+		_ = west(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false), errorFailoverRecord(), breakerRecord("west", tt.decidedAt, tt.duration))
+		c.Advance(t0.Add(tt.lasts - time.Second))
+		c.SetSigners(Signers{}) // reads all objects again, which must not extend the decision
+		if c.Service(checkout).Breakers["west"] == nil {
+			t.Errorf("%s: the decision expired early", name)
+		}
+		w := c.Watch()
+		w.Take()
+		c.Advance(t0.Add(tt.lasts))
+		if changed := w.Take().Services; c.Service(checkout).Breakers != nil || !slices.Equal(changed, []ServiceName{checkout}) {
+			t.Errorf("%s: got decisions %v and changes of %v, want the expiry to change only %s", name, c.Service(checkout).Breakers, changed, checkout)
+		}
+		w.Close()
+	}
+}
+
+func TestABreakerDecisionNeedsThePolicyAndItsOwnRegion(t *testing.T) {
+	for name, records := range map[string][]Record{
+		"no policy enables it":    {breakerRecord("west", t0, time.Minute)},
+		"another region wrote it": {errorFailoverRecord(), breakerRecord("east", t0, time.Minute)},
+	} {
+		c := New("west", "west")
+		_ = west(c, 1, append(records, namedSet("w1", checkout, false))...)
+		if got := c.Service(checkout).Breakers; got != nil {
+			t.Errorf("%s: got decisions %v", name, got)
+		}
+	}
+}
+
+func TestOfferingReducesTheVersions(t *testing.T) {
+	c := New("west", "west")
+	otherPort := namedSet("w3", canaryName, false, "shop/canary")
+	otherPort.Set.Ports = []Port{{Name: "other", Protocol: TCP, Number: 81}}
+	_ = west(c, 1, namedSet("w1", checkout, false, "shop/checkout"), routeRecord("", checkout, canaryName),
+		namedSet("w1", canaryName, false, "shop/canary"), namedSet("w2", canaryName, false), otherPort)
+	s := c.Service(checkout)
+	for policy, want := range map[*MTLS]int{nil: 2, {}: 1} {
+		if got := s.Offering(s.TCPPort(80), policy, "acme").Versions[traffic.Target{Service: traffic.Name(canaryName)}].Backends; len(got) != want {
+			t.Errorf("with the mTLS policy %v, got %d clusters, want %d", policy, len(got), want)
+		}
+	}
+}
+
+func FuzzReadBreakerDecision(f *testing.F) {
+	seed := breakerRecord("west", t0, time.Minute).Object
+	f.Add(seed.Name, []byte(seed.Spec))
+	f.Fuzz(func(t *testing.T, name string, spec []byte) {
+		region, _, d := ReadBreakerDecision(&Object{ObjectKey: ObjectKey{KindBreaker, name}, Version: seed.Version, Spec: spec})
+		if d != nil && (region != "west" || len(d.Breakers) > MaxBreakers || time.Duration(d.Duration) > MaxBreakerDuration) {
+			t.Errorf("accepted %+v for region %q", d, region)
+		}
+	})
+}

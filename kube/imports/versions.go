@@ -1,0 +1,150 @@
+package imports
+
+import (
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/locality"
+)
+
+// This file makes EndpointSlices follow a split. kube-proxy gives every listed endpoint the same
+// share, so the shares of the versions are set by the numbers of their endpoints.
+
+// portClasses groups the service's ports. Each port with a split has a class of its own, because
+// its backends can expose it under any number. Those classes come first.
+func (in *Input) portClasses() []portClass {
+	classes := in.classesByExposure()
+	if len(in.Service.Versions) == 0 || in.Service.Headless {
+		return classes
+	}
+	var split, rest []portClass
+	for _, class := range classes {
+		own := *class.service
+		own.Versions = nil
+		plain := portClass{service: &own}
+		for _, i := range class.ports {
+			if p := in.Service.Ports[i]; p.Protocol == catalog.TCP && len(locality.SplitsOf(class.service, p.Number, in.Region)) > 0 {
+				split = append(split, portClass{ports: []int{i}, service: class.service, split: p.Number})
+			} else {
+				plain.ports = append(plain.ports, i)
+			}
+		}
+		if len(plain.ports) > 0 || len(class.ports) == 0 {
+			rest = append(rest, plain)
+		}
+	}
+	return append(split, rest...)
+}
+
+// isMinor reports whether another backend of the same split gets more traffic than backend v, or
+// gets as much and comes first.
+func (c *chooser) isMinor(v int) bool {
+	own := c.res.Versions[v]
+	for i, other := range c.res.Versions {
+		if other.Cluster == own.Cluster && (other.Achieved > own.Achieved || other.Achieved == own.Achieved && i < v) {
+			return true
+		}
+	}
+	return false
+}
+
+// divided reports whether a split sends traffic to more than one backend.
+func (c *chooser) divided() bool {
+	for v := range c.res.Versions {
+		if c.res.Versions[v].Share > 0 && c.isMinor(v) {
+			return true
+		}
+	}
+	return false
+}
+
+// versionOf returns the index of a part's backend in the resolution's versions, or -1.
+func (c *chooser) versionOf(p *part) int {
+	name := c.res.Service
+	if p.Version != nil {
+		name = catalog.ServiceName(p.Version.Service)
+	}
+	return slices.IndexFunc(c.res.Versions, func(v locality.Version) bool {
+		return v.Achieved > 0 && v.Service == name && (v.Cluster == "" || v.Cluster == p.ready[0].Cluster)
+	})
+}
+
+// byVersion groups the indexes of the parts. Each minor backend has a group, and the first group
+// has all other parts.
+func (c *chooser) byVersion(parts []part) [][]int {
+	groups := make([][]int, 1+len(c.res.Versions))
+	for i := range parts {
+		group := 0
+		if v := c.versionOf(&parts[i]); v >= 0 && c.isMinor(v) {
+			group = 1 + v
+		}
+		groups[group] = append(groups[group], i)
+	}
+	return slices.DeleteFunc(groups, func(g []int) bool { return len(g) == 0 })
+}
+
+// versionBins are the bins of one group of [chooser.byVersion], with shares relative to the group.
+type versionBins struct {
+	bins  []bin
+	share uint64 // of all traffic
+	most  int    // endpoints that the group would list if it were alone
+}
+
+// apportionVersions is [apportion] for a split. No group but the first gets more than its share:
+// a canary that is meant to get 10 % gets nothing rather than 25 %. The result does not depend on
+// the endpoints that are listed now.
+func apportionVersions(groups [][]int, bins []bin, limit int) uint64 {
+	if len(groups) == 0 {
+		return 0
+	}
+	versions := make([]versionBins, len(groups))
+	for g, indexes := range groups {
+		v := &versions[g]
+		for _, i := range indexes {
+			v.share += bins[i].share
+		}
+		for _, i := range indexes {
+			v.bins = append(v.bins, bin{share: bins[i].share * unit / max(1, v.share), size: bins[i].size, optional: g > 0})
+		}
+		apportion(v.bins, limit)
+		v.most = sum(v.bins, (*bin).counted)
+	}
+	for g, count := range countsFor(versions, bestTotal(versions, limit)) {
+		if count < versions[g].most {
+			fill(versions[g].bins, count)
+		}
+		for k, i := range groups[g] {
+			bins[i].count = versions[g].bins[k].count
+		}
+	}
+	return deviation(bins, max(1, sum(bins, (*bin).counted)), (*bin).counted)
+}
+
+// countsFor divides a total among the versions. It rounds all but the first down.
+func countsFor(versions []versionBins, total int) []int {
+	const slack = 20 // parts per million that the rounding of shares may have lost
+	counts := make([]int, len(versions))
+	counts[0] = total
+	for g := 1; g < len(versions); g++ {
+		counts[g] = min(versions[g].most, int(uint64(total)*(versions[g].share+slack)/unit), counts[0]-1)
+		counts[0] -= counts[g]
+	}
+	return counts
+}
+
+// bestTotal returns the largest total at which the first version gets at most the tolerance more
+// than its share, or else the total at which it gets the least.
+func bestTotal(versions []versionBins, limit int) int {
+	most := 0
+	for _, v := range versions {
+		most += v.most
+	}
+	best, least := 1, uint64(2*unit)
+	for total := min(most, limit); total > 0 && least > versions[0].share+tolerance; total-- {
+		first := countsFor(versions, total)[0]
+		if share := uint64(first) * unit / uint64(total); first <= versions[0].most && share < least {
+			best, least = total, share
+		}
+	}
+	return best
+}

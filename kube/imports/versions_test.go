@@ -1,0 +1,149 @@
+package imports
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+)
+
+// split sends a percentage of the traffic of port 80 to a canary whose endpoints listen on port
+// 8081. cluster may be empty.
+func (s *store) split(cluster string, weight int, canary ...string) {
+	stable, v2 := traffic.Name(checkout), traffic.Name{Namespace: "shop", Name: "v2"}
+	version := &catalog.Service{Name: catalog.ServiceName(v2), Ports: []catalog.Port{http}}
+	for _, spec := range canary {
+		b := backend(spec)
+		for i := range b.Set.Endpoints {
+			e := &b.Set.Endpoints[i]
+			address := e.Address.As4()
+			address[0] = 11
+			e.Address, e.Ports = netip.AddrFrom4(address), map[string]uint16{"http": 8081}
+		}
+		version.Backends = append(version.Backends, b)
+	}
+	own, routed := *s.in.Service, *s.in.Service
+	own.Traffic, own.Versions = nil, nil
+	if cluster != "" {
+		own.Backends = own.Backends[:1]
+	}
+	routed.Versions = map[traffic.Target]*catalog.Service{{Service: stable, Cluster: cluster}: &own, {Service: v2, Cluster: cluster}: version}
+	routed.Traffic = &traffic.Config{Splits: []traffic.Split{{Port: 80, Cluster: cluster, Backends: []traffic.Backend{
+		{Service: stable, Cluster: cluster, Port: 80, Weight: uint32(100 - weight)}, {Service: v2, Cluster: cluster, Port: 80, Weight: uint32(weight)},
+	}}}}
+	s.in.Service = &routed
+}
+
+// perPort counts the ready endpoints by the port number that kube-proxy connects to.
+func (s *store) perPort() map[int32]int {
+	counts := map[int32]int{}
+	for _, slice := range s.in.Facts.Slices {
+		for _, e := range slice.Endpoints {
+			for _, p := range slice.Ports {
+				counts[*p.Port] += btoi(*e.Conditions.Ready)
+			}
+		}
+	}
+	return counts
+}
+
+func healthyPods(n int) string { return "west-1@us-west/a " + strings.Repeat("h", n) }
+
+func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
+	for _, tt := range []struct{ stable, canary, weight, wantStable, wantCanary int }{
+		{9, 5, 10, 9, 1},
+		{3, 3, 10, 3, 0},
+		{3, 3, 25, 3, 1},
+		{3, 3, 30, 3, 1},
+		{3, 3, 50, 3, 3},
+		{3, 3, 90, 0, 3},
+		{3, 3, 100, 0, 3},
+		{20, 1, 10, 11, 1},
+		{3, 0, 50, 3, 0},
+	} {
+		s := newStore(t, backend(healthyPods(tt.stable)))
+		s.settle(t)
+		s.split("", tt.weight, healthyPods(tt.canary))
+		s.settle(t)
+		if got := s.perPort(); got[8080] != tt.wantStable || got[8081] != tt.wantCanary {
+			t.Errorf("%+v: got %d stable endpoints and %d of the canary", tt, got[8080], got[8081])
+		}
+	}
+}
+
+func TestTheSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		pods := func() string { return strings.Repeat("h", rapid.IntRange(1, 12).Draw(rt, "pods")) }
+		s := newStore(t, backend(fmt.Sprintf("west-1@us-west/a %s /b %s", pods(), pods())), backend("west-2@us-west/c "+pods()))
+		cluster := rapid.SampledFrom([]string{"", "west-1"}).Draw(rt, "cluster")
+		canary := fmt.Sprintf("west-1@us-west/a %s /b %s", pods(), pods())
+		for _, weight := range rapid.SliceOfN(rapid.IntRange(0, 50), 2, 2).Draw(rt, "weights") {
+			s.split(cluster, weight, canary)
+			s.settle(t)
+			if got := s.perPort(); got[8080] == 0 || 100*got[8081] > weight*(got[8080]+got[8081]) {
+				rt.Errorf("got %v by port for a weight of %d %%", got, weight)
+			}
+		}
+	})
+}
+
+func TestAnImportShowsTheSharesThatTheVersionsAchieve(t *testing.T) {
+	s := newStore(t, backend(healthyPods(3)))
+	s.split("", 30, "west-2@us-west/a hh")
+	s.settle(t)
+	want := `[{"locality":"us-west/a","version":"shop/checkout","wanted":70,"achieved":75},{"locality":"us-west/a","version":"shop/v2","wanted":30,"achieved":25}]`
+	if got := s.in.Facts.Import.Annotations[AnnotationShares]; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if got := find(t, s.in.Facts.Import.Status.Conditions, "Ready").Message; !strings.Contains(got, "5 % of the traffic goes elsewhere") {
+		t.Errorf("got the condition %q", got)
+	}
+}
+
+func TestASplitOfOnePortNeverInterruptsAnother(t *testing.T) {
+	s := newStore(t, withPorts(backend(healthyPods(2)), http, metrics))
+	s.settle(t)
+	plain := s.in.Service
+	for _, change := range []func(){func() { s.split("", 100, healthyPods(3)) }, func() { s.in.Service = plain }} {
+		change()
+		for _, w := range Make(s.in).Writes {
+			s.apply(t, w)
+			if got := s.perPort(); got[9090] < 2 || got[8080]+got[8081] == 0 {
+				t.Fatalf("got %v by port after %s", got, words([]Write{w}))
+			}
+		}
+		s.settle(t)
+		if got := s.perPort(); got[9090] != 2 || (got[8081] == 3) == (s.in.Service == plain) {
+			t.Errorf("got %v by port", got)
+		}
+	}
+}
+
+func TestZoneHintsAreLeftOutWhileTrafficIsDivided(t *testing.T) {
+	for weight, want := range map[int]bool{50: false, 100: true} {
+		s := newStore(t, backend("west-1@us-west/a hh /b hh"))
+		s.in.Zones = map[string]int{"a": 1, "b": 1}
+		s.split("", weight, "west-1@us-west/a hh /b hh")
+		s.settle(t)
+		if got := s.in.Facts.Slices[0].Endpoints[0].Hints != nil; got != want {
+			t.Errorf("at %d %%, got hints: %v", weight, got)
+		}
+	}
+}
+
+func TestEndpointSlicesPreferTheOwnCluster(t *testing.T) {
+	for own, want := range map[string]string{"hh": "map[west-1:2]", "uu": "map[west-2:3]"} {
+		s := newStore(t, backend("west-1@us-west/a "+own), backend("west-2@us-west/a hhh"))
+		s.in.Service.Traffic = &traffic.Config{}
+		s.in.Service.Traffic.Policy.LoadBalancer = &traffic.LoadBalancer{PreferLocalCluster: true}
+		s.settle(t)
+		if got := fmt.Sprint(s.perCluster()); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package locality
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// refShares returns the shares that the reference gives to the localities of one version.
+func refShares(in Input, backends []catalog.Backend) (map[string]float64, bool) {
+	in.Service = &catalog.Service{Name: in.Service.Name, Backends: backends}
+	ref, ok, _ := refResolve(in)
+	shares := map[string]float64{}
+	for _, level := range ref.levels {
+		for _, at := range level.places {
+			if ok {
+				shares[at.at.String()], _ = at.share.Float64()
+			}
+		}
+	}
+	return shares, ok
+}
+
+func TestASplitIsTheWeightedSumOfTheReferenceResolutions(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		weight := rapid.IntRange(1, 99).Draw(t, "weight")
+		in := drawInput(t).versionOf("v2", drawInput(t).Service.Backends).split("", "checkout", 100-weight, "v2", weight)
+		for at, factor := range maps.Clone(in.Ramp) {
+			at.Zone += rampSuffix(checkout, target("v2", ""))
+			in.Ramp[at] = factor
+		}
+		res := Resolve(in)
+		checkMerged(t, in, res)
+		got := endpointShares(res, func(l *Locality, e *Endpoint) string { return versionName(e) + " " + l.String() })
+		var alone [2]Resolution
+		for i, v := range res.Versions {
+			backends := in.Service.Versions[target(v.Service.Name, "")].Backends
+			one := in
+			one.Service = withBackends(in.Service, backends)
+			alone[i] = Resolve(one)
+			want, ok := refShares(in, backends)
+			for at, share := range want {
+				key, share := v.Service.Name+" "+at, share*float64(v.Achieved)/Unit
+				if ok && res.Unsplit == "" && math.Abs(got[key]-share) > 5e-4 {
+					t.Errorf("%s gets %f, want %f", key, got[key], share)
+				}
+			}
+		}
+		canary := res.Versions[1]
+		if alone[0].ready() && canary.Achieved > canary.Configured {
+			t.Errorf("the canary's share rose although the stable version is ready: %v", canary)
+		}
+		if alone[0].ready() && alone[1].ready() && len(alone[1].Ignored) == 0 && canary.Achieved != canary.Configured {
+			t.Errorf("the canary lost traffic without a reason: %v", canary)
+		}
+	})
+}
+
+func TestTheSplitOfAClusterMovesNoTrafficBetweenClusters(t *testing.T) {
+	byCluster := func(_ *Locality, e *Endpoint) string { return e.Cluster }
+	rapid.Check(t, func(t *rapid.T) {
+		in := drawInput(t)
+		want := endpointShares(Resolve(in), byCluster)
+		in = in.versionOf("v2", drawInput(t).Service.Backends)
+		for _, b := range in.Service.Backends {
+			if weight := rapid.IntRange(0, 99).Draw(t, "weight"); hasAvailable(b) {
+				in = in.split(b.Set.Cluster, "checkout", 100-weight, "v2", weight)
+			}
+		}
+		res := Resolve(in)
+		checkMerged(t, in, res)
+		got := endpointShares(res, byCluster)
+		for cluster := range want {
+			if math.Abs(got[cluster]-want[cluster]) > 5e-4 {
+				t.Errorf("cluster %s gets %f, and %f without splits", cluster, got[cluster], want[cluster])
+			}
+		}
+	})
+}
+
+func TestNoCombinationOfSplitsAndBreakersEmptiesAService(t *testing.T) {
+	states := []catalog.BreakerState{catalog.BreakerOpen, catalog.BreakerProbing, catalog.BreakerHalfOpen}
+	rapid.Check(t, func(t *rapid.T) {
+		in := drawInput(t).versionOf("v2", drawInput(t).Service.Backends).versionOf("v3", drawInput(t).Service.Backends)
+		in = in.preferring(rapid.SampledFrom([]string{"", "us-west-1", "us-west-2"}).Draw(t, "cluster"))
+		before := Resolve(in)
+		for _, cluster := range rapid.SampledFrom([][]string{nil, {""}, {"us-west-1"}, {"us-west-2", "eu-central-1"}}).Draw(t, "splits") {
+			in = in.split(cluster, "checkout", rapid.IntRange(0, 2).Draw(t, "own"), "v2", rapid.IntRange(0, 2).Draw(t, "v2"), "v3", 1)
+		}
+		for _, at := range []string{"us-west", "us-west/a", "eu-central", "asia-east/b"} {
+			if rapid.Bool().Draw(t, at) {
+				in = in.breaker(at, rapid.SampledFrom(states).Draw(t, "state"))
+			}
+		}
+		in.Reporting, in.Port = rapid.Bool().Draw(t, "reporting"), rapid.SampledFrom([]uint16{0, 80}).Draw(t, "port")
+		res := Resolve(in)
+		checkMerged(t, in, res)
+		Safety(in)
+		if res.Empty() && !before.Empty() || !res.ready() && before.ready() {
+			t.Errorf("got %s, and %s without splits and breakers", ladder(res), ladder(before))
+		}
+	})
+}
+
+// checkMerged checks what xDS clients require of a resolution with versions.
+func checkMerged(t *rapid.T, in Input, res Resolution) {
+	var load, share uint32
+	seen := map[string]bool{}
+	for _, p := range res.Priorities {
+		load += p.Load
+		if len(p.Localities) == 0 {
+			t.Errorf("a priority is empty: %s", ladder(res))
+		}
+		for _, l := range p.Localities {
+			share += l.Weight
+			var keys []string
+			for _, e := range l.Endpoints {
+				keys = appendNew(append(keys, e.Cluster+" "+e.Address.String()), fmt.Sprint(l.Locality, e.Cluster, versionName(&e)))
+			}
+			for _, key := range keys {
+				if seen[key] {
+					t.Errorf("%s occurs twice", key)
+				}
+				seen[key] = true
+			}
+			if l.Weight > 0 && !slices.ContainsFunc(l.Endpoints, func(e Endpoint) bool { return e.Weight > 0 }) {
+				t.Errorf("%s has traffic but no endpoint for it", l)
+			}
+		}
+	}
+	if len(res.Priorities) > 0 && load != 100 || !res.Empty() && share != Unit {
+		t.Errorf("loads sum to %d and shares to %d: %s", load, share, ladder(res))
+	}
+	if again := Resolve(in); !reflect.DeepEqual(res, again) || !reflect.DeepEqual(Explain(res), Explain(again)) {
+		t.Errorf("resolved again: %s, was %s", ladder(again), ladder(res))
+	}
+}
