@@ -279,7 +279,7 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 	config := dns.Config{
 		Zone: r.cfg.Zone, Own: catalog.Locality{Region: r.info.Replica.Region, Zone: r.info.Replica.Zone},
 		Listen: listen, Announced: r.addrs.AnnouncedDNS(ctx), TTL: time.Duration(*r.cfg.DNS.TTL), TrustedECS: r.cfg.DNS.TrustedECS, Resolvers: r.cfg.DNS.Resolvers,
-		Machine: r.addrs.OwnAddresses, Refused: r.ready.SetDNSRefusals,
+		Machine: r.addrs.OwnAddresses, Refused: r.ready.SetDNSRefusals, LocalCluster: r.info.Replica.Cluster,
 		Logger: r.log, Registerer: r.metrics,
 	}
 	if r.kube != nil {

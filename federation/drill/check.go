@@ -112,8 +112,7 @@ func (j *evaluator) rules(s *catalog.Service) ruleResult {
 // isElsewhere reports whether the service has endpoints outside the scope, healthy or not. A service
 // without any cannot fail over at all. The plan mentions that, but it does not abort a drill.
 func isElsewhere(s *catalog.Service, scope catalog.Scope) bool {
-	for i := range s.Backends {
-		b := &s.Backends[i]
+	for _, b := range locality.AllBackends(s) {
 		if b.Set == nil {
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/locality"
 )
 
 // World is the state of the federation against which a drill is checked.
@@ -77,8 +78,7 @@ func touched(s catalog.Scope, service *catalog.Service) bool {
 	if !s.Concerns(service.Name) {
 		return false
 	}
-	for i := range service.Backends {
-		b := &service.Backends[i]
+	for _, b := range locality.AllBackends(service) {
 		if b.Set == nil || b.Region != s.Region || s.Cluster != "" && b.Set.Cluster != s.Cluster {
 			continue
 		}
