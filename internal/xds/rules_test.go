@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -248,6 +249,7 @@ func TestAnUntranslatableRuleFailsOnlyItsService(t *testing.T) {
 		"regular expression": {traffic.Rule{Match: traffic.Match{Path: "(", PathType: traffic.PathRegex}}, true},
 		"header name":        {traffic.Rule{Match: traffic.Match{Headers: []traffic.ValueMatch{{Name: "a\nb", Value: "c"}}}}, true},
 		"prefix":             {traffic.Rule{Match: traffic.Match{Path: "/a?"}}, false},
+		"size":               {traffic.Rule{Match: traffic.Match{Path: "/" + strings.Repeat("a", maxHostBytes)}}, true},
 		"pseudo-header":      {traffic.Rule{Action: traffic.Action{Filters: traffic.Filters{RequestHeaders: &traffic.HeaderChanges{Remove: []string{":path"}}}}}, false},
 	} {
 		r := newReplica(t, 2, 1)
@@ -279,4 +281,28 @@ func TestEnvoyTranslatesOnlyTheServiceThatChanged(t *testing.T) {
 	if want := "[s00000 s00001 s00002 s00000]"; fmt.Sprint(built) != want {
 		t.Errorf("built %v, want %s", built, want)
 	}
+}
+
+// FuzzValidRulesTranslate checks that validation rejects every rule that a client would reject.
+func FuzzValidRulesTranslate(f *testing.F) {
+	const backend = `{"service":{"namespace":"n","name":"s00001"},"weight":1}`
+	f.Add(false, `{"matches":[{"path":"/a","method":"POST","headers":[{"name":"a","value":"b|c","regex":true}],"query":[{"name":"q","value":"1"}]}],"backends":[`+backend+`]}`)
+	f.Add(false, `{"filters":{"rewrite":{"hostname":"a.b","prefix":"/"},"requestHeaders":{"set":[{"name":"a","value":"%"}],"remove":["b"]}},"backends":[`+backend+`,`+backend+`]}`)
+	f.Add(false, `{"filters":{"redirect":{"scheme":"https","fullPath":"/a","statusCode":301}},"timeouts":{"request":"1s"},"retry":{"codes":[503]}}`)
+	f.Add(true, `{"matches":[{"grpcService":"a.*","grpcRegex":true}],"filters":{"mirrors":[{"backend":`+backend+`,"perMillion":5}]},"backends":[`+backend+`]}`)
+	f.Fuzz(func(t *testing.T, isGRPC bool, text string) {
+		var rule traffic.RouteRule
+		kind := map[bool]traffic.Kind{false: traffic.HTTPRoute, true: traffic.GRPCRoute}[isGRPC]
+		if json.Unmarshal([]byte(text), &rule) != nil || len(new(routeOfService0(rule)).Validate(kind)) > 0 {
+			return
+		}
+		r := newReplica(t, 2, 1)
+		r.write(kind.StoredAs(), "n/route", routeOfService0(rule))
+		grpc, envoy := r.bothClients()
+		for _, config := range []string{heldJSON(grpc, lds, plainCluster), heldJSON(envoy, rds, httpName)} {
+			if strings.Contains(config, plainCluster+invalidRoutesSuffix) || strings.Contains(config, "n/s00000 cannot be translated") {
+				t.Errorf("the accepted rule %s became %s", text, config)
+			}
+		}
+	})
 }

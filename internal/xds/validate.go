@@ -14,11 +14,18 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
+// maxHostBytes limits the routes of one port. A gRPC client ends its stream, which may serve other
+// services too, if it gets a message of more than 4 MiB.
+const maxHostBytes = 3 << 20
+
 // validateHost returns the first reason for which a client would reject a virtual host. Package
 // traffic validates every object, so this finds only what that validation or the translation missed.
 func validateHost(host *routev3.VirtualHost) error {
 	if routes := host.GetRoutes(); len(routes) == 1 && routes[0].GetName() == "" && routes[0].GetTypedPerFilterConfig() == nil && host.GetTypedPerFilterConfig() == nil {
 		return host.Validate() // most services have no route, and walking a message is slow
+	}
+	if size := proto.Size(host); size > maxHostBytes {
+		return fmt.Errorf("they have %d bytes, and the limit is %d; use fewer matches or shorter header values", size, maxHostBytes)
 	}
 	return protorange.Range(host.ProtoReflect(), func(path protopath.Values) error {
 		last := path.Index(-1)
