@@ -54,7 +54,7 @@ func TestAChangeOfEndpointsSendsOneResourceThatIsEncodedOnce(t *testing.T) {
 	grpc, envoy := r.connect("a", false), r.connect("b", true)
 	r.expect(grpc, "CDS 0 1; EDS 0 1; LDS 0 1", ask(lds, 0, 1), ask(cds, 0, 1), ask(eds, 0, 1))
 	r.expect(envoy, "CDS 0 1 2; EDS 0 1 2; LDS services; RDS services",
-		request{node: envoyNode(everyService), url: cds.url()}, ask(eds, 0, 1, 2), ask(lds), request{url: rds.url(), names: []string{httpName}})
+		request{node: envoyNode(`{"listen":"127.0.0.1:1","secrets":"/s","loadReports":true}`), url: cds.url()}, ask(eds, 0, 1, 2), ask(lds), request{url: rds.url(), names: []string{httpName}})
 	r.shrink(1)
 	if one, other := r.expect(grpc, "EDS 1"), r.expect(envoy, "EDS 1"); one[0].resources[0] != other[0].resources[0] {
 		t.Error("expected both to share the encoded resource")
