@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build pkcs11 image packages e2e-packages dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-controls lab-table soak verdicts race lint generate fuzz bench ci
+.PHONY: help build pkcs11 image packages e2e-packages e2e-monitoring dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-controls lab-table soak verdicts race lint generate fuzz bench ci
 
 COMMIT = $(shell test -e .git && git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null)
 
@@ -59,6 +59,9 @@ e2e-dependencies: ## the agent with each of its dependencies missing, slow and b
 
 e2e-servers: ## nginx, HAProxy, Prometheus, PostgreSQL, Java and Envoy from the samples of the manual; root on Linux, with those installed
 	FEDERATOR_SERVERS=1 go test -count=1 -v -parallel 3 ./test/servers
+
+e2e-monitoring: ## every dashboard query against a Prometheus that scrapes federator dev; needs prometheus, and the ports of dev
+	FEDERATOR_MONITORING=1 go test -count=1 -v ./test/monitoring
 
 e2e-packages: ## install, upgrade and remove the deb in a chroot; root on Linux, with debootstrap and rpm
 	FEDERATOR_PACKAGES=1 go test -count=1 -timeout 30m -v ./test/packages

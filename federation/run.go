@@ -36,6 +36,7 @@ func (r *Replica) run(ctx context.Context) error {
 	} {
 		g.Go(func() error { return loop(ctx) })
 	}
+	r.metrics.MustRegister(r.ready.Collectors(r.info.Replica)...)
 	if r.cfg.Listen.HTTP != "off" {
 		g.Go(func() error { return r.ready.Run(ctx, r.http, r.cfg.Listen.HTTP, r.metrics) })
 	}

@@ -1,0 +1,224 @@
+# Tests for "promtool test rules". Each input is healthy for 20 minutes, and faulty after that.
+rule_files: [rules.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_state_leader{job="f",instance="a"}', values: 1+0x19 0+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorRegionHasNoLeader}
+      - eval_time: 40m
+        alertname: FederatorRegionHasNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, replica_region: west}
+            exp_annotations:
+              summary: Region west has no Raft leader
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionhasnoleader
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x19 stale}
+      - {series: 'up{job="f",instance="a"}', values: 1+0x19 0+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorReplicaDown}
+      - eval_time: 40m
+        alertname: FederatorReplicaDown
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
+            exp_annotations:
+              summary: Replica w0 of west cannot be scraped
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicadown
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_replica_ready{job="f",instance="a"}', values: 1+0x19 0+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorReplicaNotReady}
+      - eval_time: 40m
+        alertname: FederatorReplicaNotReady
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
+            exp_annotations:
+              summary: Replica w0 of west is not ready
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicanotready
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_state_halted{job="f",instance="a"}', values: 0+0x19 1+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorReplicaHalted}
+      - eval_time: 40m
+        alertname: FederatorReplicaHalted
+        exp_alerts:
+          - exp_labels: {severity: critical, replica_region: west, job: f, instance: a, replica: w0}
+            exp_annotations:
+              summary: Replica w0 of west has halted at a Raft command that it does not know
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicahalted
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_state_disk_troubles{job="f",instance="a"}', values: 0+0x19 1+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorDiskWritesFail}
+      - eval_time: 40m
+        alertname: FederatorDiskWritesFail
+        exp_alerts:
+          - exp_labels: {severity: critical, replica_region: west, job: f, instance: a, replica: w0}
+            exp_annotations:
+              summary: Replica w0 of west cannot write to its disk
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordiskwritesfail
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_gossip_region_silent{job="f",instance="a",region="east"}', values: 0+0x19 1+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorRegionUnreachable}
+      - eval_time: 40m
+        alertname: FederatorRegionUnreachable
+        exp_alerts:
+          - exp_labels: {severity: critical, replica_region: west, region: east}
+            exp_annotations:
+              summary: Most replicas of west cannot reach region east
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionunreachable
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_gossip_isolated{job="f",instance="a"}', values: 0+0x19 1+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorRegionIsolated}
+      - eval_time: 40m
+        alertname: FederatorRegionIsolated
+        exp_alerts:
+          - exp_labels: {severity: critical, replica_region: west}
+            exp_annotations:
+              summary: Region west cannot reach any other region
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionisolated
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_peering_replication_link_freshness_seconds{job="f",instance="a",region="east"}', values: 2+0x19 -1+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorDataStale}
+      - eval_time: 40m
+        alertname: FederatorDataStale
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0, region: east}
+            exp_annotations:
+              summary: Replica w0 of west receives no updates from region east
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordatastale
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_kube_stale_seconds{job="f",instance="a"}', values: 10+0x19 90+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorKubernetesAPIUnavailable}
+      - eval_time: 40m
+        alertname: FederatorKubernetesAPIUnavailable
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
+            exp_annotations:
+              summary: Replica w0 of west cannot watch its Kubernetes cluster
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorkubernetesapiunavailable
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_gossip_clock_skew_seconds{job="f",instance="a",region="east"}', values: -1+0x19 -45+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorClockSkew}
+      - eval_time: 40m
+        alertname: FederatorClockSkew
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, region: east}
+            exp_annotations:
+              summary: Clocks in west and east differ by more than 30 seconds
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorclockskew
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_ca_seconds_left{job="f",instance="a",level="intermediate"}', values: 3000000+0x19 1000000+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorCARotationOverdue}
+      - eval_time: 40m
+        alertname: FederatorCARotationOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west}
+            exp_annotations:
+              summary: The CA of region west expires in less than 20 days
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcarotationoverdue
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_ca_seconds_left{job="f",instance="a",level="leaf"}', values: 50000+0x19 20000+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorCertificateExpiresSoon}
+      - eval_time: 40m
+        alertname: FederatorCertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: {severity: critical, replica_region: west, job: f, instance: a, replica: w0, level: leaf}
+            exp_annotations:
+              summary: Replica w0 of west has a certificate that expires in less than 6 hours
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcertificateexpiressoon
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_gossip_pauses_total{job="f",instance="a"}', values: 0+0x19 0+2x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorProcessPaused}
+      - eval_time: 40m
+        alertname: FederatorProcessPaused
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
+            exp_annotations:
+              summary: Replica w0 of west is often paused
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorprocesspaused
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_gossip_dropped_total{job="f",instance="a",reason="undecryptable"}', values: 0+0x19 0+120x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorGossipUndecryptable}
+      - eval_time: 40m
+        alertname: FederatorGossipUndecryptable
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0, reason: undecryptable}
+            exp_annotations:
+              summary: Replica w0 of west receives gossip that it cannot decrypt
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorgossipundecryptable
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_dns_limited_total{job="f",instance="a"}', values: 0+0x19 0+1x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorDNSRateLimited}
+      - eval_time: 40m
+        alertname: FederatorDNSRateLimited
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
+            exp_annotations:
+              summary: Replica w0 of west limits the rate of DNS queries
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordnsratelimited
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_xds_refusals_total{job="f",instance="a",type="CDS"}', values: 0+0x19 0+1x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorXDSUpdatesRejected}
+      - eval_time: 40m
+        alertname: FederatorXDSUpdatesRejected
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
+            exp_annotations:
+              summary: Replica w0 of west has xDS clients that reject updates
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorxdsupdatesrejected
+  - interval: 1m
+    input_series:
+      - {series: 'federator_load_errors_total{job="f",instance="a",destination_service="shop/cart"}', values: 0+6x19 120+60x20}
+      - {series: 'federator_load_requests_total{job="f",instance="a",destination_service="shop/cart"}', values: 0+600x19 12000+600x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorServiceErrorRateHigh}
+      - eval_time: 40m
+        alertname: FederatorServiceErrorRateHigh
+        exp_alerts:
+          - exp_labels: {severity: warning, destination_service: shop/cart}
+            exp_annotations:
+              summary: More than 5 % of the requests to shop/cart fail
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh

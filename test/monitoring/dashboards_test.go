@@ -1,0 +1,154 @@
+package monitoring
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/test/e2e/fleet"
+)
+
+// start runs a program until the test ends.
+func start(t *testing.T, program string, args ...string) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cmd := exec.CommandContext(ctx, program, args...)
+	var output strings.Builder
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, time.Minute
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		cancel()
+		if _ = cmd.Wait(); t.Failed() {
+			t.Logf("%s:\n%s", program, &output)
+		}
+	})
+}
+
+func await(t *testing.T, try func() error) {
+	t.Helper()
+	deadline := time.Now().Add(90 * time.Second)
+	for err := try(); err != nil; err = try() {
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// startDev returns the HTTP addresses of the replicas.
+func startDev(t *testing.T) (targets []string) {
+	binary, err := fleet.Binary("../..", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	start(t, binary, "dev", "--dir", dir)
+	var manifest struct{ Replicas []struct{ HTTP string } }
+	await(t, func() error {
+		content, err := os.ReadFile(filepath.Join(dir, "dev.json"))
+		return errors.Join(err, json.Unmarshal(content, &manifest))
+	})
+	for _, r := range manifest.Replicas {
+		targets = append(targets, r.HTTP)
+	}
+	return targets
+}
+
+// prometheus is the address of a running server.
+type prometheus string
+
+func startPrometheus(t *testing.T, targets []string) prometheus {
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules, _ := filepath.Abs(shipped + "rules.yaml")
+	dir := t.TempDir()
+	config := fmt.Sprintf(`{global: {scrape_interval: 1s, evaluation_interval: 1s}, rule_files: [%q], scrape_configs: [{job_name: any, static_configs: [{targets: ["%s"]}]}]}`,
+		rules, strings.Join(targets, `", "`))
+	if err := errors.Join(free.Close(), os.WriteFile(dir+"/prometheus.yml", []byte(config), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	start(t, "prometheus", "--config.file", dir+"/prometheus.yml", "--storage.tsdb.path", dir+"/data", "--web.listen-address", free.Addr().String())
+	return prometheus(free.Addr().String())
+}
+
+// returnsNumbers fails unless a query returns a sample that is a number.
+func (p prometheus) returnsNumbers(query string) error {
+	response, err := http.PostForm("http://"+string(p)+"/api/v1/query", url.Values{"query": {query}})
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	var answer struct {
+		Error string
+		Data  struct{ Result []struct{ Value [2]any } }
+	}
+	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
+		return err
+	}
+	for _, sample := range answer.Data.Result {
+		if sample.Value[1] != "NaN" {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s returned no number: %+v", query, answer)
+}
+
+// queriesOf returns the queries of a dashboard's variables and panels, as Grafana would send them.
+func queriesOf(t *testing.T, file string) (queries []string) {
+	var dashboard struct {
+		Templating struct {
+			List []struct{ Type, Query string }
+		}
+		Panels []struct{ Targets []struct{ Expr string } }
+	}
+	if err := json.Unmarshal([]byte(read(t, shipped+file)), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	for _, v := range dashboard.Templating.List {
+		if v.Type == "query" {
+			queries = append(queries, regexp.MustCompile(`label_values\((\w+), (\w+)\)`).ReplaceAllString(v.Query, `$1{$2!=""}`))
+		}
+	}
+	variables := strings.NewReplacer("$region", "us-west|eu-central", "$service", "shop/checkout", "$__rate_interval", "1m")
+	for _, panel := range dashboard.Panels {
+		for _, target := range panel.Targets {
+			queries = append(queries, variables.Replace(target.Expr))
+		}
+	}
+	if len(queries) < 10 {
+		t.Fatalf("found only %d queries in %s", len(queries), file)
+	}
+	return queries
+}
+
+func TestEveryQueryReturnsDataFromDev(t *testing.T) {
+	if os.Getenv("FEDERATOR_MONITORING") == "" {
+		t.Skip("run make e2e-monitoring")
+	}
+	p := startPrometheus(t, startDev(t))
+	queries := append(queriesOf(t, "federation.json"), queriesOf(t, "service.json")...)
+	for _, record := range regexp.MustCompile(`- record: (\S+)`).FindAllStringSubmatch(read(t, shipped+"rules.yaml"), -1) {
+		queries = append(queries, record[1])
+	}
+	// A healthy federation has nine ready replicas, and raises no alert.
+	queries = append(queries, "sum(federator_replica_ready) == 9", `absent(ALERTS{alertstate="firing"})`)
+	for _, query := range queries {
+		await(t, func() error { return p.returnsNumbers(query) })
+	}
+	t.Logf("%d queries returned data", len(queries))
+}

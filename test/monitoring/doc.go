@@ -1,0 +1,2 @@
+// Package monitoring tests the Prometheus rules and the Grafana dashboards in deploy/monitoring.
+package monitoring
