@@ -3,10 +3,12 @@ package exports
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/federation/catalog"
@@ -80,6 +82,28 @@ func (s *Source) Publishable(name catalog.ServiceName) bool {
 	service, _ := object.(*corev1.Service)
 	reason, _ := invalidReason(name, service)
 	return reason == ""
+}
+
+// Export reports whether a Service has a ServiceExport, and whether that opts in to routes.
+func (s *Source) Export(name catalog.ServiceName) (exported, optedIn bool) {
+	object, _, _ := s.objects.exports.GetByKey(name.String())
+	export, ok := object.(*mcs.ServiceExport)
+	exported = ok && export.DeletionTimestamp == nil
+	return exported, exported && optsIn(export)
+}
+
+// AnyOptedIn reports whether any ServiceExport opts in to routes.
+func (s *Source) AnyOptedIn() bool { return slices.ContainsFunc(s.objects.exports.List(), optsIn) }
+
+func optsIn(export any) bool {
+	return export.(*mcs.ServiceExport).Annotations[RoutesAnnotation] == "true"
+}
+
+// ExportsCurrent reports whether the Services and ServiceExports have been listed, and can still
+// be read.
+func (s *Source) ExportsCurrent() bool {
+	_, lacking := s.lacking("serviceexports")
+	return lacking == nil && s.objects.exportsListed() && !slices.ContainsFunc(s.needed, func(c cache.DoneChecker) bool { return !cache.IsDone(c) })
 }
 
 // deriveBackend returns the set of a Service without a ServiceExport, or nil if no route names it.

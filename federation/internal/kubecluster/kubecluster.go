@@ -1,5 +1,5 @@
-// Package kubecluster connects a replica to its Kubernetes cluster. It reads exports, policies and drills
-// from the cluster, and writes imports, statuses and Events to it.
+// Package kubecluster connects a replica to its Kubernetes cluster. It reads exports, routes, policies
+// and drills from the cluster, and writes imports, statuses and Events to it.
 package kubecluster
 
 import (
@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/kube/objectsync"
 	"github.com/federator/federator/internal/kube/podsigner"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
@@ -42,6 +43,7 @@ type Cluster struct {
 	Exports *kubeexports.Source
 	Writer  *kubeimports.Writer
 	intents *intents.Registrar
+	objects *objectsync.Syncer
 	VIPs    *kubeimports.VIPs
 	notices chan kubeimports.Notice
 	zones   atomic.Pointer[map[string]int]
@@ -103,7 +105,7 @@ func Open(c Config) (*Cluster, error) {
 		return nil, err
 	}
 	k.Exports, err = kubeexports.New(kubeexports.Options{
-		Cluster: k.API, Link: k.API, Name: k.self.Cluster, Published: k, Log: log, Metrics: c.Metrics,
+		Cluster: k.API, Link: k.API, Name: k.self.Cluster, Published: k, AwaitBackends: true, Log: log, Metrics: c.Metrics,
 	})
 	if err != nil {
 		return nil, err
@@ -121,6 +123,9 @@ func Open(c Config) (*Cluster, error) {
 		Verdict: k.verdict, Notices: k.notices, Logger: log, Metrics: c.Metrics,
 	})
 	if err != nil {
+		return nil, err
+	}
+	if err := k.openObjects(); err != nil {
 		return nil, err
 	}
 	k.intents, err = k.openIntents()
@@ -141,7 +146,7 @@ func (k *Cluster) Foundation() string { return cmp.Or(k.Region.Foundation(), k.b
 // Run reads and writes the cluster until ctx ends.
 func (k *Cluster) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for _, loop := range []func(context.Context) error{k.watch, k.writeImports, k.notifyWriter, k.notify, k.runIntents, k.Signer.Run} {
+	for _, loop := range []func(context.Context) error{k.watch, k.writeImports, k.notifyWriter, k.notify, k.runIntents, k.runObjects, k.Signer.Run} {
 		g.Go(func() error { return loop(ctx) })
 	}
 	return g.Wait()

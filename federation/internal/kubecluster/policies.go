@@ -67,20 +67,22 @@ func (i Intents) Policies() []*catalog.Object {
 
 // PutPolicy implements [intents.Federation].
 func (i Intents) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, p *catalog.ClusterPolicy, seen catalog.ObjectVersion) error {
-	key := origin.Key()
-	cmd := &state.PutObject{ObjectKey: key, Deleted: p == nil, Seen: &seen}
-	if p != nil {
-		spec, err := json.Marshal(p)
-		if err != nil {
-			return err
-		}
-		cmd.Spec = spec
+	if p == nil {
+		return i.put(ctx, origin.Key(), nil, seen)
 	}
+	spec, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	return i.put(ctx, origin.Key(), spec, seen)
+}
+
+// put replaces the version seen of an object. It deletes the object if spec is nil.
+func (i Intents) put(ctx context.Context, key catalog.ObjectKey, spec []byte, seen catalog.ObjectVersion) error {
 	if err := i.adopt(ctx, key, seen); err != nil {
 		return err
 	}
-	_, err := i.Region.Propose(ctx, i.Region.Meta(), cmd)
-	return err
+	return i.Region.Write(ctx, &state.PutObject{ObjectKey: key, Spec: spec, Deleted: spec == nil, Seen: &seen})
 }
 
 // adopt copies the observed version into the local region if only other regions hold it. A restored region

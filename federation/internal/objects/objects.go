@@ -7,10 +7,10 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
@@ -31,8 +31,8 @@ type Reconciler struct {
 	complete atomic.Uint64
 }
 
-// RetirePolicies deletes this region's policies of removed clusters. In the authority region it also deletes
-// those of removed regions.
+// RetirePolicies deletes this region's policies, routes and grants of removed clusters. In the authority
+// region it also deletes those of removed regions.
 func (d *Reconciler) RetirePolicies(ctx context.Context) error {
 	about := d.Region.About()
 	if about.ObjectsSuspect || about.NeedsEpoch {
@@ -45,16 +45,17 @@ func (d *Reconciler) RetirePolicies(ctx context.Context) error {
 			clusters[c.Name] = true
 		}
 	})
-	for _, s := range d.Members.Catalog.ClusterPolicies() {
-		gone := s.Region == d.Members.Self.Region && !clusters[s.Cluster] || about.Authority && !slices.Contains(members, s.Region)
-		if s.Standing != catalog.StandsForeign || !gone {
+	for _, o := range d.Members.Catalog.ForeignClusterObjects() {
+		cluster, _, _ := strings.Cut(o.Name, "/")
+		region := o.Version.Region
+		gone := region == d.Members.Self.Region && !clusters[cluster] || about.Authority && !slices.Contains(members, region)
+		if !gone {
 			continue
 		}
-		_, err := d.Region.Propose(ctx, d.Region.Meta(), &state.PutObject{ObjectKey: s.Key(), Deleted: true})
-		if err != nil {
+		if err := d.Region.Write(ctx, &state.PutObject{ObjectKey: o.ObjectKey, Deleted: true}); err != nil {
 			return err
 		}
-		d.Log.Info("deleted a policy of a removed cluster", "policy", s.PolicyOrigin)
+		d.Log.Info("deleted an object of a removed cluster", "object", o.ObjectKey)
 	}
 	return nil
 }

@@ -1,0 +1,15 @@
+// Package objectsync copies a cluster's routes, ReferenceGrants, traffic policies, access policies
+// and mTLS policies to the federation, and reports what became of them in their status.
+//
+// One table, in kinds.go, describes the kinds. Everything else is shared by them:
+//
+//   - The watcher starts a dynamic informer for each kind as soon as the API server serves it.
+//   - Each version of an object is converted once, to an item.
+//   - The pure function makePlan compares the items with the stored objects. It returns the
+//     writes to the federation, the statuses, and the Services to publish as backends.
+//   - [Syncer] executes the plan. Every replica publishes backends, because any of them may own
+//     the cluster's health. Only the replica that holds the Lease federator-imports writes.
+//
+// A second writer is harmless, because a write to the federation names the version that it
+// replaces, and a status update carries a resourceVersion.
+package objectsync

@@ -1,0 +1,195 @@
+package objectsync
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	authorizationv1 "k8s.io/api/authorization/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/kube"
+)
+
+const (
+	// discoverEvery is how often the API server is asked for the kinds that are not watched yet.
+	discoverEvery = 5 * time.Second
+	// uninstalledAfter is how long a kind must be missing before its objects count as deleted.
+	// An API server that is starting may not serve it yet.
+	uninstalledAfter = time.Minute
+)
+
+// API is the cluster's API server.
+type API interface {
+	// State, Lacking and NewInformer are those of [kube.Cluster].
+	State() (since time.Time, err error)
+	Lacking(resource string) (since time.Time, err error)
+	NewInformer(schema.GroupVersionResource) cache.SharedIndexInformer
+	Resource(schema.GroupVersionResource) dynamic.NamespaceableResourceInterface
+	// Served returns the resources of an API version. The list is empty if it is not installed.
+	Served(context.Context, schema.GroupVersion) ([]string, error)
+	// MayList reports whether RBAC allows this replica to list a resource.
+	MayList(context.Context, schema.GroupVersionResource) (bool, error)
+}
+
+// ClusterAPI implements [API].
+type ClusterAPI struct {
+	*kube.Cluster
+	dynamic.Interface
+}
+
+// Served implements [API].
+func (c ClusterAPI) Served(ctx context.Context, version schema.GroupVersion) (resources []string, err error) {
+	body, err := c.Core.Discovery().RESTClient().Get().AbsPath("/apis", version.Group, version.Version).SetHeader("Accept", "application/json").Do(ctx).Raw()
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var list metav1.APIResourceList
+	err = json.Unmarshal(body, &list)
+	for _, r := range list.APIResources {
+		resources = append(resources, r.Name)
+	}
+	return resources, err
+}
+
+// MayList implements [API].
+func (c ClusterAPI) MayList(ctx context.Context, r schema.GroupVersionResource) (bool, error) {
+	review, err := c.Core.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{
+		Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: "list", Group: r.Group, Resource: r.Resource}},
+	}, metav1.CreateOptions{})
+	return err == nil && review.Status.Allowed, err
+}
+
+// watcher runs an informer for each kind that the API server serves. It sends no request for the
+// other kinds, so a cluster without their CRDs reports no missing permission.
+type watcher struct {
+	api   API
+	kinds []*kind
+	log   *slog.Logger
+	// changed is called when an object changes.
+	changed func()
+	// routesWanted reports whether any ServiceExport opts in to routes.
+	routesWanted func() bool
+
+	mu           sync.Mutex
+	informers    map[*kind]informer
+	missingSince map[*kind]time.Time
+}
+
+type informer struct {
+	cache.SharedIndexInformer
+	resource schema.GroupVersionResource
+}
+
+// run watches until ctx ends.
+func (w *watcher) run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for pending := slices.Clone(w.kinds); ; {
+		served := map[schema.GroupVersion][]string{}
+		pending = slices.DeleteFunc(pending, func(k *kind) bool {
+			resource, ok := w.discover(ctx, k, served)
+			if !ok {
+				return false
+			}
+			i := w.api.NewInformer(resource)
+			_, _ = i.AddEventHandler(onChange(w.changed)) // fails only for a stopped informer
+			running.Go(func() { i.RunWithContext(ctx) })
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.informers[k] = informer{i, resource}
+			w.log.Info("watching a kind of object", "kind", k.name, "version", resource.Version)
+			return true
+		})
+		if len(pending) == 0 || !wait.For(ctx, discoverEvery) {
+			return
+		}
+	}
+}
+
+func onChange(fn func()) cache.ResourceEventHandler {
+	return cache.ResourceEventHandlerFuncs{AddFunc: func(any) { fn() }, UpdateFunc: func(any, any) { fn() }, DeleteFunc: func(any) { fn() }}
+}
+
+// discover returns the resource of a kind, or false if it cannot be watched yet. served caches the
+// API server's responses.
+func (w *watcher) discover(ctx context.Context, k *kind, served map[schema.GroupVersion][]string) (schema.GroupVersionResource, bool) {
+	for _, name := range k.versions {
+		version := schema.GroupVersion{Group: k.group, Version: name}
+		if _, asked := served[version]; !asked {
+			resources, err := w.api.Served(ctx, version)
+			if err != nil {
+				w.setMissing(k, false)
+				return schema.GroupVersionResource{}, false
+			}
+			served[version] = resources
+		}
+		if resource := version.WithResource(k.resource); slices.Contains(served[version], k.resource) {
+			w.setMissing(k, false)
+			return resource, w.shouldList(ctx, resource)
+		}
+	}
+	w.setMissing(k, true)
+	return schema.GroupVersionResource{}, false
+}
+
+// shouldList returns false for the Gateway API if the RBAC rules predate routes, unless a user has
+// asked for routes. Listing is then denied, and federator check reports the missing permission.
+func (w *watcher) shouldList(ctx context.Context, resource schema.GroupVersionResource) bool {
+	if resource.Group != GatewayGroup || w.routesWanted() {
+		return true
+	}
+	allowed, _ := w.api.MayList(ctx, resource) // a failure is retried
+	return allowed
+}
+
+func (w *watcher) setMissing(k *kind, missing bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if _, already := w.missingSince[k]; !missing {
+		delete(w.missingSince, k)
+	} else if !already {
+		w.missingSince[k] = time.Now()
+	}
+}
+
+func (w *watcher) informerOf(k *kind) (informer, bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	i, ok := w.informers[k]
+	return i, ok
+}
+
+// list returns the objects of a kind, and whether they are complete and current.
+func (w *watcher) list(k *kind) (objects []*unstructured.Unstructured, current bool) {
+	w.mu.Lock()
+	i, watched := w.informers[k]
+	missingSince, missing := w.missingSince[k]
+	w.mu.Unlock()
+	_, outage := w.api.State()
+	if !watched {
+		return nil, outage == nil && missing && time.Since(missingSince) > uninstalledAfter
+	}
+	since, lacking := w.api.Lacking(k.resource)
+	if errors.Is(lacking, kube.ErrNotInstalled) && time.Since(since) > uninstalledAfter {
+		return nil, outage == nil
+	}
+	current = outage == nil && lacking == nil && i.HasSynced()
+	for _, object := range i.GetStore().List() {
+		objects = append(objects, object.(*unstructured.Unstructured))
+	}
+	return objects, current
+}
