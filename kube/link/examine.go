@@ -56,6 +56,8 @@ func checkOf(code string) string {
 		return "MCS CRDs"
 	case "own-crds":
 		return "CRDs of federator"
+	case "gateway-crds", "not-accepted":
+		return "routes and policies"
 	case "replicas", "paused", "pod", "agent-silent":
 		return "pods"
 	case "no-disruption-budget":
@@ -88,7 +90,7 @@ func (f *Facts) federator(command, more string) string {
 
 // Checked returns the names of the checks that Examine runs.
 func Checked() []string {
-	return []string{"API server", "Kubernetes version", "operator's rights", "clock", "MCS CRDs", "CRDs of federator", "installation", "pods", "disruption budget", "addresses", "cluster DNS", "sidecars of workloads"}
+	return []string{"API server", "Kubernetes version", "operator's rights", "clock", "MCS CRDs", "CRDs of federator", "installation", "pods", "disruption budget", "addresses", "cluster DNS", "sidecars of workloads", "routes and policies"}
 }
 
 // Examine returns the problems of a cluster in which federator should be running.
@@ -113,6 +115,7 @@ func Examine(f *Facts) []*pb.Problem {
 	f.examineAddresses(l)
 	f.examineUnusedBalancers(l)
 	f.examineSidecars(l)
+	f.examineRoutes(l)
 	if !f.Disruptions {
 		l.note(warning, "no-disruption-budget", "PodDisruptionBudget federator", "none, so a node drain can break the region's quorum", "run "+f.federator("install", "")+" again")
 	}

@@ -30,6 +30,8 @@ type Facts struct {
 	Definitions map[string][]string
 	// Own are those of federator's own kinds.
 	Own map[string][]string
+	// routes is what the cluster says about its routes and their policies.
+	routes routeFacts
 	// Denied lists the required permissions that the user lacks. Unknown says why they could
 	// not be checked.
 	Denied  []Right

@@ -64,6 +64,7 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	if f.Installed && slices.Contains(purposes, ToAsk) {
 		f.lookAtUnusedBalancers(ctx, c)
 		f.lookAtSidecars(ctx, c)
+		f.routes = lookAtRoutes(ctx, c)
 	}
 	return f
 }
@@ -133,7 +134,9 @@ func (f *Facts) kinds(ctx context.Context, c *laptop.Cluster) {
 }
 
 // ownKinds are the plural names of federator's own kinds.
-func ownKinds() []string { return []string{"resolutionpolicies", "drills"} }
+func ownKinds() []string {
+	return []string{"resolutionpolicies", "drills", "trafficpolicies", "accesspolicies", "mtlspolicies", "rollouts"}
+}
 
 // served returns the served versions of each kind in an API group. spoken is the version that
 // federator uses.

@@ -199,7 +199,7 @@ func installedObjects(ctx context.Context, c *laptop.Cluster, f *Facts) []string
 		out = append(out, fmt.Sprintf("%d ServiceImports of federator with their Services and EndpointSlices", len(list.Items)))
 	}
 	if list, err := writtenStatuses(ctx, c); err == nil && len(list) > 0 {
-		out = append(out, fmt.Sprintf("the status of %d ServiceExports and ResolutionPolicies", len(list)))
+		out = append(out, fmt.Sprintf("the status of %d ServiceExports, routes and policies", len(list)))
 	}
 	dns := lookDNS(ctx, c)
 	if change, err := PlanNoDNS(dns); err == nil && !change.None() {

@@ -5,7 +5,6 @@ package kube_test
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -26,12 +26,33 @@ import (
 	"github.com/federator/federator/test/controlplane"
 )
 
+// ownResources returns the resource of each of federator's own kinds.
+func ownResources() map[string]string {
+	return map[string]string{
+		v1alpha1.KindResolutionPolicy: v1alpha1.ResourceResolutionPolicies, v1alpha1.KindDrill: v1alpha1.ResourceDrills,
+		"TrafficPolicy": "trafficpolicies", "AccessPolicy": "accesspolicies", "MTLSPolicy": "mtlspolicies", "Rollout": "rollouts",
+	}
+}
+
+func definitions() schema.GroupVersionResource {
+	return schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+}
+
 // installOwn makes federator's own CustomResourceDefinitions in a cluster, as the
 // manifests have them, and waits until they are served.
 func installOwn(ctx context.Context, c *controlplane.Cluster) error {
-	definitions := c.Dynamic.Resource(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"})
-	for _, resource := range []string{v1alpha1.ResourceResolutionPolicies, v1alpha1.ResourceDrills} {
-		text, err := os.ReadFile("../../deploy/clusters/crds/federator.dev_" + resource + ".yaml")
+	var resources []schema.GroupVersionResource
+	for _, resource := range ownResources() {
+		resources = append(resources, v1alpha1.GroupVersion().WithResource(resource))
+	}
+	return installDefinitions(ctx, c, "../../deploy/clusters/crds", resources...)
+}
+
+// installDefinitions creates the missing CRDs from files named GROUP_RESOURCE.yaml, and waits until
+// they are served.
+func installDefinitions(ctx context.Context, c *controlplane.Cluster, dir string, resources ...schema.GroupVersionResource) error {
+	for _, resource := range resources {
+		text, err := os.ReadFile(filepath.Join(dir, resource.Group+"_"+resource.Resource+".yaml"))
 		if err != nil {
 			return err
 		}
@@ -39,18 +60,17 @@ func installOwn(ctx context.Context, c *controlplane.Cluster) error {
 		if err := yaml.Unmarshal(text, &d.Object); err != nil {
 			return err
 		}
-		if _, err := definitions.Create(ctx, &d, metav1.CreateOptions{}); err != nil {
+		if _, err := c.Dynamic.Resource(definitions()).Create(ctx, &d, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
 			return err
 		}
-		objects := c.Dynamic.Resource(v1alpha1.GroupVersion().WithResource(resource))
-		for tries := 0; ; tries++ {
-			if _, err = objects.List(ctx, metav1.ListOptions{}); err == nil {
-				break
-			}
-			if tries == 300 {
-				return errors.Join(errors.New("the API server does not serve "+resource), err)
-			}
-			time.Sleep(100 * time.Millisecond)
+	}
+	for _, resource := range resources {
+		err := controlplane.Until(ctx, time.Minute, resource.Resource+" to be served", func(ctx context.Context) error {
+			_, err := c.Dynamic.Resource(resource).List(ctx, metav1.ListOptions{})
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -62,6 +82,7 @@ func try(ctx context.Context, c *controlplane.Cluster, resource, text string) er
 	if err := yaml.Unmarshal([]byte(text), &o.Object); err != nil {
 		return err
 	}
+	o.SetNamespace("shop")
 	_, err := c.Dynamic.Resource(v1alpha1.GroupVersion().WithResource(resource)).Namespace("shop").Create(ctx, &o, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}, FieldValidation: metav1.FieldValidationStrict})
 	return err
 }
@@ -210,20 +231,28 @@ func saidOfExamples(t *testing.T, c *controlplane.Cluster) {
 		text, err := os.ReadFile(page)
 		must(t, err)
 		for _, m := range regexp.MustCompile("(?s)\n```yaml\n(apiVersion: federator.dev.*?)```").FindAllStringSubmatch(string(text), -1) {
-			resource := v1alpha1.ResourceResolutionPolicies
-			if strings.Contains(m[1], "kind: Drill") {
-				resource = v1alpha1.ResourceDrills
-			}
-			tried[resource]++
-			if err := try(t.Context(), c, resource, m[1]); err != nil {
-				t.Errorf("%s: %v", page, err)
+			for document := range strings.SplitSeq(m[1], "\n---\n") {
+				var head metav1.TypeMeta
+				must(t, yaml.Unmarshal([]byte(document), &head))
+				resource := ownResources()[head.Kind]
+				if resource == "" || onlyForApply.MatchString(document) {
+					continue
+				}
+				tried[resource]++
+				if err := try(t.Context(), c, resource, document); err != nil {
+					t.Errorf("%s: %v", page, err)
+				}
 			}
 		}
 	}
-	if len(tried) != 2 {
+	if len(tried) != len(ownResources()) {
 		t.Errorf("expected an example of each kind, found %v", tried)
 	}
 }
+
+// onlyForApply finds the fields that federator apply accepts and the CRDs lack: the duration of a
+// TrafficPolicy's fault, and the URLs of a Rollout.
+var onlyForApply = regexp.MustCompile(`(?s)kind: TrafficPolicy.*\bduration:|kind: Rollout.*\b(alarms|latency):`)
 
 // saidToKubectl compares the columns that kubectl get prints.
 func saidToKubectl(t *testing.T, c *controlplane.Cluster) {

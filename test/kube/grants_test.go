@@ -72,11 +72,12 @@ type speaker interface {
 	CLI(args ...string) fleet.Result
 }
 
-// granted are all that the manifests grant, but for those of TestTheSignerOfPodCertificates.
+// granted are all that the manifests grant, but for those of TestTheSignerOfPodCertificates
+// and of routes.
 func (s *stage) granted() []privilege {
 	var out []privilege
 	for object, text := range s.roles() {
-		for _, r := range slices.DeleteFunc(read[rbacv1.ClusterRole](text).Rules, ofSigner) {
+		for _, r := range slices.DeleteFunc(read[rbacv1.ClusterRole](text).Rules, func(r rbacv1.PolicyRule) bool { return ofSigner(r) || ofRoutes(r) }) {
 			for _, resource := range r.Resources {
 				for _, verb := range r.Verbs {
 					out = append(out, privilegeOf(object, &r, resource, verb))

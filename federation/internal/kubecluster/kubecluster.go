@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/kube/objectsync"
 	"github.com/federator/federator/internal/kube/podsigner"
@@ -71,6 +72,7 @@ type Config struct {
 	Region    *consensus.Region
 	Members   *membership.Members
 	Drills    *drillrun.Runner
+	Rollouts  *rolloutrun.Runner
 	Catalog   *catalog.Catalog
 	Loaded    func() bool // whether the own region is in the catalog
 	// FoundationFile records which federation the replica belongs to.

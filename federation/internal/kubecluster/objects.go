@@ -3,14 +3,17 @@ package kubecluster
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"k8s.io/client-go/dynamic"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/kube/objectsync"
+	"github.com/federator/federator/internal/traffic/canary"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -25,7 +28,7 @@ func (k *Cluster) openObjects() error {
 		API: objectsync.ClusterAPI{Cluster: k.API, Interface: client}, Services: k.Exports,
 		Cluster: k.self.Cluster, Region: k.self.Region, TrustDomain: k.Members.TrustDomain, Catalog: k.Catalog,
 		Federation: objectStore{k.Members, Intents{Region: k.Region, Catalog: k.Catalog}}, Leading: k.Writer.Leading,
-		Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
+		Rollouts: rolloutStarter{k}, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
 	})
 	if err != nil {
 		return err
@@ -58,4 +61,31 @@ func (s objectStore) PutObject(ctx context.Context, key catalog.ObjectKey, spec 
 		return objectsync.ErrConflict
 	}
 	return err
+}
+
+// rolloutStarter implements [objectsync.Rollouts].
+type rolloutStarter struct{ k *Cluster }
+
+// meta names the Kubernetes object as the actor in the audit log.
+func (r rolloutStarter) meta(document string) state.Meta {
+	meta := r.k.Region.Meta()
+	meta.Actor = catalog.FromKubernetes + r.k.self.Cluster + "/" + document
+	return meta
+}
+
+func (r rolloutStarter) Start(ctx context.Context, document string, since time.Time, strategy canary.Strategy) (*canary.Plan, error) {
+	namespace, _, _ := strings.Cut(document, "/")
+	request := rolloutrun.Request{Namespace: namespace, Spec: canary.Spec{Strategy: strategy}, Document: document, Since: since}
+	plan, err := r.k.Rollouts.Plan(request) // a waiting object is retried often, and this needs no leader
+	if err == nil && len(plan.Problems) > 0 {
+		err = errors.New(strings.Join(plan.Problems, "; "))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r.k.Rollouts.Start(ctx, r.meta(document), request)
+}
+
+func (r rolloutStarter) Abort(ctx context.Context, document, id, reason string) error {
+	return r.k.Rollouts.Abort(ctx, r.meta(document), id, reason)
 }

@@ -76,7 +76,7 @@ func (c *converter) upToDate(it *item) bool {
 
 func (c *converter) convert(k *kind, object *unstructured.Unstructured) *item {
 	namespace := object.GetNamespace()
-	it := &item{kind: k, object: object, created: object.GetCreationTimestamp().UTC(), status: readStatus(object)}
+	it := &item{kind: k, object: object, created: object.GetCreationTimestamp().UTC(), status: readStatus[objectStatus](object)}
 	it.origin = traffic.Origin{Kind: k.name, Cluster: c.cluster, Namespace: namespace, Name: c.storedName(namespace, object.GetName())}
 	it.key = catalog.ObjectKey{Kind: k.storedAs, Name: c.cluster + "/" + namespace + "/" + it.origin.Name}
 	k.convert(c, it)

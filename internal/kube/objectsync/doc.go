@@ -1,5 +1,6 @@
 // Package objectsync copies a cluster's routes, ReferenceGrants, traffic policies, access policies
-// and mTLS policies to the federation, and reports what became of them in their status.
+// and mTLS policies to the federation, and reports what became of them in their status. It
+// also starts the rollouts that Rollout objects declare.
 //
 // One table, in kinds.go, describes the kinds. Everything else is shared by them:
 //

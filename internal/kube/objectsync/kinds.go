@@ -29,6 +29,11 @@ type kind struct {
 
 func (k *kind) isRoute() bool { return k.name == traffic.HTTPRoute || k.name == traffic.GRPCRoute }
 
+// rolloutKind returns the kind whose objects start rollouts. They are not stored; see rollouts.go.
+func rolloutKind() *kind {
+	return &kind{name: "Rollout", group: v1alpha1.Group, resource: "rollouts", versions: []string{v1alpha1.Version}}
+}
+
 // storedKinds returns the kinds that are copied to the federation.
 func storedKinds() []*kind {
 	gateway := func(name traffic.Kind, resource string, convert func(*converter, *item)) *kind {

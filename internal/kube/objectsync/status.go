@@ -55,7 +55,7 @@ type problem struct {
 type statusUpdate struct {
 	kind   *kind
 	object *unstructured.Unstructured
-	status map[string]any
+	status any
 }
 
 // parentStatus is an entry of a route's status.
@@ -71,7 +71,7 @@ type objectStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-func readStatus(object *unstructured.Unstructured) (s objectStatus) {
+func readStatus[T any](object *unstructured.Unstructured) (s T) {
 	if status, ok := object.Object["status"].(map[string]any); ok {
 		_ = runtime.DefaultUnstructuredConverter.FromUnstructured(status, &s) // the API server enforces the schema
 	}

@@ -103,8 +103,9 @@ func (w *statusWriter) update(ctx context.Context, uid types.UID) {
 		return
 	}
 	next := &unstructured.Unstructured{Object: maps.Clone(u.object.Object)}
-	// The conditions are Go values, and an unstructured object may hold only JSON values.
-	next.Object["status"], _ = runtime.DefaultUnstructuredConverter.ToUnstructured(&u.status)
+	// An unstructured object may hold only JSON values, and the status holds Go structs.
+	holder, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(&map[string]any{"status": u.status})
+	next.Object["status"] = holder["status"]
 	i, _ := w.watcher.informerOf(u.kind)
 	limited, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()

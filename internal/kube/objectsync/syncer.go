@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -59,6 +60,7 @@ type Config struct {
 	Cluster, Region, TrustDomain string
 	Catalog                      *catalog.Catalog
 	Federation                   Federation
+	Rollouts                     Rollouts
 	// Leading reports whether this replica is the cluster's writer.
 	Leading func() bool
 	Log     *slog.Logger
@@ -75,17 +77,18 @@ type Syncer struct {
 	wake     chan struct{}
 
 	// Only the goroutine of Run uses the other fields.
-	state   storeState
-	items   map[*unstructured.Unstructured]*item
-	stored  map[catalog.ObjectKey]*stored
-	concern map[string]bool // the namespaces whose services affect a status or a write
+	state    storeState
+	rollouts rolloutState
+	items    map[*unstructured.Unstructured]*item
+	stored   map[catalog.ObjectKey]*stored
+	concern  map[string]bool // the namespaces whose services affect a status or a write
 }
 
 // New returns a Syncer. It does not contact the API server.
 func New(c Config) (*Syncer, error) {
-	s := &Syncer{Config: c, kinds: storedKinds(), wake: make(chan struct{}, 1), state: newStoreState(), metrics: newMetrics()}
+	s := &Syncer{Config: c, kinds: storedKinds(), wake: make(chan struct{}, 1), state: newStoreState(), rollouts: newRolloutState(), metrics: newMetrics()}
 	s.watcher = &watcher{
-		api: c.API, kinds: s.kinds, log: c.Log, changed: s.wakeUp, routesWanted: c.Services.AnyOptedIn,
+		api: c.API, kinds: append(slices.Clone(s.kinds), s.rollouts.kind), log: c.Log, changed: s.wakeUp, routesWanted: c.Services.AnyOptedIn,
 		informers: map[*kind]informer{}, missingSince: map[*kind]time.Time{},
 	}
 	return s, errors.Join(c.Metrics.Register(s.metrics.records), c.Metrics.Register(s.metrics.statuses))
@@ -157,9 +160,9 @@ func (s *Syncer) reconcile(ctx context.Context) time.Duration {
 		s.state.delays = nil
 		return planning
 	}
-	s.statuses.replace(p.statuses)
 	s.state.forget(s.stored)
 	s.store(ctx, p.writes)
+	s.statuses.replace(append(p.statuses, s.reconcileRollouts(ctx)...))
 	return planning
 }
 

@@ -1,0 +1,121 @@
+package link
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
+
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/kube/objectsync"
+	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/kube/exports"
+	"github.com/federator/federator/kube/laptop"
+)
+
+// routeFacts is what a cluster says about its routes and their policies.
+type routeFacts struct {
+	// withoutAPI are the ServiceExports that opt in to routes, if the Gateway API is not installed.
+	withoutAPI []string
+	rejected   []rejectedObject
+}
+
+// rejectedObject is a route or a policy whose condition Accepted is false.
+type rejectedObject struct{ resource, namespace, name, why string }
+
+func gatewayResource(name string) schema.GroupVersionResource {
+	return schema.GroupVersionResource{Group: objectsync.GatewayGroup, Version: "v1", Resource: name}
+}
+
+// routingStatuses finds the routes and their policies that have a status from federator. It skips
+// the kinds that are not installed, or that the user may not list.
+func routingStatuses(ctx context.Context, c *laptop.Cluster) (found []writtenStatus) {
+	own := v1alpha1.GroupVersion().WithResource
+	for _, resource := range []schema.GroupVersionResource{
+		gatewayResource("httproutes"), gatewayResource("grpcroutes"), own("trafficpolicies"), own("accesspolicies"), own("mtlspolicies"),
+	} {
+		list, err := c.Dynamic.Resource(resource).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			continue
+		}
+		for i := range list.Items {
+			if o := &list.Items[i]; len(ownConditions(o)) > 0 {
+				found = append(found, writtenStatus{resource, o})
+			}
+		}
+	}
+	return found
+}
+
+// parentStatuses divides the entries of a route's status by their controller.
+func parentStatuses(route *unstructured.Unstructured) (own []map[string]any, others []any) {
+	entries, _, _ := unstructured.NestedSlice(route.Object, "status", "parents")
+	others = []any{} // the field is required
+	for _, entry := range entries {
+		if m, ok := entry.(map[string]any); ok && m["controllerName"] == objectsync.ControllerName {
+			own = append(own, m)
+		} else {
+			others = append(others, entry)
+		}
+	}
+	return own, others
+}
+
+// ownConditions returns the conditions that federator wrote on a route or a policy.
+func ownConditions(o *unstructured.Unstructured) (all []any) {
+	if o.GroupVersionKind().Group != objectsync.GatewayGroup {
+		all, _, _ = unstructured.NestedSlice(o.Object, "status", "conditions")
+	}
+	parents, _ := parentStatuses(o)
+	for _, parent := range parents {
+		conditions, _ := parent["conditions"].([]any)
+		all = append(all, conditions...)
+	}
+	return all
+}
+
+func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
+	for _, s := range routingStatuses(ctx, c) {
+		for _, condition := range ownConditions(s.object) {
+			if m, _ := condition.(map[string]any); m["type"] == "Accepted" && m["status"] == "False" {
+				f.rejected = append(f.rejected, rejectedObject{s.resource.GroupResource().String(), s.object.GetNamespace(), s.object.GetName(), fmt.Sprintf("%v: %.300v", m["reason"], m["message"])})
+				break
+			}
+		}
+	}
+	if _, err := c.Dynamic.Resource(gatewayResource("httproutes")).List(ctx, metav1.ListOptions{Limit: 1}); !apierrors.IsNotFound(err) {
+		return f
+	}
+	serviceExports := schema.GroupVersionResource{Group: mcsv1beta1.GroupName, Version: mcsVersion, Resource: mcsv1beta1.ServiceExportPluralName}
+	if list, err := c.Dynamic.Resource(serviceExports).List(ctx, metav1.ListOptions{}); err == nil {
+		for _, export := range list.Items {
+			if export.GetAnnotations()[exports.RoutesAnnotation] == "true" {
+				f.withoutAPI = append(f.withoutAPI, export.GetNamespace()+"/"+export.GetName())
+			}
+		}
+	}
+	return f
+}
+
+// examineRoutes reports what the replicas cannot see: an invalid object never reaches the federation.
+func (f *Facts) examineRoutes(l *problemList) {
+	if names := f.routes.withoutAPI; len(names) > 0 {
+		l.note(warning, "gateway-crds", "the CustomResourceDefinitions of the Gateway API", "none, although these ServiceExports opt in to routes: "+brief.List(names, maxNamed),
+			"install the Gateway API's standard channel, version 1.1 or later (docs/kubernetes-routes.md)")
+	}
+	const most = 20
+	rejected := f.routes.rejected
+	for _, o := range rejected[:min(len(rejected), most)] {
+		kind, _, _ := strings.Cut(o.resource, ".")
+		l.note(warning, "not-accepted", fmt.Sprintf("%s/%s/%s to be accepted", kind, o.namespace, o.name), o.why,
+			"correct the object; see "+f.kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))
+	}
+	if more := len(rejected) - most; more > 0 {
+		l.note(warning, "not-accepted", "all routes and policies to be accepted", fmt.Sprintf("%d more that are not", more), "correct those above, and run the check again")
+	}
+}
