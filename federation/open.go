@@ -135,7 +135,7 @@ func (r *Replica) openHealth() error {
 		var err error
 		r.kube, err = kubecluster.Open(kubecluster.Config{
 			Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace, Rights: r.rights,
-			Region: r.region, Members: r.members, Drills: r.drills, Catalog: r.catalog, Loaded: r.ready.Loaded, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
+			Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		})
 		if err != nil {
 			return err

@@ -101,6 +101,9 @@ type Object struct {
 }
 
 // Duration is a time.Duration that is written like "1m30s".
+//
+// +kubebuilder:validation:Type=string
+// +kubebuilder:validation:Pattern=`^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$`
 type Duration time.Duration
 
 // String returns the duration as it is written.

@@ -44,7 +44,7 @@ kube/exports: kube source
 kube/imports: internal/follow kube locality
 kube/intents: internal/kube/ratelimit kube kube/api/v1alpha1 locality
 kube/laptop: kube/pod
-kube/link: internal/pages internal/kube/podsigner kube/api/v1alpha1 kube/corefile kube/exports kube/imports kube/laptop kube/pod peering/enroll
+kube/link: internal/pages internal/kube/objectsync internal/kube/podsigner kube/api/v1alpha1 kube/corefile kube/exports kube/imports kube/laptop kube/pod peering/enroll
 kube/pod:
 
 federation/catalog/rulefile:
@@ -80,7 +80,7 @@ federation/internal/ca/federatedbundles: federation/internal/ca/issuer federatio
 federation/internal/drillrun: dns federation/drill federation/internal/loadreport federation/internal/consensus federation/internal/membership federation/state peering/port source/probe
 federation/internal/rollout: federation/internal/loadreport
 federation/internal/rolloutrun: federation/internal/consensus federation/internal/drillrun federation/internal/loadreport federation/internal/membership federation/internal/rollout federation/state
-federation/internal/kubecluster: federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
+federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync internal/traffic/canary federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
 federation: federation/internal/errorfailover internal/api/loadpb federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
@@ -99,6 +99,8 @@ internal/pages:
 internal/version:
 internal/kube/podsigner: peering/svid
 internal/kube/ratelimit:
+internal/kube/api/v1alpha1: internal/traffic/access internal/traffic/canary
+internal/kube/objectsync: internal/kube/api/v1alpha1 internal/kube/ratelimit internal/traffic/access internal/traffic/canary internal/traffic/gatewayapi kube kube/api/v1alpha1
 internal/host/accounts:
 internal/pemfile:
 internal/spiffe/bundle: internal/pemfile
