@@ -134,12 +134,16 @@ func NeedsRecount(v *canary.View, b *canary.Ballot) bool {
 
 func (d *decider) recount() *Decision {
 	step := d.Ballot.Current()
-	if !NeedsRecount(d.View, &d.Ballot) || d.Now.Sub(step.Evidence.At) < recountAfter {
+	if !NeedsRecount(d.View, &d.Ballot) || min(d.Now.Sub(step.Evidence.At), d.Now.Sub(d.Ballot.Abort.At).Abs()) < recountAfter {
 		return nil
 	}
 	isLatest := d.History.Rollouts[len(d.History.Rollouts)-1].ID == d.View.ID
 	if m := d.Judgement.Evidence.Canary; isLatest && m.Requests > step.Evidence.Canary.Requests {
-		step.Evidence.Canary = m
+		if step.Verdict == canary.Failed {
+			step.Evidence.Canary = m // the stable version's figures stay those that the verdict rests on
+		} else {
+			d.recordEvidence()
+		}
 	}
 	d.Ballot.Recounted = true
 	return &d.Decision
@@ -181,7 +185,7 @@ func (d *decider) advance() canary.Hold {
 	step, spec := d.Ballot.Current(), d.View.Spec
 	d.recordEvidence()
 	if step != nil && d.Judgement.Verdict == canary.Failed {
-		step.Verdict = canary.Failed
+		step.Verdict, step.Decided = canary.Failed, d.Now
 		return d.abortAlone(canary.RolledBack, fmt.Sprintf("step %d (%d %%) failed: %s", step.Number, step.Percent, d.Judgement.Reason))
 	}
 	switch {
@@ -198,12 +202,14 @@ func (d *decider) advance() canary.Hold {
 	case step == nil || step.Verdict != "":
 		return d.proceed()
 	case d.View.Position(d.Region, step.Number) <= d.View.Promoted:
-		step.Verdict = canary.Promoted
+		step.Verdict, step.Decided = canary.Promoted, d.Now
 	case d.Judgement.Verdict == canary.Passed:
-		step.Verdict = canary.Passed
+		step.Verdict, step.Decided = canary.Passed, d.Now
 	case spec.StepTimeout > 0 && d.Now.Sub(step.Started) >= time.Duration(spec.StepTimeout):
-		step.Verdict = canary.Failed
+		step.Verdict, step.Decided = canary.Failed, d.Now
 		return d.abortAlone(canary.RolledBack, fmt.Sprintf("step %d (%d %%) did not pass within %s: %s", step.Number, step.Percent, spec.StepTimeout, d.Judgement.Reason))
+	case d.Judgement.Code == canary.HoldNoClients:
+		return canary.Hold{Code: canary.HoldNoClients, Message: fmt.Sprintf("%s; to go on without it, run \"federator rollout promote %s --without %s\"", d.Judgement.Reason, d.View.ID, d.Region)}
 	default:
 		return canary.Hold{Code: d.Judgement.Code, Message: truncate(d.Judgement.Reason)}
 	}

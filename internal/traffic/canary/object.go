@@ -117,11 +117,13 @@ const (
 // Step is one step in one region. Times are by that region's clock.
 type Step struct {
 	// Number starts at 1.
-	Number   int       `json:"number"`
-	Percent  int32     `json:"percent"`
-	Started  time.Time `json:"started"`
-	Verdict  Verdict   `json:"verdict,omitempty"`
-	Evidence Evidence  `json:"evidence,omitzero"`
+	Number  int       `json:"number"`
+	Percent int32     `json:"percent"`
+	Started time.Time `json:"started"`
+	Verdict Verdict   `json:"verdict,omitempty"`
+	Decided time.Time `json:"decided,omitzero"`
+	// Evidence keeps growing after the verdict, while the step stays in effect.
+	Evidence Evidence `json:"evidence,omitzero"`
 }
 
 // Evidence is what a region has observed during a step.

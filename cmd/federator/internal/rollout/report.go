@@ -1,0 +1,130 @@
+package rollout
+
+import (
+	"bytes"
+	"cmp"
+	_ "embed" // for the page
+	"fmt"
+	"html/template"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/reportpage"
+	"github.com/federator/federator/internal/traffic/canary"
+)
+
+//go:embed page.html
+var page string
+
+func (a *app) reportCmd() *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use: "report [ROLLOUT]", Short: "Print the evidence of each step and region, by default of the newest rollout", Args: usage.Args(cobra.MaximumNArgs(1)),
+		Example:     "  federator rollout report shop/checkout -o html --file report.html",
+		Annotations: map[string]string{usage.Formats: "text json yaml html"},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := a.get(cmd.Context(), first(args))
+			if err != nil {
+				return err
+			}
+			var report bytes.Buffer
+			if err := writeReport(&report, s, a.Format); err != nil {
+				return err
+			}
+			if file == "" || file == "-" {
+				_, err = output.SafeWriter(a.Out).Write(report.Bytes())
+				return err
+			}
+			if err := os.WriteFile(file, report.Bytes(), 0o600); err != nil {
+				return fmt.Errorf("cannot write the report: %w; choose another path with --file", err)
+			}
+			a.Progress(fmt.Sprintf("the report of rollout %s (%s) is in %s", s.ID, s.State, file))
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&file, "file", "", "write the report to this file instead of standard output")
+	return cmd
+}
+
+// stepRow is the evidence of one step in one region.
+type stepRow struct {
+	canary.Step
+	Region, Began, Errors, StableErrors, Latency, StableLatency, Result string
+}
+
+func stepRows(s canary.Status) (rows []stepRow) {
+	for _, b := range s.Ballots {
+		for _, step := range b.Steps {
+			e := step.Evidence
+			row := stepRow{step, b.Region, offset(s, step.Started), errorRate(e.Canary), errorRate(e.Stable), latency(e.Canary), latency(e.Stable), cmp.Or(string(step.Verdict), "open")}
+			if e.FromBaseline {
+				row.StableErrors += " (earlier)"
+			}
+			if step.Verdict == "" && s.State.Ended() {
+				row.Result = "undecided"
+			}
+			rows = append(rows, row)
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b stepRow) int {
+		return cmp.Compare(s.Position(a.Region, a.Number), s.Position(b.Region, b.Number))
+	})
+	return rows
+}
+
+// notes returns what the report says below its state.
+func notes(s canary.Status, rows []stepRow) [][2]string {
+	all := [][2]string{{"cost", fmt.Sprintf("%s answered %d requests; %d failed, %d more than at the stable version's error rate", s.To(), s.Cost.Requests, s.Cost.Errors, s.Cost.ExtraErrors)}}
+	if !slices.ContainsFunc(rows, func(r stepRow) bool { return r.Evidence.Canary.Latency > 0 }) {
+		all = append(all, [2]string{"latency", "not measured; it needs ORCA in the servers, or --latency-query"})
+	}
+	return all
+}
+
+func writeReport(w io.Writer, s canary.Status, format string) error {
+	rows := stepRows(s)
+	switch format {
+	case output.JSON, output.YAML:
+		data, err := output.Encode(s, format)
+		if err == nil {
+			_, err = w.Write(data)
+		}
+		return err
+	case "html":
+		return writeHTML(w, s, rows)
+	}
+	p := output.NewPrinter(w)
+	for _, fact := range append(facts(s), notes(s, rows)...) {
+		p.Line("%s\t%s", fact[0], fact[1])
+	}
+	p.Gap()
+	p.Row("STEP", "SHARE", "REGION", "BEGAN", "REQUESTS", "ERRORS", "STABLE", "LATENCY", "STABLE", "HEALTHY", "VERDICT")
+	for _, r := range rows {
+		p.Row(r.Number, fmt.Sprint(r.Percent, " %"), r.Region, r.Began, r.Evidence.Canary.Requests, r.Errors, r.StableErrors, r.Latency, r.StableLatency,
+			fmt.Sprintf("%d/%d", r.Evidence.Healthy, r.Evidence.Endpoints), r.Result)
+	}
+	return p.End()
+}
+
+// writeHTML writes a self-contained page without scripts. The template escapes all text.
+func writeHTML(w io.Writer, s canary.Status, rows []stepRow) error {
+	class := func(result any) string {
+		return cmp.Or(map[string]string{"finished": "passed", "passed": "passed", "failed": "failed", "rolled-back": "failed", "refused": "failed"}[fmt.Sprint(result)], "open")
+	}
+	t, err := template.New("report").Funcs(template.FuncMap{"class": class}).Parse(page + reportpage.Style)
+	if err != nil {
+		return err
+	}
+	var log [][3]string
+	for _, e := range progress(s) {
+		log = append(log, [3]string{offset(s, e.at), e.region, e.text})
+	}
+	return t.Execute(w, map[string]any{
+		"Status": s, "Title": "Rollout of " + describe(&s.Rollout), "Outcome": outcome(s), "Facts": append(facts(s), notes(s, rows)...), "Rows": rows, "Log": log,
+	})
+}

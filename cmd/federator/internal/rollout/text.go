@@ -1,0 +1,195 @@
+package rollout
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/internal/api/rolloutpb"
+	"github.com/federator/federator/internal/traffic/canary"
+)
+
+func describe(r *canary.Rollout) string {
+	if r.From == r.Service {
+		return fmt.Sprintf("%s to %s", r.Service, r.To())
+	}
+	return fmt.Sprintf("%s from %s to %s", r.Service, r.From, r.To())
+}
+
+func describeSteps(s canary.Spec) string {
+	order := "in " + strings.Join(s.Regions, ", ") + " together"
+	if s.RegionByRegion || len(s.Regions) == 1 {
+		order = "in " + strings.Join(s.Regions, ", then ")
+	}
+	return fmt.Sprintf("%s %%, at least %s each, %s", canary.FormatSteps(s.Steps), output.Duration(time.Duration(s.Interval)), order)
+}
+
+func describeLimits(s canary.Spec) string {
+	a := s.Analysis
+	text := fmt.Sprintf("%d requests a step; errors up to %g %%, and %g points above the stable version", a.MinRequests, float64(a.MaxErrorPercent)/100, float64(a.MaxErrorIncreasePercent)/100)
+	if a.MaxLatency > 0 {
+		text += "; latency up to " + a.MaxLatency.String()
+	}
+	if a.MaxLatencyIncreasePercent > 0 {
+		text += fmt.Sprintf("; latency up to %d %% above the stable version", a.MaxLatencyIncreasePercent)
+	}
+	return text
+}
+
+// outcome describes the state of a rollout in a sentence.
+func outcome(s canary.Status) string {
+	switch {
+	case s.State == canary.Finished:
+		return fmt.Sprintf("finished: %s answers for %s", s.To(), s.Service)
+	case s.State == canary.Aborted:
+		return s.Abort.Reason
+	case s.State == canary.RolledBack:
+		return fmt.Sprintf("rolled back by %s: %s", s.Abort.Region, s.Abort.Reason)
+	case s.Abort != nil:
+		return fmt.Sprintf("%s by %s: %s", s.State, s.Abort.Region, s.Abort.Reason)
+	}
+	return string(s.State)
+}
+
+func confirmation(r *rolloutpb.CommandRequest, s canary.Status) string {
+	text := "rollout " + s.ID
+	switch {
+	case r.GetVerb() == "pause":
+		return text + " is paused; continue it with: federator rollout resume " + s.ID
+	case r.GetVerb() == "abort":
+		return text + " is aborted; all reachable regions return to " + s.From.String()
+	case r.GetVerb() == "resume":
+		text += " is resumed"
+	case r.GetFull():
+		text += " skips all remaining steps"
+	case len(r.GetWithout()) > 0:
+		text += " goes on"
+	default:
+		text += " skips its current step"
+	}
+	if len(r.GetWithout()) > 0 {
+		text += " without " + strings.Join(s.Without, ", ")
+	}
+	if s.Pause.Paused {
+		return text + " when you run: federator rollout resume " + s.ID
+	}
+	return text + "; watch it: federator rollout status " + s.ID
+}
+
+func errorRate(m canary.Measurement) string {
+	if m.Samples == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.1f %%", 100*m.ErrorRate)
+}
+
+func latency(m canary.Measurement) string {
+	if m.Latency == 0 {
+		return "-"
+	}
+	return time.Duration(m.Latency).Round(10 * time.Microsecond).String()
+}
+
+func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// facts returns the settings and the state of a rollout, as labels and texts.
+func facts(s canary.Status) [][2]string {
+	all := [][2]string{
+		{"rollout", s.ID + ", " + describe(&s.Rollout)},
+		{"started", fmt.Sprintf("%s by %s in %s", timestamp(s.Created), s.Actor, s.Region)},
+		{"reason", s.Reason}, {"steps", describeSteps(s.Spec)}, {"limits", describeLimits(s.Spec)},
+		{"without", strings.Join(s.Without, ", ")}, {"state", outcome(s)},
+	}
+	for _, b := range s.Ballots {
+		if s.State == canary.Finished && b.Abort != nil {
+			all = append(all, [2]string{"overruled", fmt.Sprintf("%s had rolled back while it was left out: %s", b.Region, b.Abort.Reason)})
+		}
+	}
+	return slices.DeleteFunc(all, func(fact [2]string) bool { return fact[1] == "" })
+}
+
+func showFacts(p *output.Printer, s canary.Status) {
+	for _, fact := range facts(s) {
+		p.Line("%s\t%s", fact[0], fact[1])
+	}
+}
+
+func showStatus(p *output.Printer, s canary.Status) {
+	showFacts(p, s)
+	p.Gap()
+	p.Row("REGION", "STEP", "SHARE", "VERDICT", "REQUESTS", "ERRORS", "STABLE", "WAITING")
+	for _, b := range s.Ballots {
+		waiting, share := b.Hold.Message, fmt.Sprint(s.Percents[b.Region], " %")
+		if s.State.Ended() {
+			waiting = ""
+		} else if b.Granted.IsZero() && waiting == "" {
+			waiting = "has not voted"
+		}
+		if step := b.Current(); step == nil {
+			p.Row(b.Region, "", share, "", "", "", "", output.Remark(waiting))
+		} else {
+			e := step.Evidence
+			p.Row(b.Region, fmt.Sprintf("%d/%d", step.Number, len(s.Spec.Steps)), share, string(step.Verdict), e.Canary.Requests, errorRate(e.Canary), errorRate(e.Stable), output.Remark(waiting))
+		}
+	}
+}
+
+func showList(p *output.Printer, all []canary.Summary) {
+	p.Heading("ROLLOUT", "SERVICE", "TO", "STATE", "SHARE", "STARTED", "BY", "NOTE")
+	for _, s := range all {
+		share, note := "", s.Reason
+		if percents := slices.Sorted(maps.Values(s.Percents)); !s.State.Ended() && len(percents) > 0 {
+			share = fmt.Sprint(percents[len(percents)-1], " %")
+			if percents[0] != percents[len(percents)-1] {
+				share = fmt.Sprint(percents[0], "-", share)
+			}
+		}
+		if s.Active {
+			note = "active"
+		}
+		p.Row(s.ID, s.Service.String(), s.To.String(), string(s.State), share, timestamp(s.Created), s.Actor, output.Remark(note))
+	}
+}
+
+// expectedDuration is how long the steps take in a region with a steady rate of requests.
+func expectedDuration(s canary.Spec, perSecond float64) (total time.Duration) {
+	for _, percent := range s.Steps {
+		seconds := float64(s.Analysis.MinRequests) * 100 / float64(percent) / perSecond
+		total += max(time.Duration(s.Interval), time.Duration(min(seconds, 1e8)*float64(time.Second)))
+	}
+	return total.Round(time.Second)
+}
+
+func showPlan(p *output.Printer, plan canary.Plan) {
+	r := &plan.Rollout
+	if plan.Unneeded != "" {
+		p.Line("nothing would start: %s", plan.Unneeded)
+		return
+	}
+	p.Line("rollout\t%s", describe(r))
+	p.Line("steps\t%s", describeSteps(r.Spec))
+	p.Line("limits\t%s", describeLimits(r.Spec))
+	p.Gap()
+	p.Row("CLIENTS IN", "REQUESTS/S", "HEALTHY NEW ENDPOINTS", "STEPS TAKE")
+	for _, region := range plan.Regions {
+		rate, takes := "unknown", ""
+		if region.Known {
+			rate = fmt.Sprintf("%.1f", region.PerSecond)
+		}
+		if region.PerSecond > 0 {
+			takes = output.Duration(expectedDuration(r.Spec, region.PerSecond))
+		}
+		p.Row(region.Region, rate, fmt.Sprintf("%d of %d", region.Healthy, region.Endpoints), takes)
+	}
+	p.Gap()
+	output.ShowWarnings(p, plan.Warnings)
+	for _, problem := range plan.Problems {
+		p.Line("BLOCKS: %s", problem)
+	}
+	if len(plan.Problems) == 0 {
+		p.Line("nothing blocks the rollout")
+	}
+}

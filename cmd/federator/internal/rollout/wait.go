@@ -1,0 +1,90 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/wait"
+)
+
+const (
+	waitUsage = "show progress until the rollout ends"
+	// pollInterval is the interval at which --wait polls a rollout.
+	pollInterval = 500 * time.Millisecond
+	// unreachableTimeout is how long --wait tolerates an unreachable agent, which may be restarting.
+	unreachableTimeout = 30 * time.Second
+)
+
+// follow prints a rollout's progress until it ends. It returns an error unless the rollout finished.
+func (a *app) follow(ctx context.Context, s canary.Status) error {
+	a.Say(fmt.Sprintf("rollout %s: %s; Ctrl-C leaves it running", s.ID, describe(&s.Rollout)))
+	printed, answered := map[string]bool{}, time.Now()
+	for {
+		for _, e := range progress(s) {
+			if !printed[e.key] {
+				printed[e.key] = true
+				a.Say(output.Sanitize(fmt.Sprintf("%6s  %s: %s", offset(s, e.at), e.region, e.text)))
+			}
+		}
+		if s.State.Ended() {
+			break
+		}
+		if !wait.For(ctx, pollInterval) {
+			return ctx.Err()
+		}
+		if next, err := a.get(ctx, s.ID); err == nil {
+			s, answered = next, time.Now()
+		} else if time.Since(answered) > unreachableTimeout {
+			return err
+		}
+	}
+	a.Say(output.Sanitize(outcome(s)) + "\nfor details: federator rollout report " + s.ID)
+	switch err := a.PrintResult(s, ""); {
+	case err != nil || s.State == canary.Finished:
+		return err
+	case s.State == canary.RolledBack:
+		return cli.ErrProblems
+	}
+	return fmt.Errorf("rollout %s was %s", s.ID, s.State)
+}
+
+// event is something that happened in a region.
+type event struct {
+	// key is the same for two reports of one event.
+	key          string
+	at           time.Time
+	region, text string
+}
+
+// progress returns what has happened so far, and the unusual reasons to wait, oldest first.
+func progress(s canary.Status) (all []event) {
+	for _, b := range s.Ballots {
+		add := func(key any, at time.Time, text string) {
+			all = append(all, event{fmt.Sprint(b.Region, key, at.UnixNano()), at, b.Region, text})
+		}
+		for _, step := range b.Steps {
+			add("began", step.Started, fmt.Sprintf("step %d of %d, %d %%", step.Number, len(s.Spec.Steps), step.Percent))
+			if e := step.Evidence; step.Verdict != "" {
+				all = append(all, event{fmt.Sprint(b.Region, step.Number), step.Decided, b.Region, fmt.Sprintf("step %d %s: %d requests, %s errors against %s",
+					step.Number, step.Verdict, e.Canary.Requests, errorRate(e.Canary), errorRate(e.Stable))})
+			}
+		}
+		if code := b.Hold.Code; code != "" && code != canary.HoldInterval && code != canary.HoldRegions && !s.State.Ended() {
+			add(code, b.Hold.Since, "holds: "+b.Hold.Message)
+		}
+		if b.Final != nil {
+			add("final", b.Final.At, "voted to finish")
+		}
+	}
+	slices.SortStableFunc(all, func(a, b event) int { return a.at.Compare(b.at) })
+	return all
+}
+
+func offset(s canary.Status, at time.Time) string {
+	return output.Duration(max(0, at.Sub(s.Created)).Round(time.Second))
+}

@@ -1,0 +1,85 @@
+package operator
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/rolloutrun"
+	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/canary"
+)
+
+// isDryRun reports whether the server only records its writes.
+func (s *Server) isDryRun() bool {
+	_, recording := s.Proposer.(*writeRecorder)
+	return recording
+}
+
+// applyRolloutObject starts a rollout and stores its document. An unchanged document starts nothing.
+func applyRolloutObject(ctx context.Context, s *Server, c *objectChange, spec canary.Spec, _ *kindspb.ChangeRequest) error {
+	if old, err := s.object(c.Kind.StoredAs, c.Name); err != nil || !bytes.Equal(old.Spec, c.Spec) {
+		namespace, _, _ := strings.Cut(c.Name, "/")
+		if err := s.startDeclaredRollout(ctx, c, rolloutrun.Request{Namespace: namespace, Spec: spec, Document: c.Name, Since: s.Now()}); err != nil {
+			return refused(err)
+		}
+	}
+	_, err := s.write(ctx, c.key(), c.Spec)
+	return err
+}
+
+func (s *Server) startDeclaredRollout(ctx context.Context, c *objectChange, req rolloutrun.Request) error {
+	plan, err := s.Rollouts.Plan(req)
+	if err == nil && !s.isDryRun() {
+		plan, err = s.Rollouts.Start(ctx, s.meta(ctx), req)
+	}
+	if err != nil {
+		return err
+	}
+	// The same request may have yet to write the services.
+	exported := s.Catalog.Service(catalog.ServiceName(plan.Rollout.Service)) != nil && s.Catalog.Service(catalog.ServiceName(plan.Rollout.To())) != nil
+	if len(plan.Problems) > 0 && exported {
+		return unmet("CONFLICT", "cannot start the rollout: %s", strings.Join(plan.Problems, "\n"))
+	}
+	if c.warnings = append(plan.Problems, plan.Warnings...); plan.Unneeded != "" {
+		c.warnings = []string{"no rollout starts: " + plan.Unneeded}
+	}
+	return nil
+}
+
+// deleteRolloutObject aborts the document's open rollout. A finished one stays in effect.
+func deleteRolloutObject(ctx context.Context, s *Server, c *objectChange, _ *kindspb.ChangeRequest) error {
+	for _, h := range s.Catalog.Rollouts() {
+		for _, v := range h.Rollouts {
+			if v.Document != c.Name || v.State.Ended() || strings.HasPrefix(v.Actor, catalog.FromKubernetes) {
+				continue
+			}
+			if c.warnings = append(c.warnings, "this aborts rollout "+v.ID); s.isDryRun() {
+				continue
+			}
+			if err := s.Rollouts.Abort(ctx, s.meta(ctx), v.ID, "its document was deleted"); err != nil {
+				return refused(err)
+			}
+		}
+	}
+	_, err := s.write(ctx, c.key(), nil)
+	return err
+}
+
+// refuseRouteDuringRollout returns an error if a change is a route for a service with an open rollout.
+func (s *Server) refuseRouteDuringRollout(c *objectChange) error {
+	var route traffic.Route
+	isRoute := c.Kind.Name == string(traffic.HTTPRoute) || c.Kind.Name == string(traffic.GRPCRoute)
+	if !isRoute || json.Unmarshal(c.Spec, &route) != nil {
+		return nil
+	}
+	for _, parent := range route.Parents {
+		if v := s.Catalog.RolloutsOf(catalog.ServiceName(parent.Service)).Open(s.Self.Region); v != nil {
+			return unmet("CONFLICT", "%s: rollout %s governs service %s; wait for it, or run \"federator rollout abort %s\"", c.label(), v.ID, v.Service, v.ID)
+		}
+	}
+	return nil
+}
