@@ -26,6 +26,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/api/rolloutpb"
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/kinds"
@@ -220,6 +221,7 @@ func (r *Replica) openServers() (err error) {
 	pb.RegisterFederationServer(r.servers.Main, &federationServer{r: r})
 	operators := r.operatorServer()
 	pb.RegisterOperatorServer(r.servers.Main, operators)
+	rolloutpb.RegisterRolloutsServer(r.servers.Main, operators.RolloutService())
 	kindspb.RegisterObjectsServer(r.servers.Main, operators.Objects(kinds.Builtin(), access.RequireRole))
 	loadpb.RegisterLoadServer(r.servers.Main, r.loadExchange)
 	loadpb.RegisterLoadExchangeServer(r.servers.Main, r.loadExchange)

@@ -17,7 +17,7 @@ var helpSections = []struct{ title, commands string }{
 	{"Publish services and route traffic", "export unexport services policy export-rule mesh xds"},
 	{"Manage configuration files", "apply get delete validate"},
 	{"Inspect and troubleshoot", "status check members endpoints resolve top audit debug"},
-	{"Manage regions and failover", "region evacuate drill"},
+	{"Manage regions and failover", "region evacuate drill rollout"},
 	{"Manage identity and access", "svid mtls ca trust-domain operator keyring"},
 	{"Back up and recover", "backup restore recovery-key"},
 	{"Other commands", "completion version help"},

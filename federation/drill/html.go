@@ -2,6 +2,7 @@ package drill
 
 import (
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/reportpage"
 
 	_ "embed" // for the page
 	"html/template"
@@ -46,7 +47,7 @@ type eventRow struct{ Time, Offset, Region, What string }
 // HTML writes the report as a self-contained page, without scripts, fonts or other files. Text that
 // operators entered is escaped.
 func (r *Report) HTML(w io.Writer) error {
-	t, err := template.New("report").Parse(page)
+	t, err := template.New("report").Parse(page + reportpage.Style)
 	if err != nil {
 		return err
 	}

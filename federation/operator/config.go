@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/locality"
@@ -66,6 +67,8 @@ type Config struct {
 	Zone        string
 	// DNS is true if this replica serves DNS.
 	DNS bool
+	// Rollouts starts and steers rollouts.
+	Rollouts *rolloutrun.Runner
 	// Started is when the replica started.
 	Started time.Time
 

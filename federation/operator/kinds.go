@@ -136,6 +136,9 @@ func (o *objectsServer) accept(ctx context.Context, r *kindspb.ChangeRequest, wi
 			if c.Spec, err = k.Check(c.Name, given.GetSpec()); err != nil {
 				return nil, invalid("%s: %v", c.label(), err)
 			}
+			if err := o.server.refuseRouteDuringRollout(c); err != nil {
+				return nil, err
+			}
 		}
 		if seen[k] == nil {
 			seen[k] = map[objectID]bool{}

@@ -29,6 +29,8 @@ func releasedHandler(kind string) kindHandler {
 		return kindHandler{apply: oneByOne(applyScheduleObject), delete: deleteWith((*Server).DeleteSchedule, func(c *objectChange) *pb.DeleteScheduleRequest {
 			return &pb.DeleteScheduleRequest{Name: c.Name}
 		})}
+	case kinds.KindRollout:
+		return kindHandler{apply: withSpec(applyRolloutObject), delete: oneByOne(deleteRolloutObject)}
 	case kinds.KindDrillGate:
 		return kindHandler{apply: withSpec(applyGateObject), list: listConverted(gateSpec), delete: deleteWith((*Server).DeleteGate, func(c *objectChange) *pb.DeleteGateRequest {
 			return &pb.DeleteGateRequest{Name: c.Name}

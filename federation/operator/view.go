@@ -22,6 +22,7 @@ func (s *Server) snapshot() *diagnose.View {
 		Drills: s.Catalog.Drills(), Gates: s.Catalog.Gates(), KnownRegions: s.Known.Regions(),
 		Renewal: s.Renewal(), Trust: s.Trust.List(), CA: s.Rotations.Status(), CAFault: s.Rotations.Fault(),
 	}
+	v.Rollouts = s.Catalog.Rollouts()
 	v.RegionTrust, v.UnsignedCopies = s.regionTrust(), s.Catalog.UnsignedCopies()
 	if s.Provenance != nil {
 		v.Tainted = s.Provenance.Findings()

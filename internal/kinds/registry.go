@@ -19,6 +19,7 @@ func Builtin() Registry {
 	return Registry{
 		regionTrust(), trustDomain(), exportRule(), staticService(), drillGate(), resolutionPolicy(), mtlsPolicy(), drillSchedule(),
 		referenceGrant(), httpRoute(), grpcRoute(), trafficPolicy(),
+		rollout(),
 	}
 }
 

@@ -3,6 +3,7 @@ package rpc
 import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/api/rolloutpb"
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
@@ -71,6 +72,12 @@ var methods = map[string]need{
 	loadpb.LoadExchange_Summary_FullMethodName: replica,
 	loadpb.Load_Top_FullMethodName:             viewer,
 	loadpb.Load_History_FullMethodName:         viewer,
+
+	rolloutpb.Rollouts_Plan_FullMethodName:    viewer,
+	rolloutpb.Rollouts_Get_FullMethodName:     viewer,
+	rolloutpb.Rollouts_List_FullMethodName:    viewer,
+	rolloutpb.Rollouts_Start_FullMethodName:   operator,
+	rolloutpb.Rollouts_Command_FullMethodName: operator,
 
 	// Apply and Delete also require the role that each kind declares.
 	supportpb.Support_GetConfig_FullMethodName:  operator,

@@ -15,7 +15,7 @@ const module = "github.com/federator/federator/"
 // ground is what every package may import. These import each other in this order only.
 var ground = strings.Fields(`
 	internal/wait internal/host/fileaccess internal/host/interfaces internal/host/cpuwait internal/host/child internal/brief
-	identity internal/traffic internal/traffic/access federation/catalog peering/pb peering/throttle strictyaml internal/traffic/canary
+	identity internal/traffic internal/traffic/access internal/traffic/canary federation/catalog peering/pb peering/throttle strictyaml
 `)
 
 // plan is what else of ours a package imports: all of it, and nothing more. Those above the
@@ -29,7 +29,7 @@ source/file: source
 source/probe:
 
 peering/port:
-peering/rpc: internal/api/supportpb internal/api/loadpb internal/kinds/kindspb peering/port
+peering/rpc: internal/api/supportpb internal/api/loadpb internal/kinds/kindspb peering/port internal/api/rolloutpb
 peering/token: internal/pemfile
 peering/enroll: peering/port peering/rpc peering/token
 peering/svid: internal/host/files internal/retry
@@ -52,9 +52,9 @@ federation/gossip: federation/gossip/verdict
 federation/gossip/verdict:
 federation/state:
 federation/internal/ca/rotation: internal/spiffe/bundle internal/spiffe/jwtsvid
-federation/drill: locality
+federation/drill: locality internal/reportpage
 federation/drill/schedulefile:
-federation/operator: internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version
+federation/operator: internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb federation/internal/rollout federation/internal/rolloutrun
 
 federation/internal/support: internal/api/supportpb
 federation/internal/clock:
@@ -83,7 +83,7 @@ federation/internal/rolloutrun: federation/internal/consensus federation/interna
 federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync internal/traffic/canary federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
-federation: federation/internal/errorfailover internal/api/loadpb federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe
+federation: federation/internal/errorfailover internal/api/loadpb federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe internal/api/rolloutpb
 federation/inpod: federation kube kube/pod peering/enroll peering/token
 
 internal/api/loadpb:
@@ -95,6 +95,8 @@ internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bun
 internal/kinds/kindspb:
 internal/api/supportpb:
 internal/redact:
+internal/api/rolloutpb:
+internal/reportpage:
 internal/pages:
 internal/version:
 internal/kube/podsigner: peering/svid

@@ -68,6 +68,7 @@ func (v *View) examinations() []examination {
 		{"policies", (*View).checkPolicies},
 		{"evacuations", (*View).checkEvacuations},
 		{"drills", (*View).checkDrills},
+		{"rollouts", (*View).checkRollouts},
 		{"drill gates", (*View).checkGates},
 		{"scheduled drills", (*View).checkSchedules},
 		{"lost and refused writes", (*View).checkWrites},

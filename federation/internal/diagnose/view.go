@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/traffic/canary"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
 )
@@ -44,7 +45,8 @@ type View struct {
 	Regions       []*RegionView            // by name
 	Clusters      []ClusterView            // by region and name
 	Members       []MemberView             // by region and name
-	Drills        []catalog.DrillView      // oldest first
+	Rollouts      []canary.History
+	Drills        []catalog.DrillView // oldest first
 	Gates         map[string]catalog.Gate
 	KnownRegions  []string // the regions that are members
 	Imports       *Imports // nil where there is no Kubernetes cluster
