@@ -79,12 +79,16 @@ func (o *objectsServer) Apply(ctx context.Context, r *kindspb.ChangeRequest) (*k
 			return nil, err
 		}
 	}
-	return o.commit(batches, r, func(b changeBatch, changed []*objectChange) error {
+	response, err := o.commit(batches, r, func(b changeBatch, changed []*objectChange) error {
 		if err := o.confirmUnchanged(ctx, b); err != nil || len(changed) == 0 {
 			return err
 		}
 		return b.write(ctx, o.server, changed, r)
 	})
+	if err == nil {
+		o.addStatusWarnings(ctx, batches, response, r.GetDryRun())
+	}
+	return response, err
 }
 
 // Delete implements [kindspb.ObjectsServer].
@@ -292,6 +296,10 @@ func (o *objectsServer) List(ctx context.Context, r *kindspb.ListRequest) (*kind
 		return nil, err
 	}
 	all := handlerOf(k).list(o.server, k, o.server.storedObjects(objects))
+	if r.GetFromClusters() {
+		all = append(all, listFromClusters(k, objects)...)
+	}
+	statuses := o.server.statusesOf(k)
 	matching := slices.DeleteFunc(slices.Clone(all), func(l listedObject) bool {
 		return wanted.name != "" && l.name != wanted.name || wanted.cluster != "" && l.cluster != wanted.cluster
 	})
@@ -299,7 +307,7 @@ func (o *objectsServer) List(ctx context.Context, r *kindspb.ListRequest) (*kind
 		return nil, objectNotFound(k, wanted, all)
 	}
 	page, next, err := list(&pb.Page{After: r.GetAfter()}, matching, func(l listedObject) string { return l.cluster + " " + l.name }, func(l listedObject) *kindspb.Object {
-		out := &kindspb.Object{Kind: k.Name, Name: l.name, Cluster: l.cluster, Spec: l.spec}
+		out := &kindspb.Object{Kind: k.Name, Name: l.name, Cluster: l.cluster, Spec: l.spec, Status: statuses[l.objectID]}
 		if l.stored != nil {
 			m := metaOf(l.stored)
 			out.Revision = &kindspb.Revision{Generation: m.GetGeneration(), Written: m.GetWritten(), Region: m.GetRegion(), Actor: m.GetActor()}

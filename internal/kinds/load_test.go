@@ -170,18 +170,20 @@ func FuzzLoad(f *testing.F) {
 	f.Add(service + `spec: {ports: [{port: 80}], check: {grpc: {service: "\n\ta\x7f\x85\ufeff"}}}`)
 	f.Add(header("MTLSPolicy", "name: a, namespace: b") + "spec: {callers: [a/b], ports: [1], redirect: {a: b}}")
 	f.Add("kind: DrillSchedule\nname: s\nspec: {at: ['10:00'], kind: evacuate, scope: {region: r, service: a/b}, shape: {hold: 5m}}")
-	f.Fuzz(func(t *testing.T, text string) {
-		for _, o := range load(text).Objects {
-			if _, err := o.Kind.Check(o.Name, o.Spec); err != nil {
-				t.Fatalf("%s: %v", o, err)
-			}
-			printed, err := o.YAML()
-			if err != nil {
-				t.Fatalf("%s: %v", o, err)
-			}
-			if diff := cmp.Diff([]string{o.String() + " " + string(o.Spec)}, specs(t, string(printed))); diff != "" {
-				t.Fatal(diff)
-			}
+	f.Fuzz(checkRoundTrip)
+}
+
+func checkRoundTrip(t *testing.T, text string) {
+	for _, o := range load(text).Objects {
+		if _, err := o.Kind.Check(o.Name, o.Spec); err != nil {
+			t.Fatalf("%s: %v", o, err)
 		}
-	})
+		printed, err := o.YAML()
+		if err != nil {
+			t.Fatalf("%s: %v", o, err)
+		}
+		if diff := cmp.Diff([]string{o.String() + " " + string(o.Spec)}, specs(t, string(printed))); diff != "" {
+			t.Fatal(diff)
+		}
+	}
 }

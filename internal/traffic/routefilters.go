@@ -2,19 +2,18 @@ package traffic
 
 import "slices"
 
-// filters checks the filters of a rule.
-func (c *routeChecker) filters(at string, rule *RouteRule) {
-	f := &rule.Filters
+// filters checks the filters of a rule that has the given matches, or of one of its backends.
+func (c *routeChecker) filters(at string, f *Filters, matches []Match) {
 	c.headerChanges(at+".requestHeaderModifier", f.RequestHeaders)
 	c.headerChanges(at+".responseHeaderModifier", f.ResponseHeaders)
 	if c.kind == GRPCRoute && (f.Rewrite != nil || f.Redirect != nil) {
 		c.add(at, "a GRPCRoute cannot rewrite or redirect")
 	}
 	if f.Rewrite != nil {
-		c.rewrite(at+".urlRewrite", f.Rewrite, rule.Matches)
+		c.rewrite(at+".urlRewrite", f.Rewrite, matches)
 	}
 	if f.Redirect != nil {
-		c.redirect(at+".requestRedirect", rule)
+		c.redirect(at+".requestRedirect", f, matches)
 	}
 	if !c.count(at, len(f.Mirrors), 0, maxRouteList) {
 		return
@@ -29,11 +28,11 @@ func (c *routeChecker) filters(at string, rule *RouteRule) {
 	}
 }
 
-func (c *routeChecker) redirect(at string, rule *RouteRule) {
-	r := rule.Filters.Redirect
-	c.rewrite(at, &r.Rewrite, rule.Matches)
-	if len(rule.Backends) > 0 || rule.Filters.Rewrite != nil || len(rule.Filters.Mirrors) > 0 {
-		c.add(at, "a rule that redirects forwards nothing; remove its backendRefs, URLRewrite and RequestMirror")
+func (c *routeChecker) redirect(at string, f *Filters, matches []Match) {
+	r := f.Redirect
+	c.rewrite(at, &r.Rewrite, matches)
+	if f.Rewrite != nil || len(f.Mirrors) > 0 {
+		c.add(at, "a redirect forwards nothing, so it cannot be combined with URLRewrite or RequestMirror")
 	}
 	if r.Scheme != "" && r.Scheme != "http" && r.Scheme != "https" {
 		c.add(at+".scheme", "expected http or https, found %.100q", r.Scheme)

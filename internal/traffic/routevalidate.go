@@ -116,10 +116,13 @@ func (c *routeChecker) rule(at string, rule *RouteRule) {
 			c.match(indexed(at+".matches", i), &rule.Matches[i])
 		}
 	}
-	c.filters(at+".filters", rule)
+	c.filters(at+".filters", &rule.Filters, rule.Matches)
+	if rule.Filters.Redirect != nil && len(rule.Backends) > 0 {
+		c.add(at+".backendRefs", "a rule that redirects forwards nothing; remove its backendRefs or its RequestRedirect filter")
+	}
 	if c.count(at+".backendRefs", len(rule.Backends), 0, maxRouteList) {
 		for i := range rule.Backends {
-			c.backend(indexed(at+".backendRefs", i), &rule.Backends[i])
+			c.backend(indexed(at+".backendRefs", i), &rule.Backends[i], rule.Matches)
 		}
 	}
 	if c.kind == GRPCRoute && (rule.Timeouts != nil || rule.Retry != nil) {
@@ -137,14 +140,10 @@ func (c *routeChecker) rule(at string, rule *RouteRule) {
 	}
 }
 
-func (c *routeChecker) backend(at string, b *Backend) {
+func (c *routeChecker) backend(at string, b *Backend, matches []Match) {
 	c.service(at, b.Service)
 	c.number(at+".weight", &b.Weight, 0, MaxWeight)
-	c.headerChanges(at+".filters.requestHeaderModifier", b.Filters.RequestHeaders)
-	c.headerChanges(at+".filters.responseHeaderModifier", b.Filters.ResponseHeaders)
-	if b.Filters.Rewrite != nil || b.Filters.Redirect != nil || len(b.Filters.Mirrors) > 0 {
-		c.add(at+".filters", "a backend supports only RequestHeaderModifier and ResponseHeaderModifier; move other filters to the rule")
-	}
+	c.filters(at+".filters", &b.Filters, matches)
 }
 
 func (c *routeChecker) match(at string, m *Match) {

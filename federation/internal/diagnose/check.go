@@ -66,6 +66,7 @@ func (v *View) examinations() []examination {
 		{checksPermissions, (*View).checkPermissions},
 		{"export rules", (*View).checkExportRules},
 		{"policies", (*View).checkPolicies},
+		{checksRoutes, (*View).checkRoutes},
 		{"evacuations", (*View).checkEvacuations},
 		{"drills", (*View).checkDrills},
 		{"rollouts", (*View).checkRollouts},

@@ -10,6 +10,8 @@ import (
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/internal/traffic/canary"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
@@ -51,6 +53,9 @@ type View struct {
 	KnownRegions  []string // the regions that are members
 	Imports       *Imports // nil where there is no Kubernetes cluster
 	MissingRights []MissingRight
+
+	TrafficStatuses []traffic.Status
+	AccessStatuses  []access.Status
 
 	RegionTrust    map[string]catalog.RegionTrust // of the regions whose state is known
 	UnsignedCopies []catalog.Copy

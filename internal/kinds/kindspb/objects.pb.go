@@ -28,14 +28,17 @@ type Object struct {
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// NAME, or NAMESPACE/NAME.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// Only for kinds that belong to a cluster. Empty means the cluster of the replica.
+	// Only for kinds that belong to a cluster. Empty means the cluster of the replica. List also
+	// sets it for an object that was read from a Kubernetes cluster.
 	Cluster string `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// The JSON of the kind's Go type.
 	Spec []byte `protobuf:"bytes,4,opt,name=spec,proto3" json:"spec,omitempty"`
 	// The last write. Only List sets it, and not for every kind.
 	Revision *Revision `protobuf:"bytes,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Where the client read the object, such as "rules.yaml:7". Errors repeat it.
-	Origin        string `protobuf:"bytes,6,opt,name=origin,proto3" json:"origin,omitempty"`
+	Origin string `protobuf:"bytes,6,opt,name=origin,proto3" json:"origin,omitempty"`
+	// What became of a route or a policy. Only List sets it.
+	Status        *Status `protobuf:"bytes,7,opt,name=status,proto3" json:"status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -112,6 +115,76 @@ func (x *Object) GetOrigin() string {
 	return ""
 }
 
+func (x *Object) GetStatus() *Status {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+type Status struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The object takes effect for at least one of its parents or targets.
+	Accepted bool `protobuf:"varint,1,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// "Accepted", or else the reason of the Gateway API's condition, such as "NoMatchingParent".
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Everything that keeps the object, or a part of it, from taking effect.
+	Problems      []string `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Status) Reset() {
+	*x = Status{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Status) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Status) ProtoMessage() {}
+
+func (x *Status) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Status.ProtoReflect.Descriptor instead.
+func (*Status) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Status) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
+}
+
+func (x *Status) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Status) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
 type Revision struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -124,7 +197,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[1]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -136,7 +209,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[1]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -149,7 +222,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{1}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Revision) GetGeneration() uint64 {
@@ -197,7 +270,7 @@ type ChangeRequest struct {
 
 func (x *ChangeRequest) Reset() {
 	*x = ChangeRequest{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[2]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -209,7 +282,7 @@ func (x *ChangeRequest) String() string {
 func (*ChangeRequest) ProtoMessage() {}
 
 func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[2]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -222,7 +295,7 @@ func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRequest.ProtoReflect.Descriptor instead.
 func (*ChangeRequest) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{2}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ChangeRequest) GetObjects() []*Object {
@@ -270,7 +343,7 @@ type ChangeResponse struct {
 
 func (x *ChangeResponse) Reset() {
 	*x = ChangeResponse{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[3]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -282,7 +355,7 @@ func (x *ChangeResponse) String() string {
 func (*ChangeResponse) ProtoMessage() {}
 
 func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[3]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -295,7 +368,7 @@ func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResponse.ProtoReflect.Descriptor instead.
 func (*ChangeResponse) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{3}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ChangeResponse) GetChanges() []*Change {
@@ -322,7 +395,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[4]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -334,7 +407,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[4]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -347,7 +420,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{4}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Change) GetKind() string {
@@ -409,14 +482,16 @@ type ListRequest struct {
 	// Include every change that the region has acknowledged, or fail.
 	Consistent bool `protobuf:"varint,4,opt,name=consistent,proto3" json:"consistent,omitempty"`
 	// The next_page of the previous response.
-	After         string `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	After string `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	// Also list the routes and policies that were read from Kubernetes clusters.
+	FromClusters  bool `protobuf:"varint,6,opt,name=from_clusters,json=fromClusters,proto3" json:"from_clusters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[5]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +503,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[5]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +516,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{5}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListRequest) GetKind() string {
@@ -479,6 +554,13 @@ func (x *ListRequest) GetAfter() string {
 	return ""
 }
 
+func (x *ListRequest) GetFromClusters() bool {
+	if x != nil {
+		return x.FromClusters
+	}
+	return false
+}
+
 type ListResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Objects []*Object              `protobuf:"bytes,1,rep,name=objects,proto3" json:"objects,omitempty"`
@@ -490,7 +572,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[6]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +584,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[6]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +597,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{6}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListResponse) GetObjects() []*Object {
@@ -536,14 +618,19 @@ var File_federator_objects_v1_objects_proto protoreflect.FileDescriptor
 
 const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\n" +
-	"\"federator/objects/v1/objects.proto\x12\x14federator.objects.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb2\x01\n" +
+	"\"federator/objects/v1/objects.proto\x12\x14federator.objects.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe8\x01\n" +
 	"\x06Object\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\tR\acluster\x12\x12\n" +
 	"\x04spec\x18\x04 \x01(\fR\x04spec\x12:\n" +
 	"\brevision\x18\x05 \x01(\v2\x1e.federator.objects.v1.RevisionR\brevision\x12\x16\n" +
-	"\x06origin\x18\x06 \x01(\tR\x06origin\"\x8e\x01\n" +
+	"\x06origin\x18\x06 \x01(\tR\x06origin\x124\n" +
+	"\x06status\x18\a \x01(\v2\x1c.federator.objects.v1.StatusR\x06status\"X\n" +
+	"\x06Status\x12\x1a\n" +
+	"\baccepted\x18\x01 \x01(\bR\baccepted\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1a\n" +
+	"\bproblems\x18\x03 \x03(\tR\bproblems\"\x8e\x01\n" +
 	"\bRevision\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -566,7 +653,7 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x1a\n" +
 	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12\x16\n" +
 	"\x06before\x18\x06 \x01(\fR\x06before\x12\x14\n" +
-	"\x05after\x18\a \x01(\fR\x05after\"\x85\x01\n" +
+	"\x05after\x18\a \x01(\fR\x05after\"\xaa\x01\n" +
 	"\vListRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -574,7 +661,8 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"consistent\x18\x04 \x01(\bR\n" +
 	"consistent\x12\x14\n" +
-	"\x05after\x18\x05 \x01(\tR\x05after\"c\n" +
+	"\x05after\x18\x05 \x01(\tR\x05after\x12#\n" +
+	"\rfrom_clusters\x18\x06 \x01(\bR\ffromClusters\"c\n" +
 	"\fListResponse\x126\n" +
 	"\aobjects\x18\x01 \x03(\v2\x1c.federator.objects.v1.ObjectR\aobjects\x12\x1b\n" +
 	"\tnext_page\x18\x02 \x01(\tR\bnextPage2\x81\x02\n" +
@@ -595,34 +683,36 @@ func file_federator_objects_v1_objects_proto_rawDescGZIP() []byte {
 	return file_federator_objects_v1_objects_proto_rawDescData
 }
 
-var file_federator_objects_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_federator_objects_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_federator_objects_v1_objects_proto_goTypes = []any{
 	(*Object)(nil),                // 0: federator.objects.v1.Object
-	(*Revision)(nil),              // 1: federator.objects.v1.Revision
-	(*ChangeRequest)(nil),         // 2: federator.objects.v1.ChangeRequest
-	(*ChangeResponse)(nil),        // 3: federator.objects.v1.ChangeResponse
-	(*Change)(nil),                // 4: federator.objects.v1.Change
-	(*ListRequest)(nil),           // 5: federator.objects.v1.ListRequest
-	(*ListResponse)(nil),          // 6: federator.objects.v1.ListResponse
-	(*timestamppb.Timestamp)(nil), // 7: google.protobuf.Timestamp
+	(*Status)(nil),                // 1: federator.objects.v1.Status
+	(*Revision)(nil),              // 2: federator.objects.v1.Revision
+	(*ChangeRequest)(nil),         // 3: federator.objects.v1.ChangeRequest
+	(*ChangeResponse)(nil),        // 4: federator.objects.v1.ChangeResponse
+	(*Change)(nil),                // 5: federator.objects.v1.Change
+	(*ListRequest)(nil),           // 6: federator.objects.v1.ListRequest
+	(*ListResponse)(nil),          // 7: federator.objects.v1.ListResponse
+	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
 }
 var file_federator_objects_v1_objects_proto_depIdxs = []int32{
-	1, // 0: federator.objects.v1.Object.revision:type_name -> federator.objects.v1.Revision
-	7, // 1: federator.objects.v1.Revision.written:type_name -> google.protobuf.Timestamp
-	0, // 2: federator.objects.v1.ChangeRequest.objects:type_name -> federator.objects.v1.Object
-	4, // 3: federator.objects.v1.ChangeResponse.changes:type_name -> federator.objects.v1.Change
-	0, // 4: federator.objects.v1.ListResponse.objects:type_name -> federator.objects.v1.Object
-	2, // 5: federator.objects.v1.Objects.Apply:input_type -> federator.objects.v1.ChangeRequest
-	2, // 6: federator.objects.v1.Objects.Delete:input_type -> federator.objects.v1.ChangeRequest
-	5, // 7: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
-	3, // 8: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
-	3, // 9: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
-	6, // 10: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
-	8, // [8:11] is the sub-list for method output_type
-	5, // [5:8] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	2, // 0: federator.objects.v1.Object.revision:type_name -> federator.objects.v1.Revision
+	1, // 1: federator.objects.v1.Object.status:type_name -> federator.objects.v1.Status
+	8, // 2: federator.objects.v1.Revision.written:type_name -> google.protobuf.Timestamp
+	0, // 3: federator.objects.v1.ChangeRequest.objects:type_name -> federator.objects.v1.Object
+	5, // 4: federator.objects.v1.ChangeResponse.changes:type_name -> federator.objects.v1.Change
+	0, // 5: federator.objects.v1.ListResponse.objects:type_name -> federator.objects.v1.Object
+	3, // 6: federator.objects.v1.Objects.Apply:input_type -> federator.objects.v1.ChangeRequest
+	3, // 7: federator.objects.v1.Objects.Delete:input_type -> federator.objects.v1.ChangeRequest
+	6, // 8: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
+	4, // 9: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
+	4, // 10: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
+	7, // 11: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
+	9, // [9:12] is the sub-list for method output_type
+	6, // [6:9] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_federator_objects_v1_objects_proto_init() }
@@ -636,7 +726,7 @@ func file_federator_objects_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_objects_v1_objects_proto_rawDesc), len(file_federator_objects_v1_objects_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

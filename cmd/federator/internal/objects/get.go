@@ -24,6 +24,9 @@ func (c commands) getCmd() *cobra.Command {
 		Long: `List the objects of a kind, or of all kinds with "federator get all". With -o yaml or
 -o json, print documents that "federator apply -f FILE" accepts.
 
+The tables of routes and policies show whether each is accepted. They also list the objects that
+were read from Kubernetes clusters, which only kubectl can print and change.
+
 ` + c.kindsHelp(),
 		Example: "  federator get policies\n  federator get policy shop/checkout -o yaml\n  federator get all -o yaml > objects.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -33,7 +36,7 @@ func (c commands) getCmd() *cobra.Command {
 			}
 			var found []fetched
 			if err := c.call(cmd.Context(), func(ctx context.Context, agent kindspb.ObjectsClient) (err error) {
-				found, err = fetch(ctx, agent, wanted, s.namespace, consistent)
+				found, err = fetch(ctx, agent, wanted, s.namespace, consistent, !c.MachineReadable())
 				return err
 			}); err != nil {
 				return err
@@ -71,15 +74,16 @@ func (c commands) toGet(s selection, args []string) (wanted []kinds.Object, err 
 	return wanted, nil
 }
 
-// fetched is an object and its last write.
+// fetched is an object, its last write, and its status if the kind has one.
 type fetched struct {
 	kinds.Object
 	revision *kindspb.Revision
+	status   *kindspb.Status
 }
 
-func fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted []kinds.Object, namespace string, consistent bool) (found []fetched, err error) {
+func fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted []kinds.Object, namespace string, consistent, fromClusters bool) (found []fetched, err error) {
 	for _, w := range wanted {
-		request := &kindspb.ListRequest{Kind: w.Kind.Name, Name: w.Name, Cluster: w.Cluster, Consistent: consistent}
+		request := &kindspb.ListRequest{Kind: w.Kind.Name, Name: w.Name, Cluster: w.Cluster, Consistent: consistent, FromClusters: fromClusters}
 		for more := true; more; more = request.GetAfter() != "" {
 			page, err := agent.List(ctx, request)
 			if err != nil {
@@ -87,7 +91,7 @@ func fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted []kinds.Obje
 			}
 			for _, o := range page.GetObjects() {
 				if namespace == "" || w.Name != "" || strings.HasPrefix(o.GetName(), namespace+"/") {
-					found = append(found, fetched{kinds.Object{Kind: w.Kind, Name: o.GetName(), Cluster: o.GetCluster(), Spec: o.GetSpec()}, o.GetRevision()})
+					found = append(found, fetched{kinds.Object{Kind: w.Kind, Name: o.GetName(), Cluster: o.GetCluster(), Spec: o.GetSpec()}, o.GetRevision(), o.GetStatus()})
 				}
 			}
 			request.After = page.GetNextPage()
@@ -125,6 +129,11 @@ func (c commands) printObjects(found []fetched, single bool) error {
 func (c commands) printTables(found []fetched) error {
 	p := output.NewPrinter(c.Out)
 	mixed := found[0].Kind != found[len(found)-1].Kind
+	withCluster, withStatus := map[*kinds.Kind]bool{}, map[*kinds.Kind]bool{}
+	for _, o := range found {
+		withCluster[o.Kind] = withCluster[o.Kind] || o.Kind.PerCluster || o.Cluster != ""
+		withStatus[o.Kind] = withStatus[o.Kind] || o.status != nil
+	}
 	for i, o := range found {
 		declared, err := o.Kind.Row(o.Spec)
 		if err != nil {
@@ -134,11 +143,15 @@ func (c commands) printTables(found []fetched) error {
 		if mixed {
 			cells[0] = o.String()
 		}
-		if o.Kind.PerCluster {
+		if withCluster[o.Kind] {
 			headings, cells = append(headings, "CLUSTER"), append(cells, o.Cluster)
 		}
 		for column, heading := range o.Kind.Headings {
 			headings, cells = append(headings, heading), append(cells, output.Remark(declared[column]))
+		}
+		if withStatus[o.Kind] {
+			headings = append(headings, "STATUS", "PROBLEMS")
+			cells = append(cells, o.status.GetReason(), output.Remark(strings.Join(o.status.GetProblems(), "; ")))
 		}
 		if o.revision != nil {
 			headings, cells = append(headings, "WRITTEN", "BY"), append(cells, output.Time(o.revision.GetWritten()), o.revision.GetActor())

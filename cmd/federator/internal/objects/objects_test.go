@@ -87,7 +87,15 @@ func everyKind(a *agent) string {
 		document("DrillGate", "freeze", `{operators: [bob, alice]}`) +
 		document("DrillSchedule", "tuesdays", `{days: [Tuesday], at: ["9:30"], kind: evacuate, scope: {region: us-west, service: shop/checkout}, shape: {hold: 10m}}`) +
 		document("TrustDomain", "partner.example", fmt.Sprintf(`{bundle: %q, workloads: ["shop/*"]}`, pem)) +
-		document("RegionTrust", "us-west", `{regions: []}`)
+		document("RegionTrust", "us-west", `{regions: []}`) +
+		document("TrafficPolicy", "shop/limits", `{targetRefs: [{kind: Service, name: checkout}], timeouts: {request: 2s}}`) +
+		gatewayDocument("HTTPRoute", "shop/checkout.v2", `{parentRefs: [{group: "", kind: Service, name: checkout}], rules: [{backendRefs: [{name: web, port: 443}]}]}`) +
+		gatewayDocument("GRPCRoute", "shop/rpc", `{parentRefs: [{group: "", kind: Service, name: rpc}], rules: [{matches: [{method: {method: Get}}]}]}`) +
+		gatewayDocument("ReferenceGrant", "shop/web", `{from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: web}], to: [{group: "", kind: Service}]}`)
+}
+
+func gatewayDocument(kind, name, spec string) string {
+	return strings.Replace(document(kind, name, spec), kinds.APIVersion, "gateway.networking.k8s.io/v1", 1)
 }
 
 func TestTheOutputOfGetRecreatesEveryKind(t *testing.T) {

@@ -26,6 +26,7 @@ func (a *app) resolveCmd() *cobra.Command {
 	cmd.Flags().StringVar(&request.ClientAddress, "client-address", "", "look up the client's locality from this IP address, instead of --from")
 	cmd.Flags().StringVar(&request.Port, "port", "", "resolve as for xDS clients of this port (name or number), excluding clusters that lack it")
 	usage.Exclusive(cmd, "from", "client-address")
+	a.addRequestFlags(cmd, &request)
 	return cmd
 }
 
@@ -41,6 +42,13 @@ func showResolution(p *output.Printer, r *pb.ResolveResponse) {
 	}
 	if r.GetStale() {
 		p.Line("stale\tyes: some of this data may be out of date")
+	}
+	if split := r.GetSplit(); split != nil {
+		p.Line("split\t%s", strings.Join(split.GetSources(), ", "))
+	}
+	if versions := r.GetSplit().GetVersions(); len(versions) > 0 {
+		p.Gap()
+		showVersions(p, versions)
 	}
 	p.Gap()
 	showLocalities(p, r.GetPriorities())

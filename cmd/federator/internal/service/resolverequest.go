@@ -1,0 +1,236 @@
+package service
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/peering/pb"
+)
+
+// addRequestFlags adds the flags that make resolve explain one request.
+func (a *app) addRequestFlags(cmd *cobra.Command, resolve *pb.ResolveRequest) {
+	request := &routespb.ExplainRequest{Resolve: resolve}
+	var headers, query []string
+	flags := cmd.Flags()
+	flags.StringVar(&request.Path, "path", "", "explain a request for this path (default: /)")
+	flags.StringVar(&request.Method, "method", "", "explain a request with this HTTP method (default: GET)")
+	flags.StringArrayVar(&headers, "header", nil, "explain a request with this header, as NAME=VALUE; can be repeated")
+	flags.StringArrayVar(&query, "query", nil, "explain a request with this query parameter, as NAME=VALUE; can be repeated")
+	flags.StringVar(&request.GrpcMethod, "grpc-method", "", "explain a proxyless gRPC call of this SERVICE/METHOD")
+	flags.StringVar(&request.Caller, "as", "", "explain a request of this caller: NAMESPACE/ACCOUNT or a SPIFFE ID")
+	flags.StringVar(&request.Cluster, "cluster", "", "explain a request of a client in this cluster (default: the replica's cluster)")
+	httpOnly := []string{"path", "method", "query"}
+	for _, name := range httpOnly {
+		usage.Exclusive(cmd, "grpc-method", name)
+	}
+	cmd.Long = `Explain which endpoints a client gets, and why.
+
+With --path, --header, --as or another flag that describes a request, also explain which rule of
+a route matches it, its backends, the policies in effect, and whether the caller is allowed. No
+request is sent.`
+	cmd.Example = `  federator resolve shop/checkout --from eu-central
+  federator resolve shop/checkout --path /api --header x-canary=yes --as shop/frontend
+  federator resolve shop/checkout --grpc-method shop.v1.Checkout/Pay`
+	plain := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !slices.ContainsFunc(append(httpOnly, "header", "grpc-method", "as", "cluster"), flags.Changed) {
+			return plain(cmd, args)
+		}
+		if err := addHeadersAndQuery(request, headers, query); err != nil {
+			return err
+		}
+		resolve.Service = args[0]
+		return a.explainRequest(cmd.Context(), request)
+	}
+}
+
+// addHeadersAndQuery also accepts a header as curl does, "NAME: VALUE".
+func addHeadersAndQuery(request *routespb.ExplainRequest, headers, query []string) error {
+	for _, header := range headers {
+		at := strings.IndexAny(header, "=:")
+		if at <= 0 {
+			return usage.Errorf("--header %.100q: expected NAME=VALUE", header)
+		}
+		request.Headers = append(request.Headers, &routespb.Header{Name: header[:at], Value: strings.TrimSpace(header[at+1:])})
+	}
+	for _, pair := range query {
+		if strings.Index(pair, "=") <= 0 {
+			return usage.Errorf("--query %.100q: expected NAME=VALUE", pair)
+		}
+		separator := "?"
+		if strings.Contains(request.Path, "?") {
+			separator = "&"
+		}
+		request.Path = output.Or(request.Path, "/") + separator + pair
+	}
+	return nil
+}
+
+func (a *app) explainRequest(ctx context.Context, request *routespb.ExplainRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+		r, err := routespb.NewRoutesClient(conn).Explain(ctx, request)
+		if status.Code(err) == codes.Unimplemented {
+			return errors.New("the agent's release does not support routes; upgrade it, or leave out the flags that describe a request")
+		} else if err != nil {
+			return err
+		}
+		return a.Print(r, func(p *output.Printer) { showRequest(p, r) })
+	})
+}
+
+func showRequest(p *output.Printer, r *routespb.ExplainResponse) {
+	res := r.GetResolution()
+	from := strings.TrimSpace(res.GetFrom() + " " + res.GetFromReason())
+	if r.GetCluster() != "" {
+		from += ", cluster " + r.GetCluster()
+	}
+	p.Line("service\t%s, port %d", res.GetService(), r.GetPort())
+	p.Line("from\t%s", from)
+	if r.GetGrpc() {
+		p.Line("request\tgRPC call %s", r.GetPath())
+	} else {
+		p.Line("request\t%s %s", r.GetMethod(), r.GetPath())
+	}
+	p.Line("route\t%s", describeOutcome(r))
+	for _, f := range r.GetFilters() {
+		p.Line("filter\t%s", strings.TrimSuffix(f.GetEffect()+", for "+f.GetBackend(), ", for "))
+	}
+	showAccess(p, r.GetAccess())
+	showMatches(p, r.GetMatches())
+	if versions := res.GetSplit().GetVersions(); len(versions) > 0 {
+		p.Gap()
+		showVersions(p, versions)
+	}
+	standsBy := func(priority *pb.ResolvedPriority) bool { return priority.GetLoadPercent() == 0 }
+	if serving := slices.DeleteFunc(slices.Clone(res.GetPriorities()), standsBy); len(serving) > 0 {
+		p.Gap()
+		showLocalities(p, serving)
+	}
+	showPolicy(p, r.GetPolicy())
+	p.Gap()
+	if unsplit := res.GetSplit().GetUnsplit(); unsplit != "" {
+		p.Line("The service's own endpoints get the request: %s", unsplit)
+	}
+	p.Line("TCP clients: %s", describeConnections(r.GetTcp(), res.GetService()))
+	p.Line("DNS clients: %s", describeConnections(r.GetDns(), res.GetService()))
+	for _, warning := range r.GetWarnings() {
+		p.Line("warning: %s", warning)
+	}
+}
+
+func ruleName(m *routespb.Match) string {
+	if m.GetRuleName() != "" {
+		return fmt.Sprintf("%d (%s)", m.GetRule(), m.GetRuleName())
+	}
+	return fmt.Sprint(m.GetRule())
+}
+
+func describeOutcome(r *routespb.ExplainResponse) string {
+	failure := func(httpStatus int) string {
+		if r.GetGrpc() {
+			return "the call fails with UNAVAILABLE"
+		}
+		return fmt.Sprint("the request fails with status ", httpStatus)
+	}
+	matches := r.GetMatches()
+	if len(matches) == 0 {
+		return "none, so the service's default endpoints get the request"
+	}
+	last := matches[len(matches)-1]
+	rule := fmt.Sprintf("rule %s of %s", ruleName(last), last.GetRoute().Ref())
+	switch outcome := r.GetOutcome(); {
+	case outcome == routespb.OutcomeNoMatch:
+		return "no rule matches, so " + failure(404)
+	case outcome == routespb.OutcomeNoBackend:
+		return rule + ", which has no usable backend, so " + failure(500)
+	case outcome == routespb.OutcomeRedirect && r.GetGrpc():
+		return rule + ", which redirects, so " + failure(0)
+	}
+	return rule
+}
+
+func showAccess(p *output.Printer, decisions []*routespb.Access) {
+	for _, d := range decisions {
+		at := ""
+		if len(decisions) > 1 {
+			at = " by " + strings.Join(d.GetServers(), ", ")
+		}
+		p.Line("access\t%s%s: %s", d.GetDecision(), at, d.GetReason())
+		if d.GetDryRun() != "" {
+			p.Line("dry run\twould be denied%s: %s", at, d.GetDryRun())
+		}
+	}
+}
+
+func showMatches(p *output.Printer, matches []*routespb.Match) {
+	for i, m := range matches {
+		if i == 0 {
+			p.Gap()
+			p.Row("ROUTE", "RULE", "MATCHES", "WHY")
+		}
+		if m.GetMatched() {
+			p.Row(m.GetRoute().Ref(), ruleName(m), "yes", output.Or(strings.Join(m.GetConditions(), ", and "), "it applies to every request"))
+		} else {
+			p.Row(m.GetRoute().Ref(), ruleName(m), "no", "it requires that "+m.GetMismatch())
+		}
+	}
+}
+
+func versionName(v *pb.ResolvedVersion) string {
+	if v.GetCluster() == "" {
+		return v.GetService()
+	}
+	return v.GetService() + " in " + v.GetCluster()
+}
+
+// showVersions lists the backends. The weight is a share of their split, which may be one cluster's.
+func showVersions(p *output.Printer, versions []*pb.ResolvedVersion) {
+	p.Row("BACKEND", "WEIGHT", "SHARE", "WHY")
+	for _, v := range versions {
+		why := v.GetReason()
+		if v.GetFails() {
+			why = "its requests fail: " + why
+		}
+		p.Row(versionName(v), percent(v.GetConfiguredBp()), percent(v.GetShareBp()), why)
+	}
+}
+
+func showPolicy(p *output.Printer, sections []*routespb.PolicySection) {
+	for i, s := range sections {
+		if i == 0 {
+			p.Gap()
+			p.Row("POLICY", "FROM", "SETTINGS")
+		}
+		settings, _ := json.Marshal(s.GetSettings().AsInterface()) // it was decoded from JSON
+		if s.GetExpires() != nil {
+			settings = fmt.Appendf(settings, " until %s", output.Time(s.GetExpires()))
+		}
+		p.Row(s.GetName(), s.GetSource().Ref(), string(settings))
+	}
+}
+
+// describeConnections says where the connections of clients that see no requests go.
+func describeConnections(split *pb.ResolvedSplit, service string) string {
+	if split.GetUnsplit() != "" {
+		return "100% " + service + ", because " + split.GetUnsplit()
+	}
+	var shares []string
+	for _, v := range split.GetVersions() {
+		shares = append(shares, percent(v.GetShareBp())+" "+versionName(v))
+	}
+	return output.Or(strings.Join(shares, ", "), "100% "+service)
+}

@@ -1,0 +1,140 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+)
+
+// checkRoutes reports the routes and policies that do not take effect as they were written.
+func (v *View) checkRoutes() []problem {
+	var out []problem
+	failing := v.failingRules()
+	for i := range v.TrafficStatuses {
+		s := &v.TrafficStatuses[i]
+		out = append(out, trafficProblems(s, failing[routeOfService{s.Origin, s.Service}])...)
+	}
+	// An object may name one service several times, once for each port.
+	out = slices.CompactFunc(out, func(a, b problem) bool { return a == b })
+	return slices.Concat(out, v.accessProblems(), v.replicasWithoutRoutes())
+}
+
+type routeOfService struct {
+	route   traffic.Origin
+	service traffic.Name
+}
+
+// failingRules says, for each route, why some of its requests fail.
+func (v *View) failingRules() map[routeOfService]string {
+	failing := map[routeOfService]string{}
+	for _, s := range v.Services {
+		if s.Traffic == nil {
+			continue
+		}
+		for i := range s.Traffic.Rules {
+			rule := &s.Traffic.Rules[i]
+			if key, why := (routeOfService{rule.Origin, traffic.Name(s.Name)}), whyRequestsFail(rule); why != "" && failing[key] == "" {
+				failing[key] = fmt.Sprintf("requests that match rule %d fail: %s", rule.Index+1, why)
+			}
+		}
+	}
+	return failing
+}
+
+func whyRequestsFail(rule *traffic.Rule) string {
+	if i := slices.IndexFunc(rule.Backends, func(b traffic.Backend) bool { return b.Weight > 0 && b.Problem != "" }); i >= 0 {
+		return rule.Backends[i].Problem
+	}
+	if rule.Filters.Redirect == nil && !slices.ContainsFunc(rule.Backends, func(b traffic.Backend) bool { return b.Weight > 0 }) {
+		return "it has no backend with a weight above zero"
+	}
+	return ""
+}
+
+// howToChange says where an object is edited.
+func howToChange(o traffic.Origin) string {
+	kind := o.Kind.StoredAs()
+	if o.Cluster != "" {
+		return fmt.Sprintf("see it in cluster %s with: kubectl -n %s describe %s %s", o.Cluster, o.Namespace, kind, o.Name)
+	}
+	return fmt.Sprintf("see it with: federator get %s %s/%s -o yaml", kind, o.Namespace, o.Name)
+}
+
+func trafficProblems(s *traffic.Status, failure string) (out []problem) {
+	base := problem{severity: warning, subject: s.Origin.String()}
+	if s.Service != (traffic.Name{}) {
+		base.subject += " for " + s.Service.String()
+	}
+	rejected, shadowed := problem{code: "route-rejected"}, problem{code: "route-shadowed"}
+	if s.Origin.Kind == traffic.TrafficPolicy {
+		rejected, shadowed = problem{code: "traffic-policy-rejected"}, problem{code: "traffic-policy-shadowed"}
+	}
+	add := func(kind problem, expected, found, action string) {
+		p := base
+		p.code, p.expected, p.found, p.action = kind.code, expected, found, action+"; "+howToChange(s.Origin)
+		out = append(out, p)
+	}
+	switch s.Acceptance.Reason {
+	case traffic.Accepted:
+	case traffic.Conflicted:
+		add(shadowed, "it takes effect", s.Acceptance.Message, "delete one of the two objects, or combine them")
+		return out
+	default:
+		add(rejected, "it is accepted", fmt.Sprintf("%s: %s", s.Acceptance.Reason, s.Acceptance.Message), "fix the cause, or delete the object")
+		return out
+	}
+	if len(s.Shadowed) > 0 {
+		add(shadowed, "all of it takes effect", strings.Join(most(s.Shadowed, 3), "; "), "remove the part that has no effect, or make it more specific")
+	}
+	found := s.Backends.Message
+	if failure != "" {
+		base.severity, found = severe, failure
+	}
+	if found != "" {
+		add(problem{code: "route-without-backend"}, "every backend can be used", found, "export the backend, or correct the route's backendRefs")
+	}
+	return out
+}
+
+func (v *View) accessProblems() (out []problem) {
+	for _, s := range v.AccessStatuses {
+		if s.Acceptance.Reason != traffic.Accepted {
+			p := problem{severity: warning, code: "access-policy-rejected", subject: s.Origin.String(), expected: "it is accepted",
+				found: fmt.Sprintf("%s: %s", s.Acceptance.Reason, s.Acceptance.Message), action: "fix the cause, or delete the object; " + howToChange(s.Origin)}
+			if s.Acceptance.Reason == traffic.UnsupportedValue && !s.DryRun {
+				p.severity = severe
+			}
+			out = append(out, p)
+		}
+		var warnings []string
+		for _, w := range s.Warnings {
+			warnings = append(warnings, w.Message)
+		}
+		if len(warnings) > 0 {
+			out = append(out, problem{severity: warning, code: "access-policy-ineffective", subject: s.Origin.String(), expected: "all of its rules apply as written",
+				found: strings.Join(most(warnings, 3), "; "), action: "correct the policy or the service; " + howToChange(s.Origin)})
+		}
+	}
+	return out
+}
+
+// replicasWithoutRoutes finds older replicas that joined, or came back, after the first route was written.
+func (v *View) replicasWithoutRoutes() (out []problem) {
+	i := slices.IndexFunc(v.Objects, func(o *catalog.Object) bool { return !o.Deleted && o.Kind.Protocol() > 0 })
+	if i < 0 {
+		return nil
+	}
+	protocol := v.Objects[i].Kind.Protocol()
+	for j := range v.Members {
+		if r := &v.Members[j].Replica; r.MaxProtocol > 0 && r.MaxProtocol < protocol {
+			out = append(out, problem{severity: severe, code: "route-old-replica", subject: "replica " + r.Region + "/" + r.Name,
+				expected: fmt.Sprintf("it supports protocol %d, which %s requires", protocol, v.Objects[i].ObjectKey),
+				found:    fmt.Sprintf("it supports only protocols up to %d, so its clients get no routes and its servers no access rules", r.MaxProtocol),
+				action:   "upgrade it; until then, routes and policies can be deleted but not changed"})
+		}
+	}
+	return out
+}

@@ -1,0 +1,297 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/peering/pb"
+)
+
+// The limits of a request that is explained.
+const (
+	maxExplainedHeaders = 100
+	maxExplainedText    = 8 << 10
+)
+
+type routesServer struct {
+	routespb.UnimplementedRoutesServer
+	server *Server
+}
+
+// RoutesServer returns the service behind "federator resolve --path".
+func (s *Server) RoutesServer() routespb.RoutesServer { return &routesServer{server: s} }
+
+// explanation follows one request through the routes and policies of a service.
+type explanation struct {
+	server  *Server
+	service *catalog.Service
+	port    catalog.Port
+	client  traffic.Client
+	request traffic.Request
+	// in resolves the port for the client.
+	in locality.Input
+	// rule is the one that matches, or nil.
+	rule *traffic.Rule
+	out  *routespb.ExplainResponse
+}
+
+// Explain implements [routespb.RoutesServer].
+func (r *routesServer) Explain(_ context.Context, request *routespb.ExplainRequest) (*routespb.ExplainResponse, error) {
+	e, err := r.server.newExplanation(request)
+	if err != nil {
+		return nil, err
+	}
+	caller, err := callerID(request.GetCaller(), e.server.TrustDomain)
+	if err != nil {
+		return nil, err
+	}
+	e.chooseRule()
+	e.addBackends()
+	e.addConnections()
+	e.addAccess(caller)
+	e.addWarnings()
+	return e.out, e.addPolicy()
+}
+
+func (s *Server) newExplanation(r *routespb.ExplainRequest) (e *explanation, err error) {
+	e = &explanation{server: s, client: traffic.Envoy}
+	if r.GetGrpcMethod() != "" {
+		e.client = traffic.GRPC
+	}
+	if e.request, err = explainedRequest(r); err != nil {
+		return nil, err
+	}
+	if e.service, err = s.service(r.GetResolve().GetService()); err != nil {
+		return nil, err
+	}
+	cond := s.Catalog.Conditions()
+	from, err := s.locateClient(cond, r.GetResolve())
+	if err != nil {
+		return nil, err
+	}
+	mtls := cond.MTLS[e.service.Name.String()]
+	if e.port, err = explainedPort(e.service, mtls, r.GetResolve().GetPort()); err != nil {
+		return nil, err
+	}
+	cluster, err := s.clientCluster(r.GetCluster(), from.Region)
+	if err != nil {
+		return nil, err
+	}
+	e.in = locality.Input{Service: e.service.Offering(e.port, mtls, s.TrustDomain), Conditions: cond, Client: from.Locality, Port: e.port.Number, Cluster: cluster}
+	if s.Ramp != nil {
+		e.in.Ramp = s.Ramp(e.service.Name)
+	}
+	e.out = &routespb.ExplainResponse{
+		Port: uint32(e.port.Number), Cluster: cluster, Method: e.request.Method, Path: e.request.Path, Grpc: e.client == traffic.GRPC,
+		Resolution: &pb.ResolveResponse{Service: e.service.Name.String(), From: from.String(), FromReason: from.reason, Headless: e.service.Headless},
+	}
+	return e, nil
+}
+
+// explainedRequest checks a request and fills in its defaults.
+func explainedRequest(r *routespb.ExplainRequest) (traffic.Request, error) {
+	request := traffic.Request{Method: strings.ToUpper(cmp.Or(r.GetMethod(), http.MethodGet)), Path: cmp.Or(r.GetPath(), "/"), Headers: map[string]string{}}
+	if call := strings.TrimPrefix(r.GetGrpcMethod(), "/"); r.GetGrpcMethod() != "" {
+		if service, method, _ := strings.Cut(call, "/"); service == "" || method == "" || strings.ContainsAny(method, "/?") {
+			return request, invalid("expected a gRPC method such as shop.v1.Checkout/Pay, found %.100q", r.GetGrpcMethod())
+		}
+		if r.GetMethod() != "" || r.GetPath() != "" {
+			return request, invalid("a gRPC method determines the HTTP method and the path; pass either it or them")
+		}
+		request.Method, request.Path = http.MethodPost, "/"+call
+	}
+	switch {
+	case !strings.HasPrefix(request.Path, "/") || len(request.Path) > maxExplainedText:
+		return request, invalid("expected a path that starts with '/' and has at most %d bytes, found %.100q", maxExplainedText, request.Path)
+	case len(request.Method) > 32 || strings.ContainsFunc(request.Method, func(r rune) bool { return r < 'A' || r > 'Z' }):
+		return request, invalid("expected an HTTP method such as GET, found %.100q", request.Method)
+	case len(r.GetHeaders()) > maxExplainedHeaders:
+		return request, invalid("expected at most %d headers, found %d", maxExplainedHeaders, len(r.GetHeaders()))
+	}
+	for _, h := range r.GetHeaders() {
+		name, value := strings.ToLower(h.GetName()), h.GetValue()
+		if earlier, repeated := request.Headers[name]; repeated {
+			value = earlier + "," + value
+		}
+		if name == "" || len(name)+len(value) > maxExplainedText {
+			return request, invalid("header %.100q: expected a name, and at most %d bytes", name, maxExplainedText)
+		}
+		request.Headers[name] = value
+	}
+	if _, given := request.Headers["content-type"]; !given && r.GetGrpcMethod() != "" {
+		request.Headers["content-type"] = "application/grpc"
+	}
+	return request, nil
+}
+
+// explainedPort returns the given port, or else the only TCP port, or else the only one with routes.
+func explainedPort(service *catalog.Service, mtls *catalog.MTLS, written string) (catalog.Port, error) {
+	if written != "" {
+		return dialledPort(service, mtls, written)
+	}
+	var all, routed []string
+	for _, p := range service.Ports {
+		if p.Protocol != catalog.TCP {
+			continue
+		}
+		all = append(all, fmt.Sprint(p.Number))
+		if service.Traffic != nil && slices.ContainsFunc(service.Traffic.Rules, func(r traffic.Rule) bool { return r.Port == p.Number }) {
+			routed = append(routed, fmt.Sprint(p.Number))
+		}
+	}
+	switch {
+	case len(all) == 0:
+		return catalog.Port{}, invalid("service %s has no TCP port, so routes and policies do not apply to it", service.Name)
+	case len(all) == 1:
+		return dialledPort(service, mtls, all[0])
+	case len(routed) == 1:
+		return dialledPort(service, mtls, routed[0])
+	}
+	return catalog.Port{}, invalid("service %s has the TCP ports %s; choose one with --port", service.Name, strings.Join(all, ", "))
+}
+
+// clientCluster returns the given cluster, or else this replica's for a client in its region.
+func (s *Server) clientCluster(written, region string) (string, error) {
+	if written == "" && region == s.Self.Region {
+		return s.Self.Cluster, nil
+	}
+	var known []string
+	s.Catalog.Records(region, catalog.RecordCluster, func(r *catalog.Record) bool {
+		known = append(known, r.Cluster.Name)
+		return true
+	})
+	switch {
+	case written == "" && len(known) == 1:
+		return known[0], nil
+	case written != "" && !slices.Contains(known, written):
+		return "", invalid("region %s has no cluster %.100q; pass --from with the region of the client's cluster", region, written)
+	}
+	return written, nil
+}
+
+func sourceOf(o traffic.Origin) *routespb.Source {
+	if o == (traffic.Origin{}) {
+		return nil
+	}
+	return &routespb.Source{Kind: string(o.Kind), Namespace: o.Namespace, Name: o.Name, Cluster: o.Cluster}
+}
+
+// chooseRule tries the rules in order, as the client does.
+func (e *explanation) chooseRule() {
+	e.out.Outcome = routespb.OutcomeNoRoute
+	for _, rule := range e.service.Traffic.RulesFor(e.port.Number, e.in.Cluster) {
+		conditions, unmet := rule.Match.Evaluate(&e.request)
+		e.out.Matches = append(e.out.Matches, &routespb.Match{
+			Route: sourceOf(rule.Origin), Rule: uint32(rule.Index + 1), RuleName: rule.Name, Conditions: conditions, Matched: unmet == "", Mismatch: unmet,
+		})
+		if e.out.Outcome = routespb.OutcomeNoMatch; unmet == "" {
+			e.rule = &rule
+			break
+		}
+	}
+	if e.rule == nil {
+		return
+	}
+	switch {
+	case e.rule.Filters.Redirect != nil:
+		e.out.Outcome = routespb.OutcomeRedirect
+	case slices.ContainsFunc(e.rule.Backends, func(b traffic.Backend) bool { return b.Weight > 0 && b.Problem == "" }):
+		e.out.Outcome = routespb.OutcomeForward
+	default:
+		e.out.Outcome = routespb.OutcomeNoBackend
+	}
+	e.addFilters("", e.rule.Filters)
+	for _, b := range e.rule.Backends {
+		e.addFilters(b.Service.String(), b.Filters)
+	}
+}
+
+func (e *explanation) addFilters(backend string, filters traffic.Filters) {
+	for _, effect := range e.applied(filters).Effects(&e.rule.Match, e.request.Path) {
+		e.out.Filters = append(e.out.Filters, &routespb.Filter{Backend: backend, Effect: effect})
+	}
+}
+
+// applied returns the filters that the client does not ignore.
+func (e *explanation) applied(f traffic.Filters) traffic.Filters {
+	if !traffic.Supports(e.client, traffic.FeatureHeaderChanges) {
+		f.RequestHeaders, f.ResponseHeaders = nil, nil
+	}
+	if !traffic.Supports(e.client, traffic.FeatureRewrite) {
+		f.Rewrite = nil
+	}
+	if !traffic.Supports(e.client, traffic.FeatureMirror) || len(f.Mirrors) == 0 {
+		f.Mirrors = nil
+	}
+	return f
+}
+
+func (e *explanation) policy() traffic.Effective {
+	if e.rule != nil {
+		return e.rule.Policy.At(e.server.Now())
+	}
+	return e.service.Traffic.ServicePolicy().At(e.server.Now())
+}
+
+func (e *explanation) addPolicy() error {
+	policy := e.policy()
+	var sections map[string]any
+	if err := json.Unmarshal(encodeSpec(policy.Settings), &sections); err != nil {
+		return refused(err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(sections)) {
+		settings, err := structpb.NewValue(sections[name])
+		if err != nil {
+			return refused(err)
+		}
+		section := &routespb.PolicySection{Name: name, Settings: settings, Source: sourceOf(policy.Sources[name].Origin)}
+		if name == "fault" {
+			section.Expires = timestamppb.New(policy.FaultEnd())
+		}
+		e.out.Policy = append(e.out.Policy, section)
+	}
+	return nil
+}
+
+// addWarnings names the settings that the client ignores, and the objects that do not apply.
+func (e *explanation) addWarnings() {
+	warn := func(format string, args ...any) {
+		if warning := fmt.Sprintf(format, args...); !slices.Contains(e.out.Warnings, warning) {
+			e.out.Warnings = append(e.out.Warnings, warning)
+		}
+	}
+	limitations := (&traffic.Policy{Settings: e.policy().Settings}).Limitations()
+	if e.rule != nil {
+		action := traffic.Action{Filters: e.rule.Filters, Backends: e.rule.Backends}
+		limitations = append(limitations, (&traffic.Route{Rules: []traffic.RouteRule{{Action: action}}}).Limitations()...)
+	}
+	for _, l := range limitations.For(e.client) {
+		warn("%s clients do not support %s", l.Clients, l.Feature)
+	}
+	for _, status := range e.server.Catalog.TrafficStatusesOf(e.service.Name) {
+		for _, problem := range status.Problems() {
+			warn("%s: %s", status.Origin, problem)
+		}
+	}
+	if e.service.Traffic == nil {
+		return
+	}
+	for _, rule := range e.service.Traffic.Rules {
+		if rule.Port == e.port.Number && rule.Cluster != "" && rule.Cluster != e.in.Cluster && !rule.Match.All() {
+			warn("the matches of %s apply only to that cluster's clients; pass --cluster %s to be one", rule.Origin, rule.Cluster)
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/wait"
+)
+
+// hasStatus reports whether the catalog judges the objects of a kind.
+func hasStatus(k *kinds.Kind) bool {
+	kind, isTraffic := traffic.KindOf(string(k.StoredAs))
+	return isTraffic && kind != traffic.ReferenceGrant || k.StoredAs == catalog.KindAccessPolicy
+}
+
+// statusesOf returns what became of the objects of a kind, including those from clusters.
+func (s *Server) statusesOf(k *kinds.Kind) map[objectID]*kindspb.Status {
+	all := map[objectID]*kindspb.Status{}
+	add := func(o traffic.Origin, reason traffic.Reason, problems []string) {
+		if string(o.Kind) != k.Name {
+			return
+		}
+		id := objectID{o.Cluster, o.Namespace + "/" + o.Name}
+		if all[id] == nil {
+			all[id] = &kindspb.Status{Reason: string(reason)}
+		}
+		if reason == traffic.Accepted {
+			all[id].Accepted, all[id].Reason = true, string(reason)
+		}
+		for _, problem := range problems {
+			if !slices.Contains(all[id].Problems, problem) {
+				all[id].Problems = append(all[id].Problems, problem)
+			}
+		}
+	}
+	switch {
+	case k.StoredAs == catalog.KindAccessPolicy:
+		for _, status := range s.Catalog.AccessStatuses(s.TrustDomain) {
+			var problems []string
+			if status.Acceptance.Reason != traffic.Accepted {
+				problems = append(problems, status.Acceptance.Message)
+			}
+			for _, warning := range status.Warnings {
+				problems = append(problems, warning.Message)
+			}
+			add(status.Origin, status.Acceptance.Reason, problems)
+		}
+	case hasStatus(k):
+		for _, status := range s.Catalog.TrafficStatuses() {
+			add(status.Origin, status.Acceptance.Reason, status.Problems())
+		}
+	}
+	return all
+}
+
+// listFromClusters returns the objects of a kind that were read from Kubernetes clusters.
+func listFromClusters(k *kinds.Kind, objects []*catalog.Object) (out []listedObject) {
+	if _, isTraffic := traffic.KindOf(string(k.StoredAs)); !isTraffic && !hasStatus(k) {
+		return nil
+	}
+	for _, o := range living(objects, catalog.ObjectKind(traffic.Kind(k.Name).StoredFromClusterAs())) {
+		var stored traffic.FromCluster[json.RawMessage]
+		cluster, name, _ := strings.Cut(o.Name, "/")
+		if json.Unmarshal(o.Spec, &stored) != nil {
+			stored.Spec = nil
+		}
+		if _, err := k.Row(stored.Spec); err != nil {
+			stored.Spec = []byte("{}") // its status says that it is unreadable
+		}
+		out = append(out, listedObject{objectID: objectID{cluster, name}, spec: stored.Spec, stored: o})
+	}
+	slices.SortFunc(out, func(a, b listedObject) int { return a.compare(b.objectID) })
+	return out
+}
+
+// addStatusWarnings says which routes and traffic policies of a request do not take effect.
+func (o *objectsServer) addStatusWarnings(ctx context.Context, batches []changeBatch, response *kindspb.ChangeResponse, dryRun bool) {
+	for _, b := range batches {
+		if !hasStatus(b.kind) || b.kind.StoredAs == catalog.KindAccessPolicy { // whose handler has its own warnings
+			continue
+		}
+		if !dryRun {
+			o.server.awaitCatalog(ctx)
+		}
+		statuses, specs := o.server.statusesOf(b.kind), map[string][]byte{}
+		for _, c := range b.changes {
+			specs[c.Name] = c.Spec
+		}
+		for _, change := range response.GetChanges() {
+			switch {
+			case change.GetKind() != b.kind.Name:
+			case dryRun && change.GetAction() != "unchanged":
+				object := traffic.Decode(traffic.Stored{Kind: string(b.kind.StoredAs), Name: change.GetName(), Spec: specs[change.GetName()]})
+				change.Warnings = append(change.Warnings, o.server.unknownServices(object, response)...)
+			default:
+				change.Warnings = append(change.Warnings, statuses[objectID{name: change.GetName()}].GetProblems()...)
+			}
+		}
+	}
+}
+
+// unknownServices is as much of a status as is known before an object is written.
+func (s *Server) unknownServices(o *traffic.Object, planned *kindspb.ChangeResponse) (warnings []string) {
+	names := append(o.Subjects(), o.BackendNames()...)
+	slices.SortFunc(names, traffic.Name.Compare)
+	for _, name := range slices.Compact(names) {
+		isPlanned := func(c *kindspb.Change) bool {
+			return c.GetKind() == kinds.KindStaticService && c.GetName() == name.String()
+		}
+		if s.Catalog.Service(catalog.ServiceName(name)) == nil && !slices.ContainsFunc(planned.GetChanges(), isPlanned) {
+			warnings = append(warnings, fmt.Sprintf("no cluster exports service %s", name))
+		}
+	}
+	return warnings
+}
+
+// awaitCatalog waits briefly until the catalog has the writes that this replica has applied.
+func (s *Server) awaitCatalog(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	var applied catalog.Version
+	s.Raft.Read(func(st *state.State) { applied = st.Version() })
+	behind := func() bool {
+		held := s.Catalog.Version(s.Self.Region)
+		return held.Epoch == applied.Epoch && held.Seq < applied.Seq
+	}
+	for behind() && wait.For(ctx, 2*time.Millisecond) {
+	}
+}

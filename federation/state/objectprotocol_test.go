@@ -1,0 +1,48 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+func TestAStoredRouteRequiresItsProtocolAndADeletionDoesNot(t *testing.T) {
+	key := catalog.ObjectKey{Kind: "httproute", Name: "shop/checkout"}
+	route := catalog.Object{ObjectKey: key, Spec: []byte("{}"), Version: catalog.ObjectVersion{Generation: 1, Region: "eu"}}
+	r, self := founded(t), replica("a", "west-1")
+	self.MaxProtocol = TrafficProtocol - 1
+	r.ok(&UpdateReplica{self})
+	r.refuse(&PutObject{ObjectKey: key, Spec: route.Spec}, ErrProtocol)
+
+	// A region with an old replica still adopts a route, and can delete it.
+	r.ok(&MergeObjects{Objects: []catalog.Object{route}, Protocol: r.s.ProtocolDue([]catalog.Object{route})})
+	r.ok(&PutObject{ObjectKey: key, Deleted: true})
+
+	self.MaxProtocol = TrafficProtocol
+	r.ok(&UpdateReplica{self})
+	if due := r.s.ProtocolDue(nil); due != 0 {
+		t.Errorf("expected no protocol for a deleted route, found %d", due)
+	}
+	r.ok(&PutObject{ObjectKey: key, Spec: route.Spec})
+	self.MaxProtocol = TrafficProtocol - 1
+	r.refuse(&UpdateReplica{self}, ErrProtocol)
+}
+
+func TestAnAdoptedAccessPolicyPutsItsProtocolInForce(t *testing.T) {
+	policy := []catalog.Object{{
+		ObjectKey: catalog.ObjectKey{Kind: catalog.KindAccessPolicy, Name: "shop/deny"}, Spec: []byte("{}"), Version: catalog.ObjectVersion{Generation: 1, Region: "eu"},
+	}}
+	for _, adoptedBeforeUpgrade := range []bool{false, true} {
+		r, self, adopting := founded(t), replica("a", "west-1"), policy
+		if adoptedBeforeUpgrade {
+			r.ok(&MergeObjects{Objects: policy})
+			adopting = nil
+		}
+		self.MaxProtocol = TrafficProtocol
+		r.ok(&UpdateReplica{self})
+		r.ok(&MergeObjects{Objects: adopting, Protocol: r.s.ProtocolDue(adopting)})
+		if found := r.s.About().Protocol; found != TrafficProtocol || r.s.ProtocolDue(nil) != 0 {
+			t.Errorf("adopted before the upgrade: %t; expected protocol %d and nothing more due, found %d", adoptedBeforeUpgrade, TrafficProtocol, found)
+		}
+	}
+}

@@ -1,0 +1,31 @@
+// Package routespb is the gRPC service that explains what routes and policies do to a request.
+package routespb
+
+import (
+	"strings"
+)
+
+// The values of [ExplainResponse.Outcome].
+const (
+	OutcomeNoRoute   = "no-route"
+	OutcomeForward   = "forward"
+	OutcomeRedirect  = "redirect"
+	OutcomeNoMatch   = "no-match"
+	OutcomeNoBackend = "no-backend"
+)
+
+// The values of [Access.Decision].
+const (
+	Allowed = "allowed"
+	Denied  = "denied"
+	Unknown = "unknown"
+)
+
+// Ref returns how messages refer to the object, such as "httproute/shop/checkout in cluster west-1".
+func (s *Source) Ref() string {
+	ref := strings.ToLower(s.GetKind()) + "/" + s.GetNamespace() + "/" + s.GetName()
+	if s.GetCluster() != "" {
+		ref += " in cluster " + s.GetCluster()
+	}
+	return ref
+}

@@ -1,0 +1,58 @@
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/test/e2e/fleet"
+)
+
+const route = `apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: checkout, namespace: shop}
+spec:
+  parentRefs: [{group: "", kind: Service, name: checkout}]
+  rules: [{backendRefs: [{name: checkout}]}]
+`
+
+// routes checks that a route is refused while another region runs the old build, and that neither
+// an old region nor an old replica can join once the route exists.
+func (b builds) routes(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "route.yaml")
+	if err := os.WriteFile(file, []byte(route), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := fleet.New(t, b.old)
+	f.Serve("west", fleet.ServicesFile(checkout, f.Endpoints(1)...))
+	f.Grow(1, "west", "east")
+	west, east := f.Replicas("west")[0], f.Replicas("east")[0]
+
+	replace(f, east, b.current)
+	f.Until(patience, "east to name the old replica", func() error {
+		return says(east.CLI("apply", "-f", file), "upgrade west/"+west.Name+" first")
+	})
+	replace(f, west, b.current)
+	succeedsWithin(f, east, "apply", "-f", file)
+	f.Until(patience, "west to adopt the route", func() error { return succeeds(west.CLI("get", "httproute", checkout, "--consistent")) })
+
+	// West has only adopted the route, and that must have put the protocol in force there too.
+	for region, refusal := range map[string]string{"west": fmt.Sprintf("has %d in force", state.TrafficProtocol), "south": "uses routes or access policies"} {
+		old := f.Place(region, region+"-9")
+		f.Until(patience, old.String()+" to be refused", func() error {
+			token := west.CLI("token", "create")
+			if err := succeeds(token); err != nil {
+				return err
+			}
+			joined := old.Join(strings.TrimSpace(token.Out))
+			if joined.Code == 0 {
+				t.Fatalf("%s joined although it does not support routes", old)
+			}
+			return says(joined, refusal)
+		})
+	}
+}
