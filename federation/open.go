@@ -27,6 +27,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/rolloutpb"
+	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/kinds"
@@ -227,6 +228,7 @@ func (r *Replica) openServers() (err error) {
 	loadpb.RegisterLoadExchangeServer(r.servers.Main, r.loadExchange)
 	config, _ := json.Marshal(r.cfg) // it has only plain values
 	supportpb.RegisterSupportServer(r.servers.Main, &support.Server{Config: config, Metrics: r.metrics})
+	routespb.RegisterRoutesServer(r.servers.Main, operators.RoutesServer())
 	strangers := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
 	strangers.Reports, strangers.Workloads = r.rotator.Reported, r.workloads
 	pb.RegisterEnrollmentServer(r.servers.Enroll, strangers)

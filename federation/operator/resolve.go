@@ -48,6 +48,7 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 	}
 	out := resolution(shown, cond)
 	out.Headless, out.From, out.FromReason = service.Headless, from.String(), from.reason
+	addSplitSources(out.Split, in)
 	out.DnsAnswers = dns.Answers(res, service.Headless, from.known)
 	if vips := s.clustersetIPs(service, from); len(vips) > 0 {
 		out.DnsAnswers = vips
@@ -179,7 +180,7 @@ func (s *Server) locateAddress(cond *catalog.Conditions, written string) (client
 // resolution converts a resolution and its explanation for the operator API.
 func resolution(res locality.Resolution, cond *catalog.Conditions) *pb.ResolveResponse {
 	distances, _ := cond.DistancesFrom(res.Client.Region)
-	out := &pb.ResolveResponse{Service: res.Service.String(), Policy: res.Policy, Panic: res.Panic, Stale: res.Stale}
+	out := &pb.ResolveResponse{Service: res.Service.String(), Policy: res.Policy, Panic: res.Panic, Stale: res.Stale, Split: resolvedSplit(&res)}
 	if d := res.Drill; d != nil {
 		out.Drill = fmt.Sprintf("%s takes %d %% of the traffic of %s", d.ID, d.Share/(locality.Unit/100), d.Scope)
 	}
@@ -251,7 +252,7 @@ func resolvedLocality(p *locality.Priority, l *locality.Locality, distances map[
 	}
 	out := &pb.ResolvedLocality{
 		Region: l.Region, Zone: l.Zone, Weight: l.Configured, ShareBp: l.Weight / (locality.Unit / 10_000),
-		Rtt: durationProto(distances[l.Region]), Reason: reason,
+		Rtt: durationProto(distances[l.Region]), Reason: reason, Version: versionOf(l),
 	}
 	for i := range l.Endpoints {
 		out.Endpoints = append(out.Endpoints, resolvedEndpoint(p, l, &l.Endpoints[i]))

@@ -24,6 +24,7 @@ func (s *Server) snapshot() *diagnose.View {
 	}
 	v.Rollouts = s.Catalog.Rollouts()
 	v.RegionTrust, v.UnsignedCopies = s.regionTrust(), s.Catalog.UnsignedCopies()
+	v.TrafficStatuses, v.AccessStatuses = s.Catalog.TrafficStatuses(), s.Catalog.AccessStatuses(s.TrustDomain)
 	if s.Provenance != nil {
 		v.Tainted = s.Provenance.Findings()
 	}

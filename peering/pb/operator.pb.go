@@ -2247,7 +2247,9 @@ type ResolveResponse struct {
 	// The drill that takes traffic away, in words.
 	Drill string `protobuf:"bytes,12,opt,name=drill,proto3" json:"drill,omitempty"`
 	// Of the explanation what the other fields do not show; empty from older builds.
-	Remarks       []string `protobuf:"bytes,13,rep,name=remarks,proto3" json:"remarks,omitempty"`
+	Remarks []string `protobuf:"bytes,13,rep,name=remarks,proto3" json:"remarks,omitempty"`
+	// Set only if a route splits the traffic among versions.
+	Split         *ResolvedSplit `protobuf:"bytes,14,opt,name=split,proto3,oneof" json:"split,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2373,6 +2375,175 @@ func (x *ResolveResponse) GetRemarks() []string {
 	return nil
 }
 
+func (x *ResolveResponse) GetSplit() *ResolvedSplit {
+	if x != nil {
+		return x.Split
+	}
+	return nil
+}
+
+// ResolvedSplit says how traffic is divided among the versions of a service.
+type ResolvedSplit struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Versions []*ResolvedVersion     `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	// Why the service's own endpoints get the traffic although it has a split.
+	Unsplit string `protobuf:"bytes,2,opt,name=unsplit,proto3" json:"unsplit,omitempty"`
+	// The objects that define the split, such as "httproute/shop/checkout".
+	Sources       []string `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolvedSplit) Reset() {
+	*x = ResolvedSplit{}
+	mi := &file_federator_v1_operator_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolvedSplit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolvedSplit) ProtoMessage() {}
+
+func (x *ResolvedSplit) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolvedSplit.ProtoReflect.Descriptor instead.
+func (*ResolvedSplit) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ResolvedSplit) GetVersions() []*ResolvedVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *ResolvedSplit) GetUnsplit() string {
+	if x != nil {
+		return x.Unsplit
+	}
+	return ""
+}
+
+func (x *ResolvedSplit) GetSources() []string {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+// ResolvedVersion is one backend of a route. Its shares are in hundredths of a percent.
+type ResolvedVersion struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Set if only the endpoints of that cluster serve.
+	Cluster string `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// Its share by weight, and the share that it gets now. A cluster's split divides only the
+	// traffic that the cluster receives.
+	ConfiguredBp uint32 `protobuf:"varint,3,opt,name=configured_bp,json=configuredBp,proto3" json:"configured_bp,omitempty"`
+	AchievedBp   uint32 `protobuf:"varint,4,opt,name=achieved_bp,json=achievedBp,proto3" json:"achieved_bp,omitempty"`
+	// Its share of all traffic.
+	ShareBp uint32 `protobuf:"varint,5,opt,name=share_bp,json=shareBp,proto3" json:"share_bp,omitempty"`
+	// Why it gets less than its configured share, or why its requests fail.
+	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The backend cannot be used, and its share of the requests fails.
+	Fails         bool `protobuf:"varint,7,opt,name=fails,proto3" json:"fails,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolvedVersion) Reset() {
+	*x = ResolvedVersion{}
+	mi := &file_federator_v1_operator_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolvedVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolvedVersion) ProtoMessage() {}
+
+func (x *ResolvedVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolvedVersion.ProtoReflect.Descriptor instead.
+func (*ResolvedVersion) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ResolvedVersion) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ResolvedVersion) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *ResolvedVersion) GetConfiguredBp() uint32 {
+	if x != nil {
+		return x.ConfiguredBp
+	}
+	return 0
+}
+
+func (x *ResolvedVersion) GetAchievedBp() uint32 {
+	if x != nil {
+		return x.AchievedBp
+	}
+	return 0
+}
+
+func (x *ResolvedVersion) GetShareBp() uint32 {
+	if x != nil {
+		return x.ShareBp
+	}
+	return 0
+}
+
+func (x *ResolvedVersion) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ResolvedVersion) GetFails() bool {
+	if x != nil {
+		return x.Fails
+	}
+	return false
+}
+
 // ResolvedPriority is one level of failover.
 type ResolvedPriority struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2389,7 +2560,7 @@ type ResolvedPriority struct {
 
 func (x *ResolvedPriority) Reset() {
 	*x = ResolvedPriority{}
-	mi := &file_federator_v1_operator_proto_msgTypes[26]
+	mi := &file_federator_v1_operator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2401,7 +2572,7 @@ func (x *ResolvedPriority) String() string {
 func (*ResolvedPriority) ProtoMessage() {}
 
 func (x *ResolvedPriority) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[26]
+	mi := &file_federator_v1_operator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2414,7 +2585,7 @@ func (x *ResolvedPriority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedPriority.ProtoReflect.Descriptor instead.
 func (*ResolvedPriority) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{26}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ResolvedPriority) GetPriority() uint32 {
@@ -2466,17 +2637,19 @@ type ResolvedLocality struct {
 	Zone   string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
 	Weight uint32                 `protobuf:"varint,3,opt,name=weight,proto3" json:"weight,omitempty"`
 	// Its share of all the service's traffic, in hundredths of a percent.
-	ShareBp       uint32               `protobuf:"varint,4,opt,name=share_bp,json=shareBp,proto3" json:"share_bp,omitempty"`
-	Endpoints     []*ResolvedEndpoint  `protobuf:"bytes,5,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
-	Rtt           *durationpb.Duration `protobuf:"bytes,6,opt,name=rtt,proto3" json:"rtt,omitempty"`
-	Reason        string               `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	ShareBp   uint32               `protobuf:"varint,4,opt,name=share_bp,json=shareBp,proto3" json:"share_bp,omitempty"`
+	Endpoints []*ResolvedEndpoint  `protobuf:"bytes,5,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
+	Rtt       *durationpb.Duration `protobuf:"bytes,6,opt,name=rtt,proto3" json:"rtt,omitempty"`
+	Reason    string               `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The backend of a route that the endpoints belong to, unless it is the service itself.
+	Version       *string `protobuf:"bytes,8,opt,name=version,proto3,oneof" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResolvedLocality) Reset() {
 	*x = ResolvedLocality{}
-	mi := &file_federator_v1_operator_proto_msgTypes[27]
+	mi := &file_federator_v1_operator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2661,7 @@ func (x *ResolvedLocality) String() string {
 func (*ResolvedLocality) ProtoMessage() {}
 
 func (x *ResolvedLocality) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[27]
+	mi := &file_federator_v1_operator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2674,7 @@ func (x *ResolvedLocality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedLocality.ProtoReflect.Descriptor instead.
 func (*ResolvedLocality) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{27}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ResolvedLocality) GetRegion() string {
@@ -2553,6 +2726,13 @@ func (x *ResolvedLocality) GetReason() string {
 	return ""
 }
 
+func (x *ResolvedLocality) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
 // ResolvedEndpoint is an endpoint and whether it serves.
 type ResolvedEndpoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2570,7 +2750,7 @@ type ResolvedEndpoint struct {
 
 func (x *ResolvedEndpoint) Reset() {
 	*x = ResolvedEndpoint{}
-	mi := &file_federator_v1_operator_proto_msgTypes[28]
+	mi := &file_federator_v1_operator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2582,7 +2762,7 @@ func (x *ResolvedEndpoint) String() string {
 func (*ResolvedEndpoint) ProtoMessage() {}
 
 func (x *ResolvedEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[28]
+	mi := &file_federator_v1_operator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2595,7 +2775,7 @@ func (x *ResolvedEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedEndpoint.ProtoReflect.Descriptor instead.
 func (*ResolvedEndpoint) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{28}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ResolvedEndpoint) GetId() string {
@@ -2665,7 +2845,7 @@ type Omission struct {
 
 func (x *Omission) Reset() {
 	*x = Omission{}
-	mi := &file_federator_v1_operator_proto_msgTypes[29]
+	mi := &file_federator_v1_operator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2677,7 +2857,7 @@ func (x *Omission) String() string {
 func (*Omission) ProtoMessage() {}
 
 func (x *Omission) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[29]
+	mi := &file_federator_v1_operator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2690,7 +2870,7 @@ func (x *Omission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Omission.ProtoReflect.Descriptor instead.
 func (*Omission) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{29}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Omission) GetSubject() string {
@@ -2725,7 +2905,7 @@ type ListAuditRequest struct {
 
 func (x *ListAuditRequest) Reset() {
 	*x = ListAuditRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[30]
+	mi := &file_federator_v1_operator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2737,7 +2917,7 @@ func (x *ListAuditRequest) String() string {
 func (*ListAuditRequest) ProtoMessage() {}
 
 func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[30]
+	mi := &file_federator_v1_operator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2750,7 +2930,7 @@ func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{30}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListAuditRequest) GetSince() *timestamppb.Timestamp {
@@ -2800,7 +2980,7 @@ type ListAuditResponse struct {
 
 func (x *ListAuditResponse) Reset() {
 	*x = ListAuditResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[31]
+	mi := &file_federator_v1_operator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +2992,7 @@ func (x *ListAuditResponse) String() string {
 func (*ListAuditResponse) ProtoMessage() {}
 
 func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[31]
+	mi := &file_federator_v1_operator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +3005,7 @@ func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{31}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListAuditResponse) GetEntries() []*AuditEntry {
@@ -2862,7 +3042,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_federator_v1_operator_proto_msgTypes[32]
+	mi := &file_federator_v1_operator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2874,7 +3054,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[32]
+	mi := &file_federator_v1_operator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2887,7 +3067,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{32}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AuditEntry) GetTime() *timestamppb.Timestamp {
@@ -2966,7 +3146,7 @@ type ObjectMeta struct {
 
 func (x *ObjectMeta) Reset() {
 	*x = ObjectMeta{}
-	mi := &file_federator_v1_operator_proto_msgTypes[33]
+	mi := &file_federator_v1_operator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2978,7 +3158,7 @@ func (x *ObjectMeta) String() string {
 func (*ObjectMeta) ProtoMessage() {}
 
 func (x *ObjectMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[33]
+	mi := &file_federator_v1_operator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2991,7 +3171,7 @@ func (x *ObjectMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectMeta.ProtoReflect.Descriptor instead.
 func (*ObjectMeta) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{33}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ObjectMeta) GetGeneration() uint64 {
@@ -3037,7 +3217,7 @@ type PolicyInfo struct {
 
 func (x *PolicyInfo) Reset() {
 	*x = PolicyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[34]
+	mi := &file_federator_v1_operator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3049,7 +3229,7 @@ func (x *PolicyInfo) String() string {
 func (*PolicyInfo) ProtoMessage() {}
 
 func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[34]
+	mi := &file_federator_v1_operator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3062,7 +3242,7 @@ func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyInfo.ProtoReflect.Descriptor instead.
 func (*PolicyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{34}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PolicyInfo) GetName() string {
@@ -3107,7 +3287,7 @@ type ListPoliciesRequest struct {
 
 func (x *ListPoliciesRequest) Reset() {
 	*x = ListPoliciesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[35]
+	mi := &file_federator_v1_operator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3119,7 +3299,7 @@ func (x *ListPoliciesRequest) String() string {
 func (*ListPoliciesRequest) ProtoMessage() {}
 
 func (x *ListPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[35]
+	mi := &file_federator_v1_operator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3132,7 +3312,7 @@ func (x *ListPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*ListPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{35}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListPoliciesRequest) GetConsistent() bool {
@@ -3167,7 +3347,7 @@ type ListPoliciesResponse struct {
 
 func (x *ListPoliciesResponse) Reset() {
 	*x = ListPoliciesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[36]
+	mi := &file_federator_v1_operator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3359,7 @@ func (x *ListPoliciesResponse) String() string {
 func (*ListPoliciesResponse) ProtoMessage() {}
 
 func (x *ListPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[36]
+	mi := &file_federator_v1_operator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3372,7 @@ func (x *ListPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*ListPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{36}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListPoliciesResponse) GetPolicies() []*PolicyInfo {
@@ -3249,7 +3429,7 @@ type ClusterPolicyInfo struct {
 
 func (x *ClusterPolicyInfo) Reset() {
 	*x = ClusterPolicyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[37]
+	mi := &file_federator_v1_operator_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3261,7 +3441,7 @@ func (x *ClusterPolicyInfo) String() string {
 func (*ClusterPolicyInfo) ProtoMessage() {}
 
 func (x *ClusterPolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[37]
+	mi := &file_federator_v1_operator_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3274,7 +3454,7 @@ func (x *ClusterPolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterPolicyInfo.ProtoReflect.Descriptor instead.
 func (*ClusterPolicyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{37}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ClusterPolicyInfo) GetCluster() string {
@@ -3366,7 +3546,7 @@ type GetPolicyRequest struct {
 
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[38]
+	mi := &file_federator_v1_operator_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3558,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[38]
+	mi := &file_federator_v1_operator_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3571,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{38}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetPolicyRequest) GetName() string {
@@ -3420,7 +3600,7 @@ type ApplyPolicyRequest struct {
 
 func (x *ApplyPolicyRequest) Reset() {
 	*x = ApplyPolicyRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[39]
+	mi := &file_federator_v1_operator_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3432,7 +3612,7 @@ func (x *ApplyPolicyRequest) String() string {
 func (*ApplyPolicyRequest) ProtoMessage() {}
 
 func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[39]
+	mi := &file_federator_v1_operator_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3445,7 +3625,7 @@ func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{39}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ApplyPolicyRequest) GetName() string {
@@ -3482,7 +3662,7 @@ type ApplyPolicyResponse struct {
 
 func (x *ApplyPolicyResponse) Reset() {
 	*x = ApplyPolicyResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[40]
+	mi := &file_federator_v1_operator_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3494,7 +3674,7 @@ func (x *ApplyPolicyResponse) String() string {
 func (*ApplyPolicyResponse) ProtoMessage() {}
 
 func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[40]
+	mi := &file_federator_v1_operator_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3507,7 +3687,7 @@ func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{40}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ApplyPolicyResponse) GetPolicy() *PolicyInfo {
@@ -3541,7 +3721,7 @@ type DeletePolicyRequest struct {
 
 func (x *DeletePolicyRequest) Reset() {
 	*x = DeletePolicyRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[41]
+	mi := &file_federator_v1_operator_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3553,7 +3733,7 @@ func (x *DeletePolicyRequest) String() string {
 func (*DeletePolicyRequest) ProtoMessage() {}
 
 func (x *DeletePolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[41]
+	mi := &file_federator_v1_operator_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3566,7 +3746,7 @@ func (x *DeletePolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicyRequest.ProtoReflect.Descriptor instead.
 func (*DeletePolicyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{41}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DeletePolicyRequest) GetName() string {
@@ -3585,7 +3765,7 @@ type DeletePolicyResponse struct {
 
 func (x *DeletePolicyResponse) Reset() {
 	*x = DeletePolicyResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[42]
+	mi := &file_federator_v1_operator_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3777,7 @@ func (x *DeletePolicyResponse) String() string {
 func (*DeletePolicyResponse) ProtoMessage() {}
 
 func (x *DeletePolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[42]
+	mi := &file_federator_v1_operator_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3790,7 @@ func (x *DeletePolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicyResponse.ProtoReflect.Descriptor instead.
 func (*DeletePolicyResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{42}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{44}
 }
 
 // ExportRuleInfo is an export rule. Spec is the JSON of catalog.ExportRule.
@@ -3629,7 +3809,7 @@ type ExportRuleInfo struct {
 
 func (x *ExportRuleInfo) Reset() {
 	*x = ExportRuleInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[43]
+	mi := &file_federator_v1_operator_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3641,7 +3821,7 @@ func (x *ExportRuleInfo) String() string {
 func (*ExportRuleInfo) ProtoMessage() {}
 
 func (x *ExportRuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[43]
+	mi := &file_federator_v1_operator_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3654,7 +3834,7 @@ func (x *ExportRuleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRuleInfo.ProtoReflect.Descriptor instead.
 func (*ExportRuleInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{43}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ExportRuleInfo) GetName() string {
@@ -3705,7 +3885,7 @@ type ListExportRulesRequest struct {
 
 func (x *ListExportRulesRequest) Reset() {
 	*x = ListExportRulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[44]
+	mi := &file_federator_v1_operator_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3717,7 +3897,7 @@ func (x *ListExportRulesRequest) String() string {
 func (*ListExportRulesRequest) ProtoMessage() {}
 
 func (x *ListExportRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[44]
+	mi := &file_federator_v1_operator_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3730,7 +3910,7 @@ func (x *ListExportRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExportRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListExportRulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{44}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListExportRulesRequest) GetConsistent() bool {
@@ -3759,7 +3939,7 @@ type ListExportRulesResponse struct {
 
 func (x *ListExportRulesResponse) Reset() {
 	*x = ListExportRulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[45]
+	mi := &file_federator_v1_operator_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3771,7 +3951,7 @@ func (x *ListExportRulesResponse) String() string {
 func (*ListExportRulesResponse) ProtoMessage() {}
 
 func (x *ListExportRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[45]
+	mi := &file_federator_v1_operator_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3784,7 +3964,7 @@ func (x *ListExportRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExportRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListExportRulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{45}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListExportRulesResponse) GetRules() []*ExportRuleInfo {
@@ -3813,7 +3993,7 @@ type GetExportRuleRequest struct {
 
 func (x *GetExportRuleRequest) Reset() {
 	*x = GetExportRuleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[46]
+	mi := &file_federator_v1_operator_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3825,7 +4005,7 @@ func (x *GetExportRuleRequest) String() string {
 func (*GetExportRuleRequest) ProtoMessage() {}
 
 func (x *GetExportRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[46]
+	mi := &file_federator_v1_operator_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3838,7 +4018,7 @@ func (x *GetExportRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExportRuleRequest.ProtoReflect.Descriptor instead.
 func (*GetExportRuleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{46}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GetExportRuleRequest) GetName() string {
@@ -3869,7 +4049,7 @@ type ApplyExportRulesRequest struct {
 
 func (x *ApplyExportRulesRequest) Reset() {
 	*x = ApplyExportRulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[47]
+	mi := &file_federator_v1_operator_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3881,7 +4061,7 @@ func (x *ApplyExportRulesRequest) String() string {
 func (*ApplyExportRulesRequest) ProtoMessage() {}
 
 func (x *ApplyExportRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[47]
+	mi := &file_federator_v1_operator_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3894,7 +4074,7 @@ func (x *ApplyExportRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyExportRulesRequest.ProtoReflect.Descriptor instead.
 func (*ApplyExportRulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{47}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ApplyExportRulesRequest) GetRules() []*ExportRuleInfo {
@@ -3933,7 +4113,7 @@ type ApplyExportRulesResponse struct {
 
 func (x *ApplyExportRulesResponse) Reset() {
 	*x = ApplyExportRulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[48]
+	mi := &file_federator_v1_operator_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3945,7 +4125,7 @@ func (x *ApplyExportRulesResponse) String() string {
 func (*ApplyExportRulesResponse) ProtoMessage() {}
 
 func (x *ApplyExportRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[48]
+	mi := &file_federator_v1_operator_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3958,7 +4138,7 @@ func (x *ApplyExportRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyExportRulesResponse.ProtoReflect.Descriptor instead.
 func (*ApplyExportRulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{48}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ApplyExportRulesResponse) GetRules() []*ExportRuleChange {
@@ -3995,7 +4175,7 @@ type ExportRuleChange struct {
 
 func (x *ExportRuleChange) Reset() {
 	*x = ExportRuleChange{}
-	mi := &file_federator_v1_operator_proto_msgTypes[49]
+	mi := &file_federator_v1_operator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4187,7 @@ func (x *ExportRuleChange) String() string {
 func (*ExportRuleChange) ProtoMessage() {}
 
 func (x *ExportRuleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[49]
+	mi := &file_federator_v1_operator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4200,7 @@ func (x *ExportRuleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRuleChange.ProtoReflect.Descriptor instead.
 func (*ExportRuleChange) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{49}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExportRuleChange) GetName() string {
@@ -4059,7 +4239,7 @@ type RefusedExport struct {
 
 func (x *RefusedExport) Reset() {
 	*x = RefusedExport{}
-	mi := &file_federator_v1_operator_proto_msgTypes[50]
+	mi := &file_federator_v1_operator_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4071,7 +4251,7 @@ func (x *RefusedExport) String() string {
 func (*RefusedExport) ProtoMessage() {}
 
 func (x *RefusedExport) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[50]
+	mi := &file_federator_v1_operator_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4084,7 +4264,7 @@ func (x *RefusedExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedExport.ProtoReflect.Descriptor instead.
 func (*RefusedExport) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{50}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RefusedExport) GetService() string {
@@ -4135,7 +4315,7 @@ type DeleteExportRuleRequest struct {
 
 func (x *DeleteExportRuleRequest) Reset() {
 	*x = DeleteExportRuleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[51]
+	mi := &file_federator_v1_operator_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4147,7 +4327,7 @@ func (x *DeleteExportRuleRequest) String() string {
 func (*DeleteExportRuleRequest) ProtoMessage() {}
 
 func (x *DeleteExportRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[51]
+	mi := &file_federator_v1_operator_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4160,7 +4340,7 @@ func (x *DeleteExportRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExportRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExportRuleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{51}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DeleteExportRuleRequest) GetName() string {
@@ -4196,7 +4376,7 @@ type DeleteExportRuleResponse struct {
 
 func (x *DeleteExportRuleResponse) Reset() {
 	*x = DeleteExportRuleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[52]
+	mi := &file_federator_v1_operator_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4208,7 +4388,7 @@ func (x *DeleteExportRuleResponse) String() string {
 func (*DeleteExportRuleResponse) ProtoMessage() {}
 
 func (x *DeleteExportRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[52]
+	mi := &file_federator_v1_operator_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4221,7 +4401,7 @@ func (x *DeleteExportRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExportRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExportRuleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{52}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeleteExportRuleResponse) GetTakesAway() []*RefusedExport {
@@ -4249,7 +4429,7 @@ type CheckExportRequest struct {
 
 func (x *CheckExportRequest) Reset() {
 	*x = CheckExportRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[53]
+	mi := &file_federator_v1_operator_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4441,7 @@ func (x *CheckExportRequest) String() string {
 func (*CheckExportRequest) ProtoMessage() {}
 
 func (x *CheckExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[53]
+	mi := &file_federator_v1_operator_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4454,7 @@ func (x *CheckExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckExportRequest.ProtoReflect.Descriptor instead.
 func (*CheckExportRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{53}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CheckExportRequest) GetService() string {
@@ -4311,7 +4491,7 @@ type CheckExportResponse struct {
 
 func (x *CheckExportResponse) Reset() {
 	*x = CheckExportResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[54]
+	mi := &file_federator_v1_operator_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4323,7 +4503,7 @@ func (x *CheckExportResponse) String() string {
 func (*CheckExportResponse) ProtoMessage() {}
 
 func (x *CheckExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[54]
+	mi := &file_federator_v1_operator_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4336,7 +4516,7 @@ func (x *CheckExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckExportResponse.ProtoReflect.Descriptor instead.
 func (*CheckExportResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{54}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CheckExportResponse) GetService() string {
@@ -4408,7 +4588,7 @@ type EvacuationInfo struct {
 
 func (x *EvacuationInfo) Reset() {
 	*x = EvacuationInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[55]
+	mi := &file_federator_v1_operator_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4420,7 +4600,7 @@ func (x *EvacuationInfo) String() string {
 func (*EvacuationInfo) ProtoMessage() {}
 
 func (x *EvacuationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[55]
+	mi := &file_federator_v1_operator_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4433,7 +4613,7 @@ func (x *EvacuationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuationInfo.ProtoReflect.Descriptor instead.
 func (*EvacuationInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{55}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *EvacuationInfo) GetRegion() string {
@@ -4510,7 +4690,7 @@ type ListEvacuationsRequest struct {
 
 func (x *ListEvacuationsRequest) Reset() {
 	*x = ListEvacuationsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[56]
+	mi := &file_federator_v1_operator_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4522,7 +4702,7 @@ func (x *ListEvacuationsRequest) String() string {
 func (*ListEvacuationsRequest) ProtoMessage() {}
 
 func (x *ListEvacuationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[56]
+	mi := &file_federator_v1_operator_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4535,7 +4715,7 @@ func (x *ListEvacuationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEvacuationsRequest.ProtoReflect.Descriptor instead.
 func (*ListEvacuationsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{56}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListEvacuationsRequest) GetPage() *Page {
@@ -4557,7 +4737,7 @@ type ListEvacuationsResponse struct {
 
 func (x *ListEvacuationsResponse) Reset() {
 	*x = ListEvacuationsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[57]
+	mi := &file_federator_v1_operator_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4569,7 +4749,7 @@ func (x *ListEvacuationsResponse) String() string {
 func (*ListEvacuationsResponse) ProtoMessage() {}
 
 func (x *ListEvacuationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[57]
+	mi := &file_federator_v1_operator_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4582,7 +4762,7 @@ func (x *ListEvacuationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEvacuationsResponse.ProtoReflect.Descriptor instead.
 func (*ListEvacuationsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{57}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListEvacuationsResponse) GetEvacuations() []*EvacuationInfo {
@@ -4613,7 +4793,7 @@ type EvacuateRequest struct {
 
 func (x *EvacuateRequest) Reset() {
 	*x = EvacuateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[58]
+	mi := &file_federator_v1_operator_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4625,7 +4805,7 @@ func (x *EvacuateRequest) String() string {
 func (*EvacuateRequest) ProtoMessage() {}
 
 func (x *EvacuateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[58]
+	mi := &file_federator_v1_operator_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4638,7 +4818,7 @@ func (x *EvacuateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuateRequest.ProtoReflect.Descriptor instead.
 func (*EvacuateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{58}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *EvacuateRequest) GetRegion() string {
@@ -4679,7 +4859,7 @@ type StopEvacuationRequest struct {
 
 func (x *StopEvacuationRequest) Reset() {
 	*x = StopEvacuationRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	mi := &file_federator_v1_operator_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4691,7 +4871,7 @@ func (x *StopEvacuationRequest) String() string {
 func (*StopEvacuationRequest) ProtoMessage() {}
 
 func (x *StopEvacuationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	mi := &file_federator_v1_operator_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4704,7 +4884,7 @@ func (x *StopEvacuationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopEvacuationRequest.ProtoReflect.Descriptor instead.
 func (*StopEvacuationRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{59}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *StopEvacuationRequest) GetRegion() string {
@@ -4723,7 +4903,7 @@ type StopEvacuationResponse struct {
 
 func (x *StopEvacuationResponse) Reset() {
 	*x = StopEvacuationResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[60]
+	mi := &file_federator_v1_operator_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4735,7 +4915,7 @@ func (x *StopEvacuationResponse) String() string {
 func (*StopEvacuationResponse) ProtoMessage() {}
 
 func (x *StopEvacuationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[60]
+	mi := &file_federator_v1_operator_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4748,7 +4928,7 @@ func (x *StopEvacuationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopEvacuationResponse.ProtoReflect.Descriptor instead.
 func (*StopEvacuationResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{60}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{62}
 }
 
 // PlanDrillRequest describes a drill as StartDrillRequest does.
@@ -4761,7 +4941,7 @@ type PlanDrillRequest struct {
 
 func (x *PlanDrillRequest) Reset() {
 	*x = PlanDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[61]
+	mi := &file_federator_v1_operator_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4773,7 +4953,7 @@ func (x *PlanDrillRequest) String() string {
 func (*PlanDrillRequest) ProtoMessage() {}
 
 func (x *PlanDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[61]
+	mi := &file_federator_v1_operator_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4786,7 +4966,7 @@ func (x *PlanDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDrillRequest.ProtoReflect.Descriptor instead.
 func (*PlanDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{61}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PlanDrillRequest) GetSpec() []byte {
@@ -4808,7 +4988,7 @@ type PlanDrillResponse struct {
 
 func (x *PlanDrillResponse) Reset() {
 	*x = PlanDrillResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[62]
+	mi := &file_federator_v1_operator_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4820,7 +5000,7 @@ func (x *PlanDrillResponse) String() string {
 func (*PlanDrillResponse) ProtoMessage() {}
 
 func (x *PlanDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[62]
+	mi := &file_federator_v1_operator_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4833,7 +5013,7 @@ func (x *PlanDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDrillResponse.ProtoReflect.Descriptor instead.
 func (*PlanDrillResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{62}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PlanDrillResponse) GetPlan() []byte {
@@ -4862,7 +5042,7 @@ type StartDrillRequest struct {
 
 func (x *StartDrillRequest) Reset() {
 	*x = StartDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[63]
+	mi := &file_federator_v1_operator_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +5054,7 @@ func (x *StartDrillRequest) String() string {
 func (*StartDrillRequest) ProtoMessage() {}
 
 func (x *StartDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[63]
+	mi := &file_federator_v1_operator_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +5067,7 @@ func (x *StartDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartDrillRequest.ProtoReflect.Descriptor instead.
 func (*StartDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{63}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StartDrillRequest) GetSpec() []byte {
@@ -4909,7 +5089,7 @@ type StopDrillRequest struct {
 
 func (x *StopDrillRequest) Reset() {
 	*x = StopDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[64]
+	mi := &file_federator_v1_operator_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4921,7 +5101,7 @@ func (x *StopDrillRequest) String() string {
 func (*StopDrillRequest) ProtoMessage() {}
 
 func (x *StopDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[64]
+	mi := &file_federator_v1_operator_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4934,7 +5114,7 @@ func (x *StopDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopDrillRequest.ProtoReflect.Descriptor instead.
 func (*StopDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{64}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StopDrillRequest) GetId() string {
@@ -4962,7 +5142,7 @@ type ExtendDrillRequest struct {
 
 func (x *ExtendDrillRequest) Reset() {
 	*x = ExtendDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[65]
+	mi := &file_federator_v1_operator_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4974,7 +5154,7 @@ func (x *ExtendDrillRequest) String() string {
 func (*ExtendDrillRequest) ProtoMessage() {}
 
 func (x *ExtendDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[65]
+	mi := &file_federator_v1_operator_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4987,7 +5167,7 @@ func (x *ExtendDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendDrillRequest.ProtoReflect.Descriptor instead.
 func (*ExtendDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{65}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ExtendDrillRequest) GetId() string {
@@ -5015,7 +5195,7 @@ type ListDrillsRequest struct {
 
 func (x *ListDrillsRequest) Reset() {
 	*x = ListDrillsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[66]
+	mi := &file_federator_v1_operator_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5027,7 +5207,7 @@ func (x *ListDrillsRequest) String() string {
 func (*ListDrillsRequest) ProtoMessage() {}
 
 func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[66]
+	mi := &file_federator_v1_operator_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5040,7 +5220,7 @@ func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsRequest.ProtoReflect.Descriptor instead.
 func (*ListDrillsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{66}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListDrillsRequest) GetPage() *Page {
@@ -5062,7 +5242,7 @@ type ListDrillsResponse struct {
 
 func (x *ListDrillsResponse) Reset() {
 	*x = ListDrillsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[67]
+	mi := &file_federator_v1_operator_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5254,7 @@ func (x *ListDrillsResponse) String() string {
 func (*ListDrillsResponse) ProtoMessage() {}
 
 func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[67]
+	mi := &file_federator_v1_operator_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5267,7 @@ func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsResponse.ProtoReflect.Descriptor instead.
 func (*ListDrillsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{67}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListDrillsResponse) GetDrills() []*DrillInfo {
@@ -5114,7 +5294,7 @@ type GetDrillRequest struct {
 
 func (x *GetDrillRequest) Reset() {
 	*x = GetDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[68]
+	mi := &file_federator_v1_operator_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5126,7 +5306,7 @@ func (x *GetDrillRequest) String() string {
 func (*GetDrillRequest) ProtoMessage() {}
 
 func (x *GetDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[68]
+	mi := &file_federator_v1_operator_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5139,7 +5319,7 @@ func (x *GetDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDrillRequest.ProtoReflect.Descriptor instead.
 func (*GetDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{68}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetDrillRequest) GetId() string {
@@ -5190,7 +5370,7 @@ type DrillInfo struct {
 
 func (x *DrillInfo) Reset() {
 	*x = DrillInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[69]
+	mi := &file_federator_v1_operator_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5202,7 +5382,7 @@ func (x *DrillInfo) String() string {
 func (*DrillInfo) ProtoMessage() {}
 
 func (x *DrillInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[69]
+	mi := &file_federator_v1_operator_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5215,7 +5395,7 @@ func (x *DrillInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillInfo.ProtoReflect.Descriptor instead.
 func (*DrillInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{69}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DrillInfo) GetId() string {
@@ -5404,7 +5584,7 @@ type DrillBallot struct {
 
 func (x *DrillBallot) Reset() {
 	*x = DrillBallot{}
-	mi := &file_federator_v1_operator_proto_msgTypes[70]
+	mi := &file_federator_v1_operator_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5416,7 +5596,7 @@ func (x *DrillBallot) String() string {
 func (*DrillBallot) ProtoMessage() {}
 
 func (x *DrillBallot) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[70]
+	mi := &file_federator_v1_operator_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5429,7 +5609,7 @@ func (x *DrillBallot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillBallot.ProtoReflect.Descriptor instead.
 func (*DrillBallot) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{70}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DrillBallot) GetRegion() string {
@@ -5492,7 +5672,7 @@ type DrillAck struct {
 
 func (x *DrillAck) Reset() {
 	*x = DrillAck{}
-	mi := &file_federator_v1_operator_proto_msgTypes[71]
+	mi := &file_federator_v1_operator_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5504,7 +5684,7 @@ func (x *DrillAck) String() string {
 func (*DrillAck) ProtoMessage() {}
 
 func (x *DrillAck) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[71]
+	mi := &file_federator_v1_operator_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5517,7 +5697,7 @@ func (x *DrillAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillAck.ProtoReflect.Descriptor instead.
 func (*DrillAck) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{71}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DrillAck) GetPhase() string {
@@ -5546,7 +5726,7 @@ type ReportDrillRequest struct {
 
 func (x *ReportDrillRequest) Reset() {
 	*x = ReportDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[72]
+	mi := &file_federator_v1_operator_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5558,7 +5738,7 @@ func (x *ReportDrillRequest) String() string {
 func (*ReportDrillRequest) ProtoMessage() {}
 
 func (x *ReportDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[72]
+	mi := &file_federator_v1_operator_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5571,7 +5751,7 @@ func (x *ReportDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportDrillRequest.ProtoReflect.Descriptor instead.
 func (*ReportDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{72}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReportDrillRequest) GetId() string {
@@ -5601,7 +5781,7 @@ type ReportDrillResponse struct {
 
 func (x *ReportDrillResponse) Reset() {
 	*x = ReportDrillResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[73]
+	mi := &file_federator_v1_operator_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5613,7 +5793,7 @@ func (x *ReportDrillResponse) String() string {
 func (*ReportDrillResponse) ProtoMessage() {}
 
 func (x *ReportDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[73]
+	mi := &file_federator_v1_operator_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5626,7 +5806,7 @@ func (x *ReportDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportDrillResponse.ProtoReflect.Descriptor instead.
 func (*ReportDrillResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{73}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReportDrillResponse) GetId() string {
@@ -5661,7 +5841,7 @@ type CreateGateRequest struct {
 
 func (x *CreateGateRequest) Reset() {
 	*x = CreateGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[74]
+	mi := &file_federator_v1_operator_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5673,7 +5853,7 @@ func (x *CreateGateRequest) String() string {
 func (*CreateGateRequest) ProtoMessage() {}
 
 func (x *CreateGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[74]
+	mi := &file_federator_v1_operator_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5686,7 +5866,7 @@ func (x *CreateGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGateRequest.ProtoReflect.Descriptor instead.
 func (*CreateGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{74}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *CreateGateRequest) GetName() string {
@@ -5714,7 +5894,7 @@ type OpenGateRequest struct {
 
 func (x *OpenGateRequest) Reset() {
 	*x = OpenGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[75]
+	mi := &file_federator_v1_operator_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5726,7 +5906,7 @@ func (x *OpenGateRequest) String() string {
 func (*OpenGateRequest) ProtoMessage() {}
 
 func (x *OpenGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[75]
+	mi := &file_federator_v1_operator_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5739,7 +5919,7 @@ func (x *OpenGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenGateRequest.ProtoReflect.Descriptor instead.
 func (*OpenGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{75}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *OpenGateRequest) GetName() string {
@@ -5766,7 +5946,7 @@ type CloseGateRequest struct {
 
 func (x *CloseGateRequest) Reset() {
 	*x = CloseGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[76]
+	mi := &file_federator_v1_operator_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5778,7 +5958,7 @@ func (x *CloseGateRequest) String() string {
 func (*CloseGateRequest) ProtoMessage() {}
 
 func (x *CloseGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[76]
+	mi := &file_federator_v1_operator_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5791,7 +5971,7 @@ func (x *CloseGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseGateRequest.ProtoReflect.Descriptor instead.
 func (*CloseGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{76}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CloseGateRequest) GetName() string {
@@ -5812,7 +5992,7 @@ type ListGatesRequest struct {
 
 func (x *ListGatesRequest) Reset() {
 	*x = ListGatesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[77]
+	mi := &file_federator_v1_operator_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5824,7 +6004,7 @@ func (x *ListGatesRequest) String() string {
 func (*ListGatesRequest) ProtoMessage() {}
 
 func (x *ListGatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[77]
+	mi := &file_federator_v1_operator_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5837,7 +6017,7 @@ func (x *ListGatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGatesRequest.ProtoReflect.Descriptor instead.
 func (*ListGatesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{77}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListGatesRequest) GetPage() *Page {
@@ -5860,7 +6040,7 @@ type ListGatesResponse struct {
 
 func (x *ListGatesResponse) Reset() {
 	*x = ListGatesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[78]
+	mi := &file_federator_v1_operator_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5872,7 +6052,7 @@ func (x *ListGatesResponse) String() string {
 func (*ListGatesResponse) ProtoMessage() {}
 
 func (x *ListGatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[78]
+	mi := &file_federator_v1_operator_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5885,7 +6065,7 @@ func (x *ListGatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGatesResponse.ProtoReflect.Descriptor instead.
 func (*ListGatesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{78}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListGatesResponse) GetGates() []*GateInfo {
@@ -5920,7 +6100,7 @@ type GateInfo struct {
 
 func (x *GateInfo) Reset() {
 	*x = GateInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[79]
+	mi := &file_federator_v1_operator_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5932,7 +6112,7 @@ func (x *GateInfo) String() string {
 func (*GateInfo) ProtoMessage() {}
 
 func (x *GateInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[79]
+	mi := &file_federator_v1_operator_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5945,7 +6125,7 @@ func (x *GateInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GateInfo.ProtoReflect.Descriptor instead.
 func (*GateInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{79}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *GateInfo) GetName() string {
@@ -6014,7 +6194,7 @@ type DeleteGateRequest struct {
 
 func (x *DeleteGateRequest) Reset() {
 	*x = DeleteGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[80]
+	mi := &file_federator_v1_operator_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6026,7 +6206,7 @@ func (x *DeleteGateRequest) String() string {
 func (*DeleteGateRequest) ProtoMessage() {}
 
 func (x *DeleteGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[80]
+	mi := &file_federator_v1_operator_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6039,7 +6219,7 @@ func (x *DeleteGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{80}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DeleteGateRequest) GetName() string {
@@ -6058,7 +6238,7 @@ type DeleteGateResponse struct {
 
 func (x *DeleteGateResponse) Reset() {
 	*x = DeleteGateResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[81]
+	mi := &file_federator_v1_operator_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6070,7 +6250,7 @@ func (x *DeleteGateResponse) String() string {
 func (*DeleteGateResponse) ProtoMessage() {}
 
 func (x *DeleteGateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[81]
+	mi := &file_federator_v1_operator_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6083,7 +6263,7 @@ func (x *DeleteGateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGateResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{81}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{83}
 }
 
 // ApplyScheduleRequest writes one. Spec is at most 64 KiB of strict JSON of
@@ -6099,7 +6279,7 @@ type ApplyScheduleRequest struct {
 
 func (x *ApplyScheduleRequest) Reset() {
 	*x = ApplyScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[82]
+	mi := &file_federator_v1_operator_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6111,7 +6291,7 @@ func (x *ApplyScheduleRequest) String() string {
 func (*ApplyScheduleRequest) ProtoMessage() {}
 
 func (x *ApplyScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[82]
+	mi := &file_federator_v1_operator_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6124,7 +6304,7 @@ func (x *ApplyScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ApplyScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{82}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ApplyScheduleRequest) GetName() string {
@@ -6160,7 +6340,7 @@ type ApplyScheduleResponse struct {
 
 func (x *ApplyScheduleResponse) Reset() {
 	*x = ApplyScheduleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[83]
+	mi := &file_federator_v1_operator_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6172,7 +6352,7 @@ func (x *ApplyScheduleResponse) String() string {
 func (*ApplyScheduleResponse) ProtoMessage() {}
 
 func (x *ApplyScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[83]
+	mi := &file_federator_v1_operator_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6185,7 +6365,7 @@ func (x *ApplyScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyScheduleResponse.ProtoReflect.Descriptor instead.
 func (*ApplyScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{83}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ApplyScheduleResponse) GetSchedule() *ScheduleInfo {
@@ -6220,7 +6400,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[84]
+	mi := &file_federator_v1_operator_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6232,7 +6412,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[84]
+	mi := &file_federator_v1_operator_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6245,7 +6425,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{84}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListSchedulesRequest) GetPage() *Page {
@@ -6267,7 +6447,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[85]
+	mi := &file_federator_v1_operator_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6279,7 +6459,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[85]
+	mi := &file_federator_v1_operator_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6292,7 +6472,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{85}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*ScheduleInfo {
@@ -6330,7 +6510,7 @@ type ScheduleInfo struct {
 
 func (x *ScheduleInfo) Reset() {
 	*x = ScheduleInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[86]
+	mi := &file_federator_v1_operator_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6342,7 +6522,7 @@ func (x *ScheduleInfo) String() string {
 func (*ScheduleInfo) ProtoMessage() {}
 
 func (x *ScheduleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[86]
+	mi := &file_federator_v1_operator_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6355,7 +6535,7 @@ func (x *ScheduleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleInfo.ProtoReflect.Descriptor instead.
 func (*ScheduleInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{86}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ScheduleInfo) GetName() string {
@@ -6438,7 +6618,7 @@ type DeleteScheduleRequest struct {
 
 func (x *DeleteScheduleRequest) Reset() {
 	*x = DeleteScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[87]
+	mi := &file_federator_v1_operator_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6450,7 +6630,7 @@ func (x *DeleteScheduleRequest) String() string {
 func (*DeleteScheduleRequest) ProtoMessage() {}
 
 func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[87]
+	mi := &file_federator_v1_operator_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6463,7 +6643,7 @@ func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{87}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DeleteScheduleRequest) GetName() string {
@@ -6482,7 +6662,7 @@ type DeleteScheduleResponse struct {
 
 func (x *DeleteScheduleResponse) Reset() {
 	*x = DeleteScheduleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[88]
+	mi := &file_federator_v1_operator_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6494,7 +6674,7 @@ func (x *DeleteScheduleResponse) String() string {
 func (*DeleteScheduleResponse) ProtoMessage() {}
 
 func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[88]
+	mi := &file_federator_v1_operator_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6507,7 +6687,7 @@ func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{88}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{90}
 }
 
 // RunScheduleRequest names one.
@@ -6521,7 +6701,7 @@ type RunScheduleRequest struct {
 
 func (x *RunScheduleRequest) Reset() {
 	*x = RunScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[89]
+	mi := &file_federator_v1_operator_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6533,7 +6713,7 @@ func (x *RunScheduleRequest) String() string {
 func (*RunScheduleRequest) ProtoMessage() {}
 
 func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[89]
+	mi := &file_federator_v1_operator_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6546,7 +6726,7 @@ func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunScheduleRequest.ProtoReflect.Descriptor instead.
 func (*RunScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{89}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RunScheduleRequest) GetName() string {
@@ -6581,7 +6761,7 @@ type ApplyServicesRequest struct {
 
 func (x *ApplyServicesRequest) Reset() {
 	*x = ApplyServicesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[90]
+	mi := &file_federator_v1_operator_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6593,7 +6773,7 @@ func (x *ApplyServicesRequest) String() string {
 func (*ApplyServicesRequest) ProtoMessage() {}
 
 func (x *ApplyServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[90]
+	mi := &file_federator_v1_operator_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6606,7 +6786,7 @@ func (x *ApplyServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyServicesRequest.ProtoReflect.Descriptor instead.
 func (*ApplyServicesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{90}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ApplyServicesRequest) GetCluster() string {
@@ -6655,7 +6835,7 @@ type ApplyServicesResponse struct {
 
 func (x *ApplyServicesResponse) Reset() {
 	*x = ApplyServicesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[91]
+	mi := &file_federator_v1_operator_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6667,7 +6847,7 @@ func (x *ApplyServicesResponse) String() string {
 func (*ApplyServicesResponse) ProtoMessage() {}
 
 func (x *ApplyServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[91]
+	mi := &file_federator_v1_operator_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6680,7 +6860,7 @@ func (x *ApplyServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyServicesResponse.ProtoReflect.Descriptor instead.
 func (*ApplyServicesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{91}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ApplyServicesResponse) GetChanges() []*ServiceChange {
@@ -6708,7 +6888,7 @@ type ServiceChange struct {
 
 func (x *ServiceChange) Reset() {
 	*x = ServiceChange{}
-	mi := &file_federator_v1_operator_proto_msgTypes[92]
+	mi := &file_federator_v1_operator_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6720,7 +6900,7 @@ func (x *ServiceChange) String() string {
 func (*ServiceChange) ProtoMessage() {}
 
 func (x *ServiceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[92]
+	mi := &file_federator_v1_operator_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6733,7 +6913,7 @@ func (x *ServiceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
 func (*ServiceChange) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{92}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ServiceChange) GetService() string {
@@ -6761,7 +6941,7 @@ type DeleteServiceRequest struct {
 
 func (x *DeleteServiceRequest) Reset() {
 	*x = DeleteServiceRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[93]
+	mi := &file_federator_v1_operator_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6773,7 +6953,7 @@ func (x *DeleteServiceRequest) String() string {
 func (*DeleteServiceRequest) ProtoMessage() {}
 
 func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[93]
+	mi := &file_federator_v1_operator_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6786,7 +6966,7 @@ func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteServiceRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{93}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *DeleteServiceRequest) GetCluster() string {
@@ -6812,7 +6992,7 @@ type DeleteServiceResponse struct {
 
 func (x *DeleteServiceResponse) Reset() {
 	*x = DeleteServiceResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[94]
+	mi := &file_federator_v1_operator_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6824,7 +7004,7 @@ func (x *DeleteServiceResponse) String() string {
 func (*DeleteServiceResponse) ProtoMessage() {}
 
 func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[94]
+	mi := &file_federator_v1_operator_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6837,7 +7017,7 @@ func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteServiceResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{94}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{96}
 }
 
 // CreateTokenRequest asks for a join token.
@@ -6855,7 +7035,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[95]
+	mi := &file_federator_v1_operator_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6867,7 +7047,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[95]
+	mi := &file_federator_v1_operator_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6880,7 +7060,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{95}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CreateTokenRequest) GetTtl() *durationpb.Duration {
@@ -6922,7 +7102,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[96]
+	mi := &file_federator_v1_operator_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +7114,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[96]
+	mi := &file_federator_v1_operator_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +7127,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{96}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -6985,7 +7165,7 @@ type TokenInfo struct {
 
 func (x *TokenInfo) Reset() {
 	*x = TokenInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[97]
+	mi := &file_federator_v1_operator_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6997,7 +7177,7 @@ func (x *TokenInfo) String() string {
 func (*TokenInfo) ProtoMessage() {}
 
 func (x *TokenInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[97]
+	mi := &file_federator_v1_operator_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7010,7 +7190,7 @@ func (x *TokenInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenInfo.ProtoReflect.Descriptor instead.
 func (*TokenInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{97}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *TokenInfo) GetId() string {
@@ -7094,7 +7274,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[98]
+	mi := &file_federator_v1_operator_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7106,7 +7286,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[98]
+	mi := &file_federator_v1_operator_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7119,7 +7299,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{98}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListTokensRequest) GetPage() *Page {
@@ -7141,7 +7321,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[99]
+	mi := &file_federator_v1_operator_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7153,7 +7333,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[99]
+	mi := &file_federator_v1_operator_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7166,7 +7346,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{99}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListTokensResponse) GetTokens() []*TokenInfo {
@@ -7193,7 +7373,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[100]
+	mi := &file_federator_v1_operator_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7205,7 +7385,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[100]
+	mi := &file_federator_v1_operator_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7218,7 +7398,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{100}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -7237,7 +7417,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[101]
+	mi := &file_federator_v1_operator_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7249,7 +7429,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[101]
+	mi := &file_federator_v1_operator_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7262,7 +7442,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{101}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{103}
 }
 
 // CreateOperatorRequest grants a role to a name, and signs its key.
@@ -7282,7 +7462,7 @@ type CreateOperatorRequest struct {
 
 func (x *CreateOperatorRequest) Reset() {
 	*x = CreateOperatorRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[102]
+	mi := &file_federator_v1_operator_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7294,7 +7474,7 @@ func (x *CreateOperatorRequest) String() string {
 func (*CreateOperatorRequest) ProtoMessage() {}
 
 func (x *CreateOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[102]
+	mi := &file_federator_v1_operator_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7307,7 +7487,7 @@ func (x *CreateOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateOperatorRequest.ProtoReflect.Descriptor instead.
 func (*CreateOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{102}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *CreateOperatorRequest) GetName() string {
@@ -7361,7 +7541,7 @@ type CreateOperatorResponse struct {
 
 func (x *CreateOperatorResponse) Reset() {
 	*x = CreateOperatorResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[103]
+	mi := &file_federator_v1_operator_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7373,7 +7553,7 @@ func (x *CreateOperatorResponse) String() string {
 func (*CreateOperatorResponse) ProtoMessage() {}
 
 func (x *CreateOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[103]
+	mi := &file_federator_v1_operator_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7386,7 +7566,7 @@ func (x *CreateOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateOperatorResponse.ProtoReflect.Descriptor instead.
 func (*CreateOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{103}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *CreateOperatorResponse) GetChain() [][]byte {
@@ -7443,7 +7623,7 @@ type OperatorInfo struct {
 
 func (x *OperatorInfo) Reset() {
 	*x = OperatorInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[104]
+	mi := &file_federator_v1_operator_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7455,7 +7635,7 @@ func (x *OperatorInfo) String() string {
 func (*OperatorInfo) ProtoMessage() {}
 
 func (x *OperatorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[104]
+	mi := &file_federator_v1_operator_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7468,7 +7648,7 @@ func (x *OperatorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorInfo.ProtoReflect.Descriptor instead.
 func (*OperatorInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{104}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *OperatorInfo) GetName() string {
@@ -7503,7 +7683,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[105]
+	mi := &file_federator_v1_operator_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7515,7 +7695,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[105]
+	mi := &file_federator_v1_operator_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7528,7 +7708,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{105}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListOperatorsRequest) GetPage() *Page {
@@ -7550,7 +7730,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[106]
+	mi := &file_federator_v1_operator_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7562,7 +7742,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[106]
+	mi := &file_federator_v1_operator_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7575,7 +7755,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{106}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*OperatorInfo {
@@ -7602,7 +7782,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[107]
+	mi := &file_federator_v1_operator_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7614,7 +7794,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[107]
+	mi := &file_federator_v1_operator_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7627,7 +7807,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{107}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -7646,7 +7826,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[108]
+	mi := &file_federator_v1_operator_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7658,7 +7838,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[108]
+	mi := &file_federator_v1_operator_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7671,7 +7851,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{108}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{110}
 }
 
 // LeaveRequest names a replica of the called one's region; empty means itself.
@@ -7688,7 +7868,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[109]
+	mi := &file_federator_v1_operator_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7700,7 +7880,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[109]
+	mi := &file_federator_v1_operator_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7713,7 +7893,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{109}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *LeaveRequest) GetName() string {
@@ -7748,7 +7928,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[110]
+	mi := &file_federator_v1_operator_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7760,7 +7940,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[110]
+	mi := &file_federator_v1_operator_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7773,7 +7953,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{110}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *LeaveResponse) GetVoters() []string {
@@ -7802,7 +7982,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[111]
+	mi := &file_federator_v1_operator_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7814,7 +7994,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[111]
+	mi := &file_federator_v1_operator_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7827,7 +8007,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{111}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *BackupRequest) GetRecipients() []string {
@@ -7852,7 +8032,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[112]
+	mi := &file_federator_v1_operator_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7864,7 +8044,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[112]
+	mi := &file_federator_v1_operator_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7877,7 +8057,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{112}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -7910,7 +8090,7 @@ type KeyringStatusRequest struct {
 
 func (x *KeyringStatusRequest) Reset() {
 	*x = KeyringStatusRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[113]
+	mi := &file_federator_v1_operator_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7922,7 +8102,7 @@ func (x *KeyringStatusRequest) String() string {
 func (*KeyringStatusRequest) ProtoMessage() {}
 
 func (x *KeyringStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[113]
+	mi := &file_federator_v1_operator_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7935,7 +8115,7 @@ func (x *KeyringStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringStatusRequest.ProtoReflect.Descriptor instead.
 func (*KeyringStatusRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{113}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{115}
 }
 
 // KeyringStatusResponse never holds a key, only fingerprints.
@@ -7951,7 +8131,7 @@ type KeyringStatusResponse struct {
 
 func (x *KeyringStatusResponse) Reset() {
 	*x = KeyringStatusResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[114]
+	mi := &file_federator_v1_operator_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7963,7 +8143,7 @@ func (x *KeyringStatusResponse) String() string {
 func (*KeyringStatusResponse) ProtoMessage() {}
 
 func (x *KeyringStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[114]
+	mi := &file_federator_v1_operator_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7976,7 +8156,7 @@ func (x *KeyringStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringStatusResponse.ProtoReflect.Descriptor instead.
 func (*KeyringStatusResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{114}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *KeyringStatusResponse) GetVersion() uint64 {
@@ -8013,7 +8193,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[115]
+	mi := &file_federator_v1_operator_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8025,7 +8205,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[115]
+	mi := &file_federator_v1_operator_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8038,7 +8218,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{115}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *KeyInfo) GetFingerprint() string {
@@ -8073,7 +8253,7 @@ type RotateKeyringRequest struct {
 
 func (x *RotateKeyringRequest) Reset() {
 	*x = RotateKeyringRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[116]
+	mi := &file_federator_v1_operator_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8085,7 +8265,7 @@ func (x *RotateKeyringRequest) String() string {
 func (*RotateKeyringRequest) ProtoMessage() {}
 
 func (x *RotateKeyringRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[116]
+	mi := &file_federator_v1_operator_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8098,7 +8278,7 @@ func (x *RotateKeyringRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyringRequest.ProtoReflect.Descriptor instead.
 func (*RotateKeyringRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{116}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RotateKeyringRequest) GetWithout() []string {
@@ -8117,7 +8297,7 @@ type GetTrustRequest struct {
 
 func (x *GetTrustRequest) Reset() {
 	*x = GetTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[117]
+	mi := &file_federator_v1_operator_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8129,7 +8309,7 @@ func (x *GetTrustRequest) String() string {
 func (*GetTrustRequest) ProtoMessage() {}
 
 func (x *GetTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[117]
+	mi := &file_federator_v1_operator_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8142,7 +8322,7 @@ func (x *GetTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrustRequest.ProtoReflect.Descriptor instead.
 func (*GetTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{117}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{119}
 }
 
 // GetTrustResponse is public, but whoever is told it has to get it unaltered.
@@ -8164,7 +8344,7 @@ type GetTrustResponse struct {
 
 func (x *GetTrustResponse) Reset() {
 	*x = GetTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[118]
+	mi := &file_federator_v1_operator_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8176,7 +8356,7 @@ func (x *GetTrustResponse) String() string {
 func (*GetTrustResponse) ProtoMessage() {}
 
 func (x *GetTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[118]
+	mi := &file_federator_v1_operator_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8189,7 +8369,7 @@ func (x *GetTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrustResponse.ProtoReflect.Descriptor instead.
 func (*GetTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{118}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *GetTrustResponse) GetTrustDomain() string {
@@ -8246,7 +8426,7 @@ type SignSVIDRequest struct {
 
 func (x *SignSVIDRequest) Reset() {
 	*x = SignSVIDRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8258,7 +8438,7 @@ func (x *SignSVIDRequest) String() string {
 func (*SignSVIDRequest) ProtoMessage() {}
 
 func (x *SignSVIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8271,7 +8451,7 @@ func (x *SignSVIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignSVIDRequest.ProtoReflect.Descriptor instead.
 func (*SignSVIDRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{119}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SignSVIDRequest) GetCsr() []byte {
@@ -8302,7 +8482,7 @@ type SignSVIDResponse struct {
 
 func (x *SignSVIDResponse) Reset() {
 	*x = SignSVIDResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8314,7 +8494,7 @@ func (x *SignSVIDResponse) String() string {
 func (*SignSVIDResponse) ProtoMessage() {}
 
 func (x *SignSVIDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8327,7 +8507,7 @@ func (x *SignSVIDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignSVIDResponse.ProtoReflect.Descriptor instead.
 func (*SignSVIDResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{120}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SignSVIDResponse) GetChain() [][]byte {
@@ -8365,7 +8545,7 @@ type CreateMachineTokenRequest struct {
 
 func (x *CreateMachineTokenRequest) Reset() {
 	*x = CreateMachineTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8377,7 +8557,7 @@ func (x *CreateMachineTokenRequest) String() string {
 func (*CreateMachineTokenRequest) ProtoMessage() {}
 
 func (x *CreateMachineTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8390,7 +8570,7 @@ func (x *CreateMachineTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMachineTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateMachineTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *CreateMachineTokenRequest) GetWorkload() string {
@@ -8425,7 +8605,7 @@ type CreateMachineTokenResponse struct {
 
 func (x *CreateMachineTokenResponse) Reset() {
 	*x = CreateMachineTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8437,7 +8617,7 @@ func (x *CreateMachineTokenResponse) String() string {
 func (*CreateMachineTokenResponse) ProtoMessage() {}
 
 func (x *CreateMachineTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8450,7 +8630,7 @@ func (x *CreateMachineTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMachineTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateMachineTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *CreateMachineTokenResponse) GetToken() string {
@@ -8485,7 +8665,7 @@ type MachineTokenInfo struct {
 
 func (x *MachineTokenInfo) Reset() {
 	*x = MachineTokenInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8497,7 +8677,7 @@ func (x *MachineTokenInfo) String() string {
 func (*MachineTokenInfo) ProtoMessage() {}
 
 func (x *MachineTokenInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8510,7 +8690,7 @@ func (x *MachineTokenInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineTokenInfo.ProtoReflect.Descriptor instead.
 func (*MachineTokenInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *MachineTokenInfo) GetId() string {
@@ -8573,7 +8753,7 @@ type ListMachineTokensRequest struct {
 
 func (x *ListMachineTokensRequest) Reset() {
 	*x = ListMachineTokensRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8585,7 +8765,7 @@ func (x *ListMachineTokensRequest) String() string {
 func (*ListMachineTokensRequest) ProtoMessage() {}
 
 func (x *ListMachineTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8598,7 +8778,7 @@ func (x *ListMachineTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachineTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListMachineTokensRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListMachineTokensRequest) GetPage() *Page {
@@ -8620,7 +8800,7 @@ type ListMachineTokensResponse struct {
 
 func (x *ListMachineTokensResponse) Reset() {
 	*x = ListMachineTokensResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8632,7 +8812,7 @@ func (x *ListMachineTokensResponse) String() string {
 func (*ListMachineTokensResponse) ProtoMessage() {}
 
 func (x *ListMachineTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8645,7 +8825,7 @@ func (x *ListMachineTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachineTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListMachineTokensResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ListMachineTokensResponse) GetTokens() []*MachineTokenInfo {
@@ -8684,7 +8864,7 @@ type PutTrustDomainRequest struct {
 
 func (x *PutTrustDomainRequest) Reset() {
 	*x = PutTrustDomainRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8696,7 +8876,7 @@ func (x *PutTrustDomainRequest) String() string {
 func (*PutTrustDomainRequest) ProtoMessage() {}
 
 func (x *PutTrustDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8709,7 +8889,7 @@ func (x *PutTrustDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTrustDomainRequest.ProtoReflect.Descriptor instead.
 func (*PutTrustDomainRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PutTrustDomainRequest) GetName() string {
@@ -8786,7 +8966,7 @@ type TrustDomainInfo struct {
 
 func (x *TrustDomainInfo) Reset() {
 	*x = TrustDomainInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8798,7 +8978,7 @@ func (x *TrustDomainInfo) String() string {
 func (*TrustDomainInfo) ProtoMessage() {}
 
 func (x *TrustDomainInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8811,7 +8991,7 @@ func (x *TrustDomainInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomainInfo.ProtoReflect.Descriptor instead.
 func (*TrustDomainInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *TrustDomainInfo) GetName() string {
@@ -8907,7 +9087,7 @@ type ListTrustDomainsRequest struct {
 
 func (x *ListTrustDomainsRequest) Reset() {
 	*x = ListTrustDomainsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8919,7 +9099,7 @@ func (x *ListTrustDomainsRequest) String() string {
 func (*ListTrustDomainsRequest) ProtoMessage() {}
 
 func (x *ListTrustDomainsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8932,7 +9112,7 @@ func (x *ListTrustDomainsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrustDomainsRequest.ProtoReflect.Descriptor instead.
 func (*ListTrustDomainsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
 }
 
 // ListTrustDomainsResponse lists them by name.
@@ -8945,7 +9125,7 @@ type ListTrustDomainsResponse struct {
 
 func (x *ListTrustDomainsResponse) Reset() {
 	*x = ListTrustDomainsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8957,7 +9137,7 @@ func (x *ListTrustDomainsResponse) String() string {
 func (*ListTrustDomainsResponse) ProtoMessage() {}
 
 func (x *ListTrustDomainsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8970,7 +9150,7 @@ func (x *ListTrustDomainsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrustDomainsResponse.ProtoReflect.Descriptor instead.
 func (*ListTrustDomainsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListTrustDomainsResponse) GetTrustDomains() []*TrustDomainInfo {
@@ -8990,7 +9170,7 @@ type DeleteTrustDomainRequest struct {
 
 func (x *DeleteTrustDomainRequest) Reset() {
 	*x = DeleteTrustDomainRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9002,7 +9182,7 @@ func (x *DeleteTrustDomainRequest) String() string {
 func (*DeleteTrustDomainRequest) ProtoMessage() {}
 
 func (x *DeleteTrustDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9015,7 +9195,7 @@ func (x *DeleteTrustDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTrustDomainRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTrustDomainRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DeleteTrustDomainRequest) GetName() string {
@@ -9034,7 +9214,7 @@ type DeleteTrustDomainResponse struct {
 
 func (x *DeleteTrustDomainResponse) Reset() {
 	*x = DeleteTrustDomainResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	mi := &file_federator_v1_operator_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9046,7 +9226,7 @@ func (x *DeleteTrustDomainResponse) String() string {
 func (*DeleteTrustDomainResponse) ProtoMessage() {}
 
 func (x *DeleteTrustDomainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	mi := &file_federator_v1_operator_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9059,7 +9239,7 @@ func (x *DeleteTrustDomainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTrustDomainResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTrustDomainResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{131}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{133}
 }
 
 // RequireMTLSRequest names ports by name or number.
@@ -9082,7 +9262,7 @@ type RequireMTLSRequest struct {
 
 func (x *RequireMTLSRequest) Reset() {
 	*x = RequireMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[132]
+	mi := &file_federator_v1_operator_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9094,7 +9274,7 @@ func (x *RequireMTLSRequest) String() string {
 func (*RequireMTLSRequest) ProtoMessage() {}
 
 func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[132]
+	mi := &file_federator_v1_operator_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9107,7 +9287,7 @@ func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireMTLSRequest.ProtoReflect.Descriptor instead.
 func (*RequireMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{132}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RequireMTLSRequest) GetService() string {
@@ -9168,7 +9348,7 @@ type MTLSInfo struct {
 
 func (x *MTLSInfo) Reset() {
 	*x = MTLSInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[133]
+	mi := &file_federator_v1_operator_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9180,7 +9360,7 @@ func (x *MTLSInfo) String() string {
 func (*MTLSInfo) ProtoMessage() {}
 
 func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[133]
+	mi := &file_federator_v1_operator_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9193,7 +9373,7 @@ func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MTLSInfo.ProtoReflect.Descriptor instead.
 func (*MTLSInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{133}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *MTLSInfo) GetService() string {
@@ -9249,7 +9429,7 @@ type ListMTLSRequest struct {
 
 func (x *ListMTLSRequest) Reset() {
 	*x = ListMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[134]
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9261,7 +9441,7 @@ func (x *ListMTLSRequest) String() string {
 func (*ListMTLSRequest) ProtoMessage() {}
 
 func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[134]
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9274,7 +9454,7 @@ func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSRequest.ProtoReflect.Descriptor instead.
 func (*ListMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{134}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListMTLSRequest) GetPage() *Page {
@@ -9296,7 +9476,7 @@ type ListMTLSResponse struct {
 
 func (x *ListMTLSResponse) Reset() {
 	*x = ListMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[135]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9308,7 +9488,7 @@ func (x *ListMTLSResponse) String() string {
 func (*ListMTLSResponse) ProtoMessage() {}
 
 func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[135]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9321,7 +9501,7 @@ func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSResponse.ProtoReflect.Descriptor instead.
 func (*ListMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{135}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ListMTLSResponse) GetPolicies() []*MTLSInfo {
@@ -9348,7 +9528,7 @@ type DeleteMTLSRequest struct {
 
 func (x *DeleteMTLSRequest) Reset() {
 	*x = DeleteMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9360,7 +9540,7 @@ func (x *DeleteMTLSRequest) String() string {
 func (*DeleteMTLSRequest) ProtoMessage() {}
 
 func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9373,7 +9553,7 @@ func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *DeleteMTLSRequest) GetService() string {
@@ -9392,7 +9572,7 @@ type DeleteMTLSResponse struct {
 
 func (x *DeleteMTLSResponse) Reset() {
 	*x = DeleteMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9404,7 +9584,7 @@ func (x *DeleteMTLSResponse) String() string {
 func (*DeleteMTLSResponse) ProtoMessage() {}
 
 func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9417,7 +9597,7 @@ func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSResponse.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
 }
 
 // ListXDSServersRequest has no fields.
@@ -9429,7 +9609,7 @@ type ListXDSServersRequest struct {
 
 func (x *ListXDSServersRequest) Reset() {
 	*x = ListXDSServersRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9441,7 +9621,7 @@ func (x *ListXDSServersRequest) String() string {
 func (*ListXDSServersRequest) ProtoMessage() {}
 
 func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9454,7 +9634,7 @@ func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSServersRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
 }
 
 // ListXDSServersResponse is what a bootstrap is made of.
@@ -9472,7 +9652,7 @@ type ListXDSServersResponse struct {
 
 func (x *ListXDSServersResponse) Reset() {
 	*x = ListXDSServersResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9484,7 +9664,7 @@ func (x *ListXDSServersResponse) String() string {
 func (*ListXDSServersResponse) ProtoMessage() {}
 
 func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9497,7 +9677,7 @@ func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSServersResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListXDSServersResponse) GetTrustDomain() string {
@@ -9539,7 +9719,7 @@ type ListXDSClientsRequest struct {
 
 func (x *ListXDSClientsRequest) Reset() {
 	*x = ListXDSClientsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9551,7 +9731,7 @@ func (x *ListXDSClientsRequest) String() string {
 func (*ListXDSClientsRequest) ProtoMessage() {}
 
 func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9564,7 +9744,7 @@ func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListXDSClientsRequest) GetPage() *Page {
@@ -9588,7 +9768,7 @@ type ListXDSClientsResponse struct {
 
 func (x *ListXDSClientsResponse) Reset() {
 	*x = ListXDSClientsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9600,7 +9780,7 @@ func (x *ListXDSClientsResponse) String() string {
 func (*ListXDSClientsResponse) ProtoMessage() {}
 
 func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9613,7 +9793,7 @@ func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListXDSClientsResponse) GetClients() []*XDSClient {
@@ -9654,7 +9834,7 @@ type RegionTrustInfo struct {
 
 func (x *RegionTrustInfo) Reset() {
 	*x = RegionTrustInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9666,7 +9846,7 @@ func (x *RegionTrustInfo) String() string {
 func (*RegionTrustInfo) ProtoMessage() {}
 
 func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9679,7 +9859,7 @@ func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionTrustInfo.ProtoReflect.Descriptor instead.
 func (*RegionTrustInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RegionTrustInfo) GetRegion() string {
@@ -9730,7 +9910,7 @@ type SetRegionTrustRequest struct {
 
 func (x *SetRegionTrustRequest) Reset() {
 	*x = SetRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9742,7 +9922,7 @@ func (x *SetRegionTrustRequest) String() string {
 func (*SetRegionTrustRequest) ProtoMessage() {}
 
 func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9755,7 +9935,7 @@ func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *SetRegionTrustRequest) GetAll() bool {
@@ -9789,7 +9969,7 @@ type SetRegionTrustResponse struct {
 
 func (x *SetRegionTrustResponse) Reset() {
 	*x = SetRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9801,7 +9981,7 @@ func (x *SetRegionTrustResponse) String() string {
 func (*SetRegionTrustResponse) ProtoMessage() {}
 
 func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9814,7 +9994,7 @@ func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SetRegionTrustResponse) GetTrust() *RegionTrustInfo {
@@ -9834,7 +10014,7 @@ type ListRegionTrustRequest struct {
 
 func (x *ListRegionTrustRequest) Reset() {
 	*x = ListRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9846,7 +10026,7 @@ func (x *ListRegionTrustRequest) String() string {
 func (*ListRegionTrustRequest) ProtoMessage() {}
 
 func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9859,7 +10039,7 @@ func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ListRegionTrustRequest) GetPage() *Page {
@@ -9880,7 +10060,7 @@ type ListRegionTrustResponse struct {
 
 func (x *ListRegionTrustResponse) Reset() {
 	*x = ListRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9892,7 +10072,7 @@ func (x *ListRegionTrustResponse) String() string {
 func (*ListRegionTrustResponse) ProtoMessage() {}
 
 func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9905,7 +10085,7 @@ func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListRegionTrustResponse) GetRegions() []*RegionTrustInfo {
@@ -10122,7 +10302,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12%\n" +
 	"\x0eclient_address\x18\x03 \x01(\tR\rclientAddress\x12\x12\n" +
-	"\x04port\x18\x04 \x01(\tR\x04port\"\xa9\x03\n" +
+	"\x04port\x18\x04 \x01(\tR\x04port\"\xeb\x03\n" +
 	"\x0fResolveResponse\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x1f\n" +
@@ -10141,7 +10321,22 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\vdns_answers\x18\v \x03(\tR\n" +
 	"dnsAnswers\x12\x14\n" +
 	"\x05drill\x18\f \x01(\tR\x05drill\x12\x18\n" +
-	"\aremarks\x18\r \x03(\tR\aremarks\"\xe6\x01\n" +
+	"\aremarks\x18\r \x03(\tR\aremarks\x126\n" +
+	"\x05split\x18\x0e \x01(\v2\x1b.federator.v1.ResolvedSplitH\x00R\x05split\x88\x01\x01B\b\n" +
+	"\x06_split\"~\n" +
+	"\rResolvedSplit\x129\n" +
+	"\bversions\x18\x01 \x03(\v2\x1d.federator.v1.ResolvedVersionR\bversions\x12\x18\n" +
+	"\aunsplit\x18\x02 \x01(\tR\aunsplit\x12\x18\n" +
+	"\asources\x18\x03 \x03(\tR\asources\"\xd4\x01\n" +
+	"\x0fResolvedVersion\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\x12#\n" +
+	"\rconfigured_bp\x18\x03 \x01(\rR\fconfiguredBp\x12\x1f\n" +
+	"\vachieved_bp\x18\x04 \x01(\rR\n" +
+	"achievedBp\x12\x19\n" +
+	"\bshare_bp\x18\x05 \x01(\rR\ashareBp\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05fails\x18\a \x01(\bR\x05fails\"\xe6\x01\n" +
 	"\x10ResolvedPriority\x12\x1a\n" +
 	"\bpriority\x18\x01 \x01(\rR\bpriority\x12%\n" +
 	"\x0ehealth_percent\x18\x02 \x01(\rR\rhealthPercent\x12!\n" +
@@ -10150,7 +10345,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\n" +
 	"localities\x18\x05 \x03(\v2\x1e.federator.v1.ResolvedLocalityR\n" +
 	"localities\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xf4\x01\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"\x9f\x02\n" +
 	"\x10ResolvedLocality\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x16\n" +
@@ -10158,7 +10353,10 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\bshare_bp\x18\x04 \x01(\rR\ashareBp\x12<\n" +
 	"\tendpoints\x18\x05 \x03(\v2\x1e.federator.v1.ResolvedEndpointR\tendpoints\x12+\n" +
 	"\x03rtt\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03rtt\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\"\xcc\x01\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12\x1d\n" +
+	"\aversion\x18\b \x01(\tH\x00R\aversion\x88\x01\x01B\n" +
+	"\n" +
+	"\b_version\"\xcc\x01\n" +
 	"\x10ResolvedEndpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -10762,7 +10960,7 @@ func file_federator_v1_operator_proto_rawDescGZIP() []byte {
 	return file_federator_v1_operator_proto_rawDescData
 }
 
-var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 151)
+var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 153)
 var file_federator_v1_operator_proto_goTypes = []any{
 	(*VersionRequest)(nil),             // 0: federator.v1.VersionRequest
 	(*VersionResponse)(nil),            // 1: federator.v1.VersionResponse
@@ -10790,436 +10988,440 @@ var file_federator_v1_operator_proto_goTypes = []any{
 	(*EndpointInfo)(nil),               // 23: federator.v1.EndpointInfo
 	(*ResolveRequest)(nil),             // 24: federator.v1.ResolveRequest
 	(*ResolveResponse)(nil),            // 25: federator.v1.ResolveResponse
-	(*ResolvedPriority)(nil),           // 26: federator.v1.ResolvedPriority
-	(*ResolvedLocality)(nil),           // 27: federator.v1.ResolvedLocality
-	(*ResolvedEndpoint)(nil),           // 28: federator.v1.ResolvedEndpoint
-	(*Omission)(nil),                   // 29: federator.v1.Omission
-	(*ListAuditRequest)(nil),           // 30: federator.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),          // 31: federator.v1.ListAuditResponse
-	(*AuditEntry)(nil),                 // 32: federator.v1.AuditEntry
-	(*ObjectMeta)(nil),                 // 33: federator.v1.ObjectMeta
-	(*PolicyInfo)(nil),                 // 34: federator.v1.PolicyInfo
-	(*ListPoliciesRequest)(nil),        // 35: federator.v1.ListPoliciesRequest
-	(*ListPoliciesResponse)(nil),       // 36: federator.v1.ListPoliciesResponse
-	(*ClusterPolicyInfo)(nil),          // 37: federator.v1.ClusterPolicyInfo
-	(*GetPolicyRequest)(nil),           // 38: federator.v1.GetPolicyRequest
-	(*ApplyPolicyRequest)(nil),         // 39: federator.v1.ApplyPolicyRequest
-	(*ApplyPolicyResponse)(nil),        // 40: federator.v1.ApplyPolicyResponse
-	(*DeletePolicyRequest)(nil),        // 41: federator.v1.DeletePolicyRequest
-	(*DeletePolicyResponse)(nil),       // 42: federator.v1.DeletePolicyResponse
-	(*ExportRuleInfo)(nil),             // 43: federator.v1.ExportRuleInfo
-	(*ListExportRulesRequest)(nil),     // 44: federator.v1.ListExportRulesRequest
-	(*ListExportRulesResponse)(nil),    // 45: federator.v1.ListExportRulesResponse
-	(*GetExportRuleRequest)(nil),       // 46: federator.v1.GetExportRuleRequest
-	(*ApplyExportRulesRequest)(nil),    // 47: federator.v1.ApplyExportRulesRequest
-	(*ApplyExportRulesResponse)(nil),   // 48: federator.v1.ApplyExportRulesResponse
-	(*ExportRuleChange)(nil),           // 49: federator.v1.ExportRuleChange
-	(*RefusedExport)(nil),              // 50: federator.v1.RefusedExport
-	(*DeleteExportRuleRequest)(nil),    // 51: federator.v1.DeleteExportRuleRequest
-	(*DeleteExportRuleResponse)(nil),   // 52: federator.v1.DeleteExportRuleResponse
-	(*CheckExportRequest)(nil),         // 53: federator.v1.CheckExportRequest
-	(*CheckExportResponse)(nil),        // 54: federator.v1.CheckExportResponse
-	(*EvacuationInfo)(nil),             // 55: federator.v1.EvacuationInfo
-	(*ListEvacuationsRequest)(nil),     // 56: federator.v1.ListEvacuationsRequest
-	(*ListEvacuationsResponse)(nil),    // 57: federator.v1.ListEvacuationsResponse
-	(*EvacuateRequest)(nil),            // 58: federator.v1.EvacuateRequest
-	(*StopEvacuationRequest)(nil),      // 59: federator.v1.StopEvacuationRequest
-	(*StopEvacuationResponse)(nil),     // 60: federator.v1.StopEvacuationResponse
-	(*PlanDrillRequest)(nil),           // 61: federator.v1.PlanDrillRequest
-	(*PlanDrillResponse)(nil),          // 62: federator.v1.PlanDrillResponse
-	(*StartDrillRequest)(nil),          // 63: federator.v1.StartDrillRequest
-	(*StopDrillRequest)(nil),           // 64: federator.v1.StopDrillRequest
-	(*ExtendDrillRequest)(nil),         // 65: federator.v1.ExtendDrillRequest
-	(*ListDrillsRequest)(nil),          // 66: federator.v1.ListDrillsRequest
-	(*ListDrillsResponse)(nil),         // 67: federator.v1.ListDrillsResponse
-	(*GetDrillRequest)(nil),            // 68: federator.v1.GetDrillRequest
-	(*DrillInfo)(nil),                  // 69: federator.v1.DrillInfo
-	(*DrillBallot)(nil),                // 70: federator.v1.DrillBallot
-	(*DrillAck)(nil),                   // 71: federator.v1.DrillAck
-	(*ReportDrillRequest)(nil),         // 72: federator.v1.ReportDrillRequest
-	(*ReportDrillResponse)(nil),        // 73: federator.v1.ReportDrillResponse
-	(*CreateGateRequest)(nil),          // 74: federator.v1.CreateGateRequest
-	(*OpenGateRequest)(nil),            // 75: federator.v1.OpenGateRequest
-	(*CloseGateRequest)(nil),           // 76: federator.v1.CloseGateRequest
-	(*ListGatesRequest)(nil),           // 77: federator.v1.ListGatesRequest
-	(*ListGatesResponse)(nil),          // 78: federator.v1.ListGatesResponse
-	(*GateInfo)(nil),                   // 79: federator.v1.GateInfo
-	(*DeleteGateRequest)(nil),          // 80: federator.v1.DeleteGateRequest
-	(*DeleteGateResponse)(nil),         // 81: federator.v1.DeleteGateResponse
-	(*ApplyScheduleRequest)(nil),       // 82: federator.v1.ApplyScheduleRequest
-	(*ApplyScheduleResponse)(nil),      // 83: federator.v1.ApplyScheduleResponse
-	(*ListSchedulesRequest)(nil),       // 84: federator.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),      // 85: federator.v1.ListSchedulesResponse
-	(*ScheduleInfo)(nil),               // 86: federator.v1.ScheduleInfo
-	(*DeleteScheduleRequest)(nil),      // 87: federator.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),     // 88: federator.v1.DeleteScheduleResponse
-	(*RunScheduleRequest)(nil),         // 89: federator.v1.RunScheduleRequest
-	(*ApplyServicesRequest)(nil),       // 90: federator.v1.ApplyServicesRequest
-	(*ApplyServicesResponse)(nil),      // 91: federator.v1.ApplyServicesResponse
-	(*ServiceChange)(nil),              // 92: federator.v1.ServiceChange
-	(*DeleteServiceRequest)(nil),       // 93: federator.v1.DeleteServiceRequest
-	(*DeleteServiceResponse)(nil),      // 94: federator.v1.DeleteServiceResponse
-	(*CreateTokenRequest)(nil),         // 95: federator.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),        // 96: federator.v1.CreateTokenResponse
-	(*TokenInfo)(nil),                  // 97: federator.v1.TokenInfo
-	(*ListTokensRequest)(nil),          // 98: federator.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),         // 99: federator.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),         // 100: federator.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),        // 101: federator.v1.RevokeTokenResponse
-	(*CreateOperatorRequest)(nil),      // 102: federator.v1.CreateOperatorRequest
-	(*CreateOperatorResponse)(nil),     // 103: federator.v1.CreateOperatorResponse
-	(*OperatorInfo)(nil),               // 104: federator.v1.OperatorInfo
-	(*ListOperatorsRequest)(nil),       // 105: federator.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),      // 106: federator.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),      // 107: federator.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),     // 108: federator.v1.DeleteOperatorResponse
-	(*LeaveRequest)(nil),               // 109: federator.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 110: federator.v1.LeaveResponse
-	(*BackupRequest)(nil),              // 111: federator.v1.BackupRequest
-	(*BackupResponse)(nil),             // 112: federator.v1.BackupResponse
-	(*KeyringStatusRequest)(nil),       // 113: federator.v1.KeyringStatusRequest
-	(*KeyringStatusResponse)(nil),      // 114: federator.v1.KeyringStatusResponse
-	(*KeyInfo)(nil),                    // 115: federator.v1.KeyInfo
-	(*RotateKeyringRequest)(nil),       // 116: federator.v1.RotateKeyringRequest
-	(*GetTrustRequest)(nil),            // 117: federator.v1.GetTrustRequest
-	(*GetTrustResponse)(nil),           // 118: federator.v1.GetTrustResponse
-	(*SignSVIDRequest)(nil),            // 119: federator.v1.SignSVIDRequest
-	(*SignSVIDResponse)(nil),           // 120: federator.v1.SignSVIDResponse
-	(*CreateMachineTokenRequest)(nil),  // 121: federator.v1.CreateMachineTokenRequest
-	(*CreateMachineTokenResponse)(nil), // 122: federator.v1.CreateMachineTokenResponse
-	(*MachineTokenInfo)(nil),           // 123: federator.v1.MachineTokenInfo
-	(*ListMachineTokensRequest)(nil),   // 124: federator.v1.ListMachineTokensRequest
-	(*ListMachineTokensResponse)(nil),  // 125: federator.v1.ListMachineTokensResponse
-	(*PutTrustDomainRequest)(nil),      // 126: federator.v1.PutTrustDomainRequest
-	(*TrustDomainInfo)(nil),            // 127: federator.v1.TrustDomainInfo
-	(*ListTrustDomainsRequest)(nil),    // 128: federator.v1.ListTrustDomainsRequest
-	(*ListTrustDomainsResponse)(nil),   // 129: federator.v1.ListTrustDomainsResponse
-	(*DeleteTrustDomainRequest)(nil),   // 130: federator.v1.DeleteTrustDomainRequest
-	(*DeleteTrustDomainResponse)(nil),  // 131: federator.v1.DeleteTrustDomainResponse
-	(*RequireMTLSRequest)(nil),         // 132: federator.v1.RequireMTLSRequest
-	(*MTLSInfo)(nil),                   // 133: federator.v1.MTLSInfo
-	(*ListMTLSRequest)(nil),            // 134: federator.v1.ListMTLSRequest
-	(*ListMTLSResponse)(nil),           // 135: federator.v1.ListMTLSResponse
-	(*DeleteMTLSRequest)(nil),          // 136: federator.v1.DeleteMTLSRequest
-	(*DeleteMTLSResponse)(nil),         // 137: federator.v1.DeleteMTLSResponse
-	(*ListXDSServersRequest)(nil),      // 138: federator.v1.ListXDSServersRequest
-	(*ListXDSServersResponse)(nil),     // 139: federator.v1.ListXDSServersResponse
-	(*ListXDSClientsRequest)(nil),      // 140: federator.v1.ListXDSClientsRequest
-	(*ListXDSClientsResponse)(nil),     // 141: federator.v1.ListXDSClientsResponse
-	(*RegionTrustInfo)(nil),            // 142: federator.v1.RegionTrustInfo
-	(*SetRegionTrustRequest)(nil),      // 143: federator.v1.SetRegionTrustRequest
-	(*SetRegionTrustResponse)(nil),     // 144: federator.v1.SetRegionTrustResponse
-	(*ListRegionTrustRequest)(nil),     // 145: federator.v1.ListRegionTrustRequest
-	(*ListRegionTrustResponse)(nil),    // 146: federator.v1.ListRegionTrustResponse
-	nil,                                // 147: federator.v1.EndpointInfo.PortsEntry
-	nil,                                // 148: federator.v1.ApplyServicesRequest.FilesEntry
-	nil,                                // 149: federator.v1.RequireMTLSRequest.RedirectEntry
-	nil,                                // 150: federator.v1.MTLSInfo.RedirectEntry
-	(*Replica)(nil),                    // 151: federator.v1.Replica
-	(*timestamppb.Timestamp)(nil),      // 152: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 153: google.protobuf.Duration
-	(*structpb.Value)(nil),             // 154: google.protobuf.Value
-	(*Region)(nil),                     // 155: federator.v1.Region
-	(*XDSServer)(nil),                  // 156: federator.v1.XDSServer
-	(*XDSClient)(nil),                  // 157: federator.v1.XDSClient
-	(*IssueJWTRequest)(nil),            // 158: federator.v1.IssueJWTRequest
-	(*GetBundlesRequest)(nil),          // 159: federator.v1.GetBundlesRequest
-	(*XDSConfigRequest)(nil),           // 160: federator.v1.XDSConfigRequest
-	(*RemoveRegionRequest)(nil),        // 161: federator.v1.RemoveRegionRequest
-	(*CAStatusRequest)(nil),            // 162: federator.v1.CAStatusRequest
-	(*ChangeCARequest)(nil),            // 163: federator.v1.ChangeCARequest
-	(*IssueJWTResponse)(nil),           // 164: federator.v1.IssueJWTResponse
-	(*GetBundlesResponse)(nil),         // 165: federator.v1.GetBundlesResponse
-	(*XDSConfigResponse)(nil),          // 166: federator.v1.XDSConfigResponse
-	(*RemoveRegionResponse)(nil),       // 167: federator.v1.RemoveRegionResponse
-	(*CAStatusResponse)(nil),           // 168: federator.v1.CAStatusResponse
-	(*ChangeCAResponse)(nil),           // 169: federator.v1.ChangeCAResponse
+	(*ResolvedSplit)(nil),              // 26: federator.v1.ResolvedSplit
+	(*ResolvedVersion)(nil),            // 27: federator.v1.ResolvedVersion
+	(*ResolvedPriority)(nil),           // 28: federator.v1.ResolvedPriority
+	(*ResolvedLocality)(nil),           // 29: federator.v1.ResolvedLocality
+	(*ResolvedEndpoint)(nil),           // 30: federator.v1.ResolvedEndpoint
+	(*Omission)(nil),                   // 31: federator.v1.Omission
+	(*ListAuditRequest)(nil),           // 32: federator.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),          // 33: federator.v1.ListAuditResponse
+	(*AuditEntry)(nil),                 // 34: federator.v1.AuditEntry
+	(*ObjectMeta)(nil),                 // 35: federator.v1.ObjectMeta
+	(*PolicyInfo)(nil),                 // 36: federator.v1.PolicyInfo
+	(*ListPoliciesRequest)(nil),        // 37: federator.v1.ListPoliciesRequest
+	(*ListPoliciesResponse)(nil),       // 38: federator.v1.ListPoliciesResponse
+	(*ClusterPolicyInfo)(nil),          // 39: federator.v1.ClusterPolicyInfo
+	(*GetPolicyRequest)(nil),           // 40: federator.v1.GetPolicyRequest
+	(*ApplyPolicyRequest)(nil),         // 41: federator.v1.ApplyPolicyRequest
+	(*ApplyPolicyResponse)(nil),        // 42: federator.v1.ApplyPolicyResponse
+	(*DeletePolicyRequest)(nil),        // 43: federator.v1.DeletePolicyRequest
+	(*DeletePolicyResponse)(nil),       // 44: federator.v1.DeletePolicyResponse
+	(*ExportRuleInfo)(nil),             // 45: federator.v1.ExportRuleInfo
+	(*ListExportRulesRequest)(nil),     // 46: federator.v1.ListExportRulesRequest
+	(*ListExportRulesResponse)(nil),    // 47: federator.v1.ListExportRulesResponse
+	(*GetExportRuleRequest)(nil),       // 48: federator.v1.GetExportRuleRequest
+	(*ApplyExportRulesRequest)(nil),    // 49: federator.v1.ApplyExportRulesRequest
+	(*ApplyExportRulesResponse)(nil),   // 50: federator.v1.ApplyExportRulesResponse
+	(*ExportRuleChange)(nil),           // 51: federator.v1.ExportRuleChange
+	(*RefusedExport)(nil),              // 52: federator.v1.RefusedExport
+	(*DeleteExportRuleRequest)(nil),    // 53: federator.v1.DeleteExportRuleRequest
+	(*DeleteExportRuleResponse)(nil),   // 54: federator.v1.DeleteExportRuleResponse
+	(*CheckExportRequest)(nil),         // 55: federator.v1.CheckExportRequest
+	(*CheckExportResponse)(nil),        // 56: federator.v1.CheckExportResponse
+	(*EvacuationInfo)(nil),             // 57: federator.v1.EvacuationInfo
+	(*ListEvacuationsRequest)(nil),     // 58: federator.v1.ListEvacuationsRequest
+	(*ListEvacuationsResponse)(nil),    // 59: federator.v1.ListEvacuationsResponse
+	(*EvacuateRequest)(nil),            // 60: federator.v1.EvacuateRequest
+	(*StopEvacuationRequest)(nil),      // 61: federator.v1.StopEvacuationRequest
+	(*StopEvacuationResponse)(nil),     // 62: federator.v1.StopEvacuationResponse
+	(*PlanDrillRequest)(nil),           // 63: federator.v1.PlanDrillRequest
+	(*PlanDrillResponse)(nil),          // 64: federator.v1.PlanDrillResponse
+	(*StartDrillRequest)(nil),          // 65: federator.v1.StartDrillRequest
+	(*StopDrillRequest)(nil),           // 66: federator.v1.StopDrillRequest
+	(*ExtendDrillRequest)(nil),         // 67: federator.v1.ExtendDrillRequest
+	(*ListDrillsRequest)(nil),          // 68: federator.v1.ListDrillsRequest
+	(*ListDrillsResponse)(nil),         // 69: federator.v1.ListDrillsResponse
+	(*GetDrillRequest)(nil),            // 70: federator.v1.GetDrillRequest
+	(*DrillInfo)(nil),                  // 71: federator.v1.DrillInfo
+	(*DrillBallot)(nil),                // 72: federator.v1.DrillBallot
+	(*DrillAck)(nil),                   // 73: federator.v1.DrillAck
+	(*ReportDrillRequest)(nil),         // 74: federator.v1.ReportDrillRequest
+	(*ReportDrillResponse)(nil),        // 75: federator.v1.ReportDrillResponse
+	(*CreateGateRequest)(nil),          // 76: federator.v1.CreateGateRequest
+	(*OpenGateRequest)(nil),            // 77: federator.v1.OpenGateRequest
+	(*CloseGateRequest)(nil),           // 78: federator.v1.CloseGateRequest
+	(*ListGatesRequest)(nil),           // 79: federator.v1.ListGatesRequest
+	(*ListGatesResponse)(nil),          // 80: federator.v1.ListGatesResponse
+	(*GateInfo)(nil),                   // 81: federator.v1.GateInfo
+	(*DeleteGateRequest)(nil),          // 82: federator.v1.DeleteGateRequest
+	(*DeleteGateResponse)(nil),         // 83: federator.v1.DeleteGateResponse
+	(*ApplyScheduleRequest)(nil),       // 84: federator.v1.ApplyScheduleRequest
+	(*ApplyScheduleResponse)(nil),      // 85: federator.v1.ApplyScheduleResponse
+	(*ListSchedulesRequest)(nil),       // 86: federator.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),      // 87: federator.v1.ListSchedulesResponse
+	(*ScheduleInfo)(nil),               // 88: federator.v1.ScheduleInfo
+	(*DeleteScheduleRequest)(nil),      // 89: federator.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),     // 90: federator.v1.DeleteScheduleResponse
+	(*RunScheduleRequest)(nil),         // 91: federator.v1.RunScheduleRequest
+	(*ApplyServicesRequest)(nil),       // 92: federator.v1.ApplyServicesRequest
+	(*ApplyServicesResponse)(nil),      // 93: federator.v1.ApplyServicesResponse
+	(*ServiceChange)(nil),              // 94: federator.v1.ServiceChange
+	(*DeleteServiceRequest)(nil),       // 95: federator.v1.DeleteServiceRequest
+	(*DeleteServiceResponse)(nil),      // 96: federator.v1.DeleteServiceResponse
+	(*CreateTokenRequest)(nil),         // 97: federator.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 98: federator.v1.CreateTokenResponse
+	(*TokenInfo)(nil),                  // 99: federator.v1.TokenInfo
+	(*ListTokensRequest)(nil),          // 100: federator.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),         // 101: federator.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),         // 102: federator.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),        // 103: federator.v1.RevokeTokenResponse
+	(*CreateOperatorRequest)(nil),      // 104: federator.v1.CreateOperatorRequest
+	(*CreateOperatorResponse)(nil),     // 105: federator.v1.CreateOperatorResponse
+	(*OperatorInfo)(nil),               // 106: federator.v1.OperatorInfo
+	(*ListOperatorsRequest)(nil),       // 107: federator.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),      // 108: federator.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),      // 109: federator.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),     // 110: federator.v1.DeleteOperatorResponse
+	(*LeaveRequest)(nil),               // 111: federator.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 112: federator.v1.LeaveResponse
+	(*BackupRequest)(nil),              // 113: federator.v1.BackupRequest
+	(*BackupResponse)(nil),             // 114: federator.v1.BackupResponse
+	(*KeyringStatusRequest)(nil),       // 115: federator.v1.KeyringStatusRequest
+	(*KeyringStatusResponse)(nil),      // 116: federator.v1.KeyringStatusResponse
+	(*KeyInfo)(nil),                    // 117: federator.v1.KeyInfo
+	(*RotateKeyringRequest)(nil),       // 118: federator.v1.RotateKeyringRequest
+	(*GetTrustRequest)(nil),            // 119: federator.v1.GetTrustRequest
+	(*GetTrustResponse)(nil),           // 120: federator.v1.GetTrustResponse
+	(*SignSVIDRequest)(nil),            // 121: federator.v1.SignSVIDRequest
+	(*SignSVIDResponse)(nil),           // 122: federator.v1.SignSVIDResponse
+	(*CreateMachineTokenRequest)(nil),  // 123: federator.v1.CreateMachineTokenRequest
+	(*CreateMachineTokenResponse)(nil), // 124: federator.v1.CreateMachineTokenResponse
+	(*MachineTokenInfo)(nil),           // 125: federator.v1.MachineTokenInfo
+	(*ListMachineTokensRequest)(nil),   // 126: federator.v1.ListMachineTokensRequest
+	(*ListMachineTokensResponse)(nil),  // 127: federator.v1.ListMachineTokensResponse
+	(*PutTrustDomainRequest)(nil),      // 128: federator.v1.PutTrustDomainRequest
+	(*TrustDomainInfo)(nil),            // 129: federator.v1.TrustDomainInfo
+	(*ListTrustDomainsRequest)(nil),    // 130: federator.v1.ListTrustDomainsRequest
+	(*ListTrustDomainsResponse)(nil),   // 131: federator.v1.ListTrustDomainsResponse
+	(*DeleteTrustDomainRequest)(nil),   // 132: federator.v1.DeleteTrustDomainRequest
+	(*DeleteTrustDomainResponse)(nil),  // 133: federator.v1.DeleteTrustDomainResponse
+	(*RequireMTLSRequest)(nil),         // 134: federator.v1.RequireMTLSRequest
+	(*MTLSInfo)(nil),                   // 135: federator.v1.MTLSInfo
+	(*ListMTLSRequest)(nil),            // 136: federator.v1.ListMTLSRequest
+	(*ListMTLSResponse)(nil),           // 137: federator.v1.ListMTLSResponse
+	(*DeleteMTLSRequest)(nil),          // 138: federator.v1.DeleteMTLSRequest
+	(*DeleteMTLSResponse)(nil),         // 139: federator.v1.DeleteMTLSResponse
+	(*ListXDSServersRequest)(nil),      // 140: federator.v1.ListXDSServersRequest
+	(*ListXDSServersResponse)(nil),     // 141: federator.v1.ListXDSServersResponse
+	(*ListXDSClientsRequest)(nil),      // 142: federator.v1.ListXDSClientsRequest
+	(*ListXDSClientsResponse)(nil),     // 143: federator.v1.ListXDSClientsResponse
+	(*RegionTrustInfo)(nil),            // 144: federator.v1.RegionTrustInfo
+	(*SetRegionTrustRequest)(nil),      // 145: federator.v1.SetRegionTrustRequest
+	(*SetRegionTrustResponse)(nil),     // 146: federator.v1.SetRegionTrustResponse
+	(*ListRegionTrustRequest)(nil),     // 147: federator.v1.ListRegionTrustRequest
+	(*ListRegionTrustResponse)(nil),    // 148: federator.v1.ListRegionTrustResponse
+	nil,                                // 149: federator.v1.EndpointInfo.PortsEntry
+	nil,                                // 150: federator.v1.ApplyServicesRequest.FilesEntry
+	nil,                                // 151: federator.v1.RequireMTLSRequest.RedirectEntry
+	nil,                                // 152: federator.v1.MTLSInfo.RedirectEntry
+	(*Replica)(nil),                    // 153: federator.v1.Replica
+	(*timestamppb.Timestamp)(nil),      // 154: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 155: google.protobuf.Duration
+	(*structpb.Value)(nil),             // 156: google.protobuf.Value
+	(*Region)(nil),                     // 157: federator.v1.Region
+	(*XDSServer)(nil),                  // 158: federator.v1.XDSServer
+	(*XDSClient)(nil),                  // 159: federator.v1.XDSClient
+	(*IssueJWTRequest)(nil),            // 160: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),          // 161: federator.v1.GetBundlesRequest
+	(*XDSConfigRequest)(nil),           // 162: federator.v1.XDSConfigRequest
+	(*RemoveRegionRequest)(nil),        // 163: federator.v1.RemoveRegionRequest
+	(*CAStatusRequest)(nil),            // 164: federator.v1.CAStatusRequest
+	(*ChangeCARequest)(nil),            // 165: federator.v1.ChangeCARequest
+	(*IssueJWTResponse)(nil),           // 166: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),         // 167: federator.v1.GetBundlesResponse
+	(*XDSConfigResponse)(nil),          // 168: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),       // 169: federator.v1.RemoveRegionResponse
+	(*CAStatusResponse)(nil),           // 170: federator.v1.CAStatusResponse
+	(*ChangeCAResponse)(nil),           // 171: federator.v1.ChangeCAResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
-	151, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
-	152, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	153, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
+	153, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
+	154, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	155, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
 	5,   // 3: federator.v1.StatusResponse.raft:type_name -> federator.v1.RaftStatus
 	6,   // 4: federator.v1.StatusResponse.regions:type_name -> federator.v1.RegionStatus
-	55,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
+	57,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
 	8,   // 6: federator.v1.StatusResponse.certificate:type_name -> federator.v1.CertificateStatus
 	7,   // 7: federator.v1.StatusResponse.clusters:type_name -> federator.v1.ClusterStatus
 	1,   // 8: federator.v1.StatusResponse.build:type_name -> federator.v1.VersionResponse
-	69,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
+	71,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
 	4,   // 10: federator.v1.StatusResponse.imports:type_name -> federator.v1.ImportsStatus
-	152, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
-	153, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
-	152, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
-	153, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
-	153, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
-	153, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
-	152, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
-	152, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
-	152, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
-	152, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
-	152, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
-	152, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
+	154, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
+	155, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
+	154, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
+	155, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
+	155, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
+	155, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
+	154, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
+	154, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
+	154, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
+	154, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
+	154, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
+	154, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
 	11,  // 23: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
-	152, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	154, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
 	12,  // 25: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
 	15,  // 26: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
-	151, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
-	153, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
-	152, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
+	153, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
+	155, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
+	154, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
 	12,  // 30: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
 	18,  // 31: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
 	19,  // 32: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
 	20,  // 33: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
 	12,  // 34: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
 	23,  // 35: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
-	147, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
-	152, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
-	26,  // 38: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
-	29,  // 39: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
-	27,  // 40: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
-	28,  // 41: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
-	153, // 42: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
-	152, // 43: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
-	12,  // 44: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
-	32,  // 45: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
-	152, // 46: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	152, // 47: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
-	33,  // 48: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
-	154, // 49: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 50: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
-	34,  // 51: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
-	37,  // 52: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
-	152, // 53: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
-	154, // 54: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
-	34,  // 55: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
-	33,  // 56: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
-	154, // 57: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 58: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
-	43,  // 59: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
-	43,  // 60: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
-	49,  // 61: federator.v1.ApplyExportRulesResponse.rules:type_name -> federator.v1.ExportRuleChange
-	50,  // 62: federator.v1.ApplyExportRulesResponse.takes_away:type_name -> federator.v1.RefusedExport
-	50,  // 63: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
-	50,  // 64: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
-	50,  // 65: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
-	152, // 66: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
-	153, // 67: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
-	152, // 68: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
-	153, // 69: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
-	33,  // 70: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 71: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
-	55,  // 72: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	153, // 73: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
-	153, // 74: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
-	12,  // 75: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
-	69,  // 76: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	152, // 77: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	152, // 78: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	152, // 79: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	153, // 80: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	153, // 81: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	153, // 82: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	153, // 83: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	153, // 84: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	153, // 85: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
-	70,  // 86: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	153, // 87: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	153, // 88: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
-	71,  // 89: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	152, // 90: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	153, // 91: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
-	12,  // 92: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
-	79,  // 93: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	152, // 94: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
-	33,  // 95: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
-	86,  // 96: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
-	12,  // 97: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
-	86,  // 98: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
-	33,  // 99: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	152, // 100: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	154, // 101: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	148, // 102: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
-	92,  // 103: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
-	153, // 104: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	97,  // 105: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	152, // 106: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	152, // 107: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	152, // 108: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
-	12,  // 109: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
-	97,  // 110: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	153, // 111: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	152, // 112: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
-	33,  // 113: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 114: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
-	104, // 115: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	155, // 116: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
-	115, // 117: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	152, // 118: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	153, // 119: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
-	153, // 120: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
-	123, // 121: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
-	152, // 122: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
-	33,  // 123: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 124: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
-	123, // 125: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
-	152, // 126: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
-	152, // 127: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
-	33,  // 128: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
-	127, // 129: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
-	149, // 130: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
-	150, // 131: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
-	33,  // 132: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 133: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
-	133, // 134: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
-	156, // 135: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
-	12,  // 136: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
-	157, // 137: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
-	142, // 138: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
-	12,  // 139: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
-	142, // 140: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
-	0,   // 141: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 142: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 143: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 144: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 145: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 146: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 147: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	30,  // 148: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	117, // 149: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	35,  // 150: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
-	38,  // 151: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
-	39,  // 152: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
-	41,  // 153: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
-	44,  // 154: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
-	46,  // 155: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
-	47,  // 156: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
-	51,  // 157: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
-	53,  // 158: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	56,  // 159: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
-	58,  // 160: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
-	59,  // 161: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
-	61,  // 162: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	63,  // 163: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	64,  // 164: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	65,  // 165: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	66,  // 166: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	68,  // 167: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	72,  // 168: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	74,  // 169: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
-	75,  // 170: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	76,  // 171: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	77,  // 172: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	80,  // 173: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
-	82,  // 174: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
-	84,  // 175: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	87,  // 176: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
-	89,  // 177: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	90,  // 178: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
-	93,  // 179: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
-	95,  // 180: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	98,  // 181: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	100, // 182: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	102, // 183: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	105, // 184: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	107, // 185: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	119, // 186: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
-	158, // 187: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
-	159, // 188: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
-	121, // 189: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
-	124, // 190: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
-	100, // 191: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
-	126, // 192: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
-	128, // 193: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
-	130, // 194: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
-	132, // 195: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
-	134, // 196: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
-	136, // 197: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
-	138, // 198: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
-	140, // 199: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
-	160, // 200: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
-	109, // 201: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	161, // 202: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	143, // 203: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
-	145, // 204: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
-	111, // 205: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	113, // 206: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	116, // 207: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	162, // 208: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
-	163, // 209: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
-	1,   // 210: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 211: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 212: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 213: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 214: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 215: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 216: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	31,  // 217: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	118, // 218: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	36,  // 219: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	34,  // 220: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	40,  // 221: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	42,  // 222: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	45,  // 223: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	43,  // 224: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	48,  // 225: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	52,  // 226: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	54,  // 227: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	57,  // 228: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	55,  // 229: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	60,  // 230: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	62,  // 231: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	69,  // 232: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	69,  // 233: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	69,  // 234: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	67,  // 235: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	69,  // 236: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	73,  // 237: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	79,  // 238: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	79,  // 239: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	79,  // 240: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	78,  // 241: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	81,  // 242: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	83,  // 243: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	85,  // 244: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	88,  // 245: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	69,  // 246: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	91,  // 247: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	94,  // 248: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	96,  // 249: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	99,  // 250: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	101, // 251: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	103, // 252: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	106, // 253: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	108, // 254: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	120, // 255: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	164, // 256: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
-	165, // 257: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
-	122, // 258: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
-	125, // 259: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
-	101, // 260: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
-	127, // 261: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
-	129, // 262: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
-	131, // 263: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
-	133, // 264: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	135, // 265: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	137, // 266: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	139, // 267: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	141, // 268: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	166, // 269: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	110, // 270: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	167, // 271: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	144, // 272: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
-	146, // 273: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
-	112, // 274: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	114, // 275: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	114, // 276: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	168, // 277: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
-	169, // 278: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
-	210, // [210:279] is the sub-list for method output_type
-	141, // [141:210] is the sub-list for method input_type
-	141, // [141:141] is the sub-list for extension type_name
-	141, // [141:141] is the sub-list for extension extendee
-	0,   // [0:141] is the sub-list for field type_name
+	149, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
+	154, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
+	28,  // 38: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
+	31,  // 39: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
+	26,  // 40: federator.v1.ResolveResponse.split:type_name -> federator.v1.ResolvedSplit
+	27,  // 41: federator.v1.ResolvedSplit.versions:type_name -> federator.v1.ResolvedVersion
+	29,  // 42: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
+	30,  // 43: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
+	155, // 44: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
+	154, // 45: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
+	12,  // 46: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
+	34,  // 47: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
+	154, // 48: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	154, // 49: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
+	35,  // 50: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
+	156, // 51: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
+	12,  // 52: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
+	36,  // 53: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
+	39,  // 54: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
+	154, // 55: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
+	156, // 56: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
+	36,  // 57: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
+	35,  // 58: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
+	156, // 59: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
+	12,  // 60: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
+	45,  // 61: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
+	45,  // 62: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
+	51,  // 63: federator.v1.ApplyExportRulesResponse.rules:type_name -> federator.v1.ExportRuleChange
+	52,  // 64: federator.v1.ApplyExportRulesResponse.takes_away:type_name -> federator.v1.RefusedExport
+	52,  // 65: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
+	52,  // 66: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
+	52,  // 67: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
+	154, // 68: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
+	155, // 69: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
+	154, // 70: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
+	155, // 71: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
+	35,  // 72: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 73: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
+	57,  // 74: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
+	155, // 75: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
+	155, // 76: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	12,  // 77: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
+	71,  // 78: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
+	154, // 79: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	154, // 80: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	154, // 81: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	155, // 82: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	155, // 83: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	155, // 84: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	155, // 85: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	155, // 86: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	155, // 87: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	72,  // 88: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
+	155, // 89: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	155, // 90: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	73,  // 91: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
+	154, // 92: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	155, // 93: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	12,  // 94: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
+	81,  // 95: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
+	154, // 96: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	35,  // 97: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
+	88,  // 98: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
+	12,  // 99: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
+	88,  // 100: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
+	35,  // 101: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
+	154, // 102: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	156, // 103: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	150, // 104: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
+	94,  // 105: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
+	155, // 106: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	99,  // 107: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
+	154, // 108: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	154, // 109: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	154, // 110: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	12,  // 111: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
+	99,  // 112: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
+	155, // 113: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	154, // 114: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	35,  // 115: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 116: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
+	106, // 117: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
+	157, // 118: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	117, // 119: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
+	154, // 120: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	155, // 121: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	155, // 122: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
+	125, // 123: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
+	154, // 124: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
+	35,  // 125: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 126: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
+	125, // 127: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
+	154, // 128: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
+	154, // 129: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
+	35,  // 130: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
+	129, // 131: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
+	151, // 132: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	152, // 133: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	35,  // 134: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 135: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
+	135, // 136: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
+	158, // 137: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	12,  // 138: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
+	159, // 139: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	144, // 140: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
+	12,  // 141: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
+	144, // 142: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
+	0,   // 143: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 144: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 145: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 146: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 147: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 148: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 149: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	32,  // 150: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	119, // 151: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	37,  // 152: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
+	40,  // 153: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
+	41,  // 154: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
+	43,  // 155: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
+	46,  // 156: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
+	48,  // 157: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
+	49,  // 158: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
+	53,  // 159: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
+	55,  // 160: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	58,  // 161: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
+	60,  // 162: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
+	61,  // 163: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
+	63,  // 164: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	65,  // 165: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	66,  // 166: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	67,  // 167: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	68,  // 168: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	70,  // 169: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	74,  // 170: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	76,  // 171: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
+	77,  // 172: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	78,  // 173: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	79,  // 174: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	82,  // 175: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
+	84,  // 176: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
+	86,  // 177: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	89,  // 178: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
+	91,  // 179: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	92,  // 180: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
+	95,  // 181: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
+	97,  // 182: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	100, // 183: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	102, // 184: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	104, // 185: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	107, // 186: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	109, // 187: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	121, // 188: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	160, // 189: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
+	161, // 190: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
+	123, // 191: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
+	126, // 192: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
+	102, // 193: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
+	128, // 194: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
+	130, // 195: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
+	132, // 196: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
+	134, // 197: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	136, // 198: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	138, // 199: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	140, // 200: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	142, // 201: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	162, // 202: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	111, // 203: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	163, // 204: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	145, // 205: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
+	147, // 206: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
+	113, // 207: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	115, // 208: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	118, // 209: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	164, // 210: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	165, // 211: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 212: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 213: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 214: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 215: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 216: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 217: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 218: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	33,  // 219: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	120, // 220: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	38,  // 221: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
+	36,  // 222: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
+	42,  // 223: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
+	44,  // 224: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
+	47,  // 225: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
+	45,  // 226: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
+	50,  // 227: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
+	54,  // 228: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
+	56,  // 229: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	59,  // 230: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
+	57,  // 231: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
+	62,  // 232: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
+	64,  // 233: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	71,  // 234: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	71,  // 235: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	71,  // 236: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	69,  // 237: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	71,  // 238: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	75,  // 239: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	81,  // 240: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
+	81,  // 241: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	81,  // 242: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	80,  // 243: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	83,  // 244: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
+	85,  // 245: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
+	87,  // 246: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	90,  // 247: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
+	71,  // 248: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	93,  // 249: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
+	96,  // 250: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
+	98,  // 251: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	101, // 252: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	103, // 253: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	105, // 254: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	108, // 255: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	110, // 256: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	122, // 257: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	166, // 258: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
+	167, // 259: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
+	124, // 260: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
+	127, // 261: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
+	103, // 262: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
+	129, // 263: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
+	131, // 264: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
+	133, // 265: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
+	135, // 266: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	137, // 267: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	139, // 268: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	141, // 269: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	143, // 270: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	168, // 271: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	112, // 272: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	169, // 273: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	146, // 274: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
+	148, // 275: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
+	114, // 276: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	116, // 277: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	116, // 278: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	170, // 279: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	171, // 280: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	212, // [212:281] is the sub-list for method output_type
+	143, // [143:212] is the sub-list for method input_type
+	143, // [143:143] is the sub-list for extension type_name
+	143, // [143:143] is the sub-list for extension extendee
+	0,   // [0:143] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }
@@ -11232,13 +11434,15 @@ func file_federator_v1_operator_proto_init() {
 	file_federator_v1_rotation_proto_init()
 	file_federator_v1_workload_proto_init()
 	file_federator_v1_xds_proto_init()
+	file_federator_v1_operator_proto_msgTypes[25].OneofWrappers = []any{}
+	file_federator_v1_operator_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_operator_proto_rawDesc), len(file_federator_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   151,
+			NumMessages:   153,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

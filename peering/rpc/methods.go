@@ -4,6 +4,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/rolloutpb"
+	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
@@ -78,6 +79,7 @@ var methods = map[string]need{
 	rolloutpb.Rollouts_List_FullMethodName:    viewer,
 	rolloutpb.Rollouts_Start_FullMethodName:   operator,
 	rolloutpb.Rollouts_Command_FullMethodName: operator,
+	routespb.Routes_Explain_FullMethodName:    viewer,
 
 	// Apply and Delete also require the role that each kind declares.
 	supportpb.Support_GetConfig_FullMethodName:  operator,

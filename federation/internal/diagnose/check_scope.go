@@ -14,6 +14,7 @@ const (
 	checksImports     = "imports of the Kubernetes cluster"
 	checksPermissions = "permissions in the Kubernetes cluster"
 	checksBreakers    = "failover on errors"
+	checksRoutes      = "routes, traffic policies and access policies"
 	checksXDS         = "xDS and its clients"
 )
 
@@ -31,6 +32,8 @@ func (v *View) applies(name string) bool {
 		return v.Imports != nil
 	case checksBreakers:
 		return v.usesErrorFailover()
+	case checksRoutes:
+		return len(v.TrafficStatuses)+len(v.AccessStatuses) > 0
 	case checksXDS:
 		return v.XDS.GetAddress() != ""
 	}
