@@ -108,6 +108,8 @@ func (s *Server) newGRPC() *grpc.Server {
 		grpc.Creds(connCredentials{insecure.NewCredentials()}), grpc.WaitForHandlers(true), grpc.ConnectionTimeout(5*time.Second),
 		grpc.MaxRecvMsgSize(maxRequestBytes), grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(16<<10),
 		grpc.ReadBufferSize(0), // TLS below has one
+		// To size its windows dynamically, gRPC would answer every load report with a ping.
+		grpc.StaticStreamWindowSize(64<<10), grpc.StaticConnWindowSize(1<<20),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second, MaxConnectionAge: maxConnectionAge, MaxConnectionAgeGrace: 10 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	)
