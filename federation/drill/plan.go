@@ -189,8 +189,8 @@ func (j *evaluator) evaluate(s *catalog.Service) *effect {
 			during = j.inside
 		}
 		client := catalog.Locality{Region: region}
-		before := locality.Resolve(locality.Input{Service: s, Conditions: j.before, Client: client})
-		after := locality.Resolve(locality.Input{Service: s, Conditions: during, Client: client})
+		before := locality.Resolve(locality.Input{Service: s, Conditions: j.before, Client: client, Port: splitPort(s)})
+		after := locality.Resolve(locality.Input{Service: s, Conditions: during, Client: client, Port: splitPort(s)})
 		own := newLoadTable()
 		own.add(before, j.d.Scope, func(l *Load) *uint32 { return &l.Before })
 		own.add(after, j.d.Scope, func(l *Load) *uint32 { return &l.After })
