@@ -36,15 +36,11 @@ type expectation struct {
 	server string
 }
 
-// expect waits for the first expectation, which only the new routes may fulfil, and then checks
-// each of the others once.
+// expect waits for each expectation in turn. Only the new routes may fulfil the first one.
 func (c *client) expect(all ...expectation) {
 	c.s.Helper()
-	c.reaches(all[0].request, all[0].server)
-	for _, want := range all[1:] {
-		if found := c.call(want.request); found.Server != want.server {
-			c.s.Errorf("%s: %+v reached %q with the error %v, want %s", c.kind, want.request, found.Server, found.err, want.server)
-		}
+	for _, want := range all {
+		c.await(want.request, "an answer from "+want.server, func(r response) bool { return r.Server == want.server })
 	}
 }
 
