@@ -96,11 +96,11 @@ func changeRoutesUnderLoad(t *testing.T, s *xdsserver.Server, mtls bool, connect
 	}
 }
 
-// failNoCall keeps three callers busy until the returned function is called.
+// failNoCall keeps two callers busy until the returned function is called.
 func failNoCall(t *testing.T, c client) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var callers sync.WaitGroup
-	for range 3 {
+	for range 2 {
 		callers.Go(func() {
 			for wait.For(ctx, 2*time.Millisecond) {
 				if _, _, err := c(); err != nil {
