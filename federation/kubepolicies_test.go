@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -29,6 +30,16 @@ func TestThePoliciesOfAClusterThatIsNoMoreAreDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	var others []catalog.ObjectKey
+	for _, kind := range []catalog.ObjectKind{"clusterhttproute", "clusterreferencegrant", "clustertrafficpolicy", catalog.KindClusterAccessPolicy, catalog.KindClusterMTLS} {
+		for _, origin := range []catalog.PolicyOrigin{mine, gone} {
+			others = append(others, catalog.ObjectKey{Kind: kind, Name: origin.String()})
+			if err := a.region.Write(ctx, &state.PutObject{ObjectKey: others[len(others)-1], Spec: []byte("{}")}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	eventually(t, patience, "the other kinds are known", func() bool { return a.catalog.Object(others[len(others)-1]) != nil })
 	eventually(t, patience, "both are known, and one is of no cluster of the region", func() bool {
 		s := a.catalog.ClusterPolicies()
 		return len(s) == 2 && s[0].PolicyOrigin == gone && s[0].Standing == catalog.StandsForeign && s[1].Standing == catalog.StandsInForce
@@ -38,7 +49,11 @@ func TestThePoliciesOfAClusterThatIsNoMoreAreDeleted(t *testing.T) {
 	}
 	eventually(t, patience, "only that one is deleted", func() bool {
 		s := a.catalog.ClusterPolicies()
-		return len(s) == 1 && s[0].PolicyOrigin == mine
+		wrong := func(key catalog.ObjectKey) bool {
+			o := a.catalog.Object(key)
+			return (o == nil || o.Deleted) != (key.Name == gone.String())
+		}
+		return len(s) == 1 && s[0].PolicyOrigin == mine && !slices.ContainsFunc(others, wrong)
 	})
 }
 

@@ -94,11 +94,11 @@ func makePlan(in *input) plan {
 		if k.name == traffic.ReferenceGrant {
 			grantKind = k
 		} else {
-			decisions = append(decisions, in.decide(in.items[k])...)
+			decisions = append(decisions, in.decide(k, in.items[k])...)
 		}
 	}
 	refs := in.findReferences(decisions, in.items[grantKind])
-	decisions = append(in.decide(refs.neededGrants), decisions...)
+	decisions = append(in.decide(grantKind, refs.neededGrants), decisions...)
 
 	p := plan{backends: refs.backends}
 	kept := map[catalog.ObjectKey]bool{}
@@ -144,7 +144,7 @@ func (in *input) deletions(kept map[catalog.ObjectKey]bool) (writes []write) {
 type usage struct{ objects, bytes int }
 
 // decide applies the limits to the items of one kind.
-func (in *input) decide(items []*item) []decision {
+func (in *input) decide(k *kind, items []*item) []decision {
 	isNew := func(it *item) int {
 		if in.stored[it.key].exists() {
 			return 0
@@ -156,14 +156,14 @@ func (in *input) decide(items []*item) []decision {
 	})
 	// used holds the usage of each namespace, and that of the cluster under "".
 	used := map[string]usage{}
-	add := func(it *item, objects, bytes int) {
-		for _, scope := range []string{"", it.origin.Namespace} {
+	add := func(namespace string, objects, bytes int) {
+		for _, scope := range []string{"", namespace} {
 			used[scope] = usage{used[scope].objects + objects, used[scope].bytes + bytes}
 		}
 	}
-	for _, it := range items {
-		if old := in.stored[it.key]; old.exists() {
-			add(it, 1, len(old.Spec))
+	for _, s := range in.stored { // some outlive their Kubernetes objects
+		if s.kind == k && s.exists() {
+			add(s.namespace, 1, len(s.Spec))
 		}
 	}
 	decisions := make([]decision, len(items))
@@ -183,7 +183,7 @@ func (in *input) decide(items []*item) []decision {
 				d.want, d.problem = it.denyAll, nil
 			}
 		default:
-			add(it, objects, bytes)
+			add(it.origin.Namespace, objects, bytes)
 		}
 		decisions[i] = d
 	}

@@ -274,7 +274,7 @@ func TestANamespaceCannotStoreMoreThanItsLimit(t *testing.T) {
 	}
 	add("modest", 0)
 	last := add("greedy", 9999)
-	in.stored[last.key] = &stored{Object: &catalog.Object{Spec: last.spec, Version: catalog.ObjectVersion{Region: region}}, kind: k}
+	in.stored[last.key] = &stored{Object: &catalog.Object{Spec: last.spec, Version: catalog.ObjectVersion{Region: region}}, kind: k, namespace: "greedy"}
 	writes := makePlan(in).writes
 	if len(writes) != maxPerNamespace || writes[len(writes)-1].namespace != "modest" || slices.ContainsFunc(writes, func(w write) bool { return w.key == last.key }) {
 		t.Errorf("got %d writes; want the stored policy to stay, the namespace filled up, and the other namespace served", len(writes))

@@ -118,7 +118,9 @@ func (s *Syncer) execute(ctx context.Context, w write, lastReason string) string
 	defer cancel()
 	done, err := s.put(limited, w)
 	switch {
-	case errors.Is(err, ErrConflict), ctx.Err() != nil: // the catalog is about to change
+	case ctx.Err() != nil:
+	case errors.Is(err, ErrConflict): // normally the catalog is about to change
+		return "this replica has not received the latest stored version yet"
 	case err != nil:
 		reason := "it could not be stored: " + err.Error()
 		if reason != lastReason {
