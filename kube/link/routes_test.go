@@ -34,7 +34,10 @@ func clusterWithRoutes(t *testing.T) (*laptop.Cluster, *dynamicfake.FakeDynamicC
 		}
 		objects = append(objects, o)
 	}
-	lists := map[schema.GroupVersionResource]string{gatewayResource("grpcroutes"): "GRPCRouteList"}
+	lists := map[schema.GroupVersionResource]string{
+		gatewayResource("httproutes"): "HTTPRouteList", gatewayResource("grpcroutes"): "GRPCRouteList",
+		{Group: "multicluster.x-k8s.io", Version: "v1beta1", Resource: "serviceexports"}: "ServiceExportList",
+	}
 	for _, resource := range ownKinds() {
 		lists[v1alpha1.GroupVersion().WithResource(resource)] = resource + "List"
 	}
