@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -36,7 +37,8 @@ import (
 //	server/ADDRESS/callers  has one filter chain for each allowed caller and connects to the program
 //
 // Envoy closes the connections of a filter chain that changes or is removed. With a chain for
-// each caller, a policy change affects only the callers that it removes.
+// each caller, a policy change affects only the callers whose access it changes. A chain reads
+// HTTP only if the access policies restrict the requests of its callers.
 //
 // The bootstrap has three static clusters with the same names. The first leads to the program,
 // and the others to the listener of their name.
@@ -52,16 +54,15 @@ func (s servedPort) name() string        { return serverPrefix + s.at.String() }
 func (s servedPort) tlsName() string     { return s.name() + tlsListenerSuffix }
 func (s servedPort) callersName() string { return s.name() + callersListenerSuffix }
 
-// listeners returns the port's listeners, the public one first. callers is nil if no mTLS policy
-// applies.
+// listeners returns the port's listeners, the public one first.
 //
 // The name and the socket options of the public listener must be the same on every replica that
 // an Envoy can reach, in every release. Envoy cannot bind the port again after a change of either.
-func (s servedPort) listeners(p *Proxy, callers []string, trustDomain string) []*resource {
+func (s servedPort) listeners(p *Proxy, policy serverPolicy, trustDomain string) []*resource {
 	public, next := socketListener(s.name(), s.at, nil), s.name()
 	var inner []*resource
-	if callers != nil && p.InternalListeners {
-		next, inner = s.tlsName(), []*resource{s.tlsListener(p.Secrets, trustDomain), s.callersListener(callers)}
+	if policy.callers != nil && p.InternalListeners {
+		next, inner = s.tlsName(), []*resource{s.tlsListener(p.Secrets, trustDomain), s.callersListener(policy)}
 	}
 	proxy := tcpProxy(next)
 	if p.ListenerKeepalive {
@@ -70,8 +71,12 @@ func (s servedPort) listeners(p *Proxy, callers []string, trustDomain string) []
 		proxy.IdleTimeout = durationpb.New(idleTimeoutWithoutKeepalive)
 	}
 	public.FilterChains = chain(proxy, nil)
-	if callers != nil && !p.InternalListeners {
-		public.FilterChains = terminatingTLS(proxy, p.Secrets, callers)
+	switch {
+	case policy.callers == nil:
+		public.FilterChains[0].Filters = s.classFilters(policy.table[0], policy.declaredHTTP, proxy)
+	case !p.InternalListeners:
+		public.FilterChains = terminatingTLS(proxy, p.Secrets, admitted(policy.table))
+		public.FilterChains[0].Filters = s.tableFilters(policy, proxy)
 	}
 	return append([]*resource{encode(s.name(), public)}, inner...)
 }
@@ -116,7 +121,7 @@ func (s servedPort) tlsListener(secrets, trustDomain string) *resource {
 // recordCaller passes the caller's SPIFFE ID to the next listener. The value must be hashable:
 // otherwise all callers share one connection pool, which keeps the first caller's value.
 func recordCaller() *listenerv3.Filter {
-	id := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: "%DOWNSTREAM_PEER_URI_SAN%"}}
+	id := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: peerCaller}}
 	config := &setstatev3.Config{OnDownstreamTlsHandshake: []*statev3.FilterStateValue{{
 		Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: callerKey}, FactoryKey: "envoy.hashable_string",
 		Value: &statev3.FilterStateValue_FormatString{FormatString: &corev3.SubstitutionFormatString{
@@ -129,7 +134,7 @@ func recordCaller() *listenerv3.Filter {
 
 // callersListener is an internal listener, so no other process can connect to it. It has no
 // default filter chain, so it closes the connections of other callers.
-func (s servedPort) callersListener(callers []string) *resource {
+func (s servedPort) callersListener(policy serverPolicy) *resource {
 	l := &listenerv3.Listener{
 		Name: s.callersName(), PerConnectionBufferLimitBytes: wrapperspb.UInt32(internalBufferKiB << 10),
 		ListenerSpecifier: &listenerv3.Listener_InternalListener{InternalListener: &listenerv3.Listener_InternalListenerConfig{}},
@@ -137,17 +142,23 @@ func (s servedPort) callersListener(callers []string) *resource {
 	matchers := &xdsmatcherv3.Matcher_MatcherList{}
 	// In descending order an ID precedes the wildcards that include it. Its connections
 	// therefore stay open when such a wildcard is removed.
-	for _, caller := range slices.Backward(slices.Sorted(slices.Values(callers))) {
-		one := chain(tcpProxy(s.name()), nil)[0]
-		one.Name = caller
-		l.FilterChains, matchers.Matchers = append(l.FilterChains, one), append(matchers.Matchers, selectChain(caller))
+	for i, class := range policy.table {
+		// The chain without the dry run stays, so that starting a dry run closes no connection.
+		name := class.Caller + narrowings(policy.table, i)
+		enforced := access.Class{Caller: class.Caller, Grant: class.Grant}
+		l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{Name: name, Filters: s.classFilters(enforced, policy.declaredHTTP, tcpProxy(s.name()))})
+		if class.DryRun != nil {
+			name += " (dry run)"
+			l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{Name: name, Filters: s.classFilters(class, policy.declaredHTTP, tcpProxy(s.name()))})
+		}
+		matchers.Matchers = append(matchers.Matchers, selectChain(class.Caller, name))
 	}
 	l.FilterChainMatcher = &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: matchers}}
 	return encode(l.GetName(), l)
 }
 
-// selectChain matches a caller, which may end in *, and selects the filter chain of that name.
-func selectChain(caller string) *xdsmatcherv3.Matcher_MatcherList_FieldMatcher {
+// selectChain matches a caller, which may end in *, and selects a filter chain.
+func selectChain(caller, chain string) *xdsmatcherv3.Matcher_MatcherList_FieldMatcher {
 	value := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: caller}}
 	if prefix := matcher(caller).GetPrefix(); prefix != "" {
 		value.MatchPattern = &xdsmatcherv3.StringMatcher_Prefix{Prefix: prefix}
@@ -160,7 +171,7 @@ func selectChain(caller string) *xdsmatcherv3.Matcher_MatcherList_FieldMatcher {
 			},
 		}},
 		OnMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
-			Action: &xdscorev3.TypedExtensionConfig{Name: "chain", TypedConfig: pack(wrapperspb.String(caller))},
+			Action: &xdscorev3.TypedExtensionConfig{Name: "chain", TypedConfig: pack(wrapperspb.String(chain))},
 		}},
 	}
 }
@@ -175,7 +186,7 @@ func internalListenerExtension() Document {
 // clusters returns the port's static clusters, for the bootstrap.
 func (s servedPort) clusters(program netip.AddrPort) []*clusterv3.Cluster {
 	toProgram := staticCluster(s.name(), program.String())
-	toProgram.CircuitBreakers = noBreakers()
+	toProgram.CircuitBreakers, toProgram.TypedExtensionProtocolOptions = noBreakers(), httpProtocolOptions(upstreamHTTP())
 	toProgram.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: tcpKeepalive()}
 
 	// The way to the TLS listener is open only while the program accepts connections.

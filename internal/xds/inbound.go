@@ -8,32 +8,76 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic/access"
 )
 
-// inbound is an mTLS policy as it applies to servers. A server reports only its identity and listen
-// address, so policies are matched by those.
+// inbound holds the servers that the mTLS and access policies of one service govern. A server reports
+// only its identity and listen address, so policies are matched by those.
 type inbound struct {
+	// servers are the service's own that require mTLS, including those that the policy has recorded.
 	servers catalog.Servers
-	// addresses match a server that runs with the wrong identity, so that it is not told to serve
-	// in plaintext.
-	addresses map[netip.AddrPort]bool
-	callers   []string // SPIFFE IDs; a * at the end stands for any rest
+	groups  []serverGroup
+	// callers are the SPIFFE IDs that mTLS admits; a * at the end stands for any rest. They are nil
+	// without an mTLS policy.
+	callers []string
+	// policies are the service's access policies.
+	policies []*access.Object
 }
 
-// newInbound prepares a policy; s is nil if its service is not exported.
+// serverGroup holds the servers in one cluster that receive the requests to one port of a service.
+// They belong to the service itself or to a backend of its routes.
+type serverGroup struct {
+	cluster string
+	port    access.Port
+	mtls    bool
+	// addresses also match a server that runs with the wrong identity, so that it is not told to
+	// serve in plaintext.
+	addresses map[netip.AddrPort]bool
+	// identities and listenPorts match a server that is not an endpoint yet. That is done only with
+	// mTLS, whose owner has been warned about services that share both.
+	identities  []string
+	listenPorts map[uint16]bool
+}
+
+func (g *serverGroup) runsAs(id string, port uint16) bool {
+	return g.mtls && g.listenPorts[port] && slices.Contains(g.identities, id)
+}
+
+func serverGroups(policy *catalog.MTLS, s *catalog.Service, trustDomain string) (groups []serverGroup) {
+	for _, use := range s.PortUses() {
+		for _, b := range use.Version.Backends {
+			p, has := b.Set.Exposes(use.VersionPort)
+			if !has {
+				continue
+			}
+			g := serverGroup{
+				cluster: b.Set.Cluster, port: s.AccessPort(use.Port), mtls: policy.Covers(use.Port),
+				addresses: map[netip.AddrPort]bool{}, identities: b.Set.SPIFFEIDs(trustDomain), listenPorts: map[uint16]bool{},
+			}
+			if len(b.Set.Endpoints) == 0 {
+				g.listenPorts[p.Number] = true
+			}
+			for i := range b.Set.Endpoints {
+				e := &b.Set.Endpoints[i]
+				g.addresses[netip.AddrPortFrom(e.Address, e.PortNumber(p))], g.listenPorts[e.PortNumber(p)] = true, true
+			}
+			groups = append(groups, g)
+		}
+	}
+	return groups
+}
+
+// newInbound finds the servers of a service. s is nil if it is not exported, and policy is nil if it
+// does not require mTLS.
 func newInbound(policy *catalog.MTLS, s *catalog.Service, trustDomain string) *inbound {
 	if s == nil {
 		s = &catalog.Service{}
 	}
-	in := &inbound{servers: policy.ServersOf(s, trustDomain), addresses: map[netip.AddrPort]bool{}}
-	for _, b := range s.Backends {
-		for _, p := range b.Set.Ports {
-			for i := 0; policy.Covers(p) && i < len(b.Set.Endpoints); i++ {
-				e := &b.Set.Endpoints[i]
-				in.addresses[netip.AddrPortFrom(e.Address, e.PortNumber(p))] = true
-			}
-		}
+	in := &inbound{groups: serverGroups(policy, s, trustDomain)}
+	if policy == nil {
+		return in
 	}
+	in.servers = policy.ServersOf(s, trustDomain)
 	for _, written := range policy.Callers {
 		id, _ := catalog.SPIFFEID(trustDomain, written)
 		in.callers = append(in.callers, id)
@@ -50,8 +94,35 @@ func newInbound(policy *catalog.MTLS, s *catalog.Service, trustDomain string) *i
 	return in
 }
 
-func (in *inbound) concerns(id string, at netip.AddrPort) bool {
-	return in.addresses[at] || slices.Contains(in.servers.Identities, id) && slices.Contains(in.servers.Ports, at.Port())
+// requiresMTLS reports whether the service's mTLS policy applies to a server.
+func (in *inbound) requiresMTLS(id string, at netip.AddrPort) bool {
+	return slices.Contains(in.servers.Identities, id) && slices.Contains(in.servers.Ports, at.Port()) ||
+		slices.ContainsFunc(in.groups, func(g serverGroup) bool { return g.mtls && g.addresses[at] || g.runsAs(id, at.Port()) })
+}
+
+// portsOf returns the ports of the service whose requests reach a server, and the clusters that list
+// the server as an endpoint. If it is a server of an unknown port, the rules of all ports apply.
+func (in *inbound) portsOf(id string, at netip.AddrPort) (ports []access.Port, clusters []string) {
+	add := func(matches func(*serverGroup) bool) {
+		for i := range in.groups {
+			if g := &in.groups[i]; matches(g) && !slices.Contains(ports, g.port) {
+				ports = append(ports, g.port)
+			}
+		}
+	}
+	for _, g := range in.groups {
+		if g.addresses[at] && !slices.Contains(clusters, g.cluster) {
+			clusters = append(clusters, g.cluster)
+		}
+	}
+	add(func(g *serverGroup) bool { return g.addresses[at] || g.runsAs(id, at.Port()) })
+	if len(ports) > 0 || !in.requiresMTLS(id, at) {
+		return ports, clusters
+	}
+	if add(func(g *serverGroup) bool { return g.mtls }); len(ports) == 0 {
+		ports = []access.Port{{}}
+	}
+	return ports, nil
 }
 
 func everyWorkload(trustDomain string) []string { return []string{"spiffe://" + trustDomain + "/ns/*"} }
@@ -78,10 +149,7 @@ func intersectCallers(a, b []string) (out []string) {
 	return out
 }
 
-func includes(pattern, name string) bool {
-	prefix, open := strings.CutSuffix(pattern, "*")
-	return pattern == name || open && strings.HasPrefix(name, prefix)
-}
+func includes(pattern, name string) bool { return access.Includes(pattern, name) }
 
 func matcher(id string) *matcherv3.StringMatcher {
 	if prefix, open := strings.CutSuffix(id, "*"); open {

@@ -1,21 +1,26 @@
 package xds
 
 import (
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/locality"
 )
 
 // inboundView is the part of the view that servers depend on. The view's mutex guards it.
 type inboundView struct {
 	inbounds map[catalog.ServiceName]*inbound
+	// conditions say which cluster a server belongs to.
+	conditions *catalog.Conditions
 }
 
 func newInboundView() inboundView {
-	return inboundView{inbounds: map[catalog.ServiceName]*inbound{}}
+	return inboundView{inbounds: map[catalog.ServiceName]*inbound{}, conditions: &catalog.Conditions{}}
 }
 
 // addInboundNames adds the services that have or had a policy, even if they are not exported.
@@ -34,24 +39,100 @@ func (v *view) addInboundNames(names map[catalog.ServiceName]bool) {
 // It adds the topics that this affects to changed.
 func (v *view) updateInbound(name catalog.ServiceName, in locality.Input, changed map[topic]bool) {
 	var guard *inbound
-	if policy := in.Conditions.MTLS[name.String()]; policy != nil {
-		guard = newInbound(policy, in.Service, v.trustDomain)
+	mtls, policies := in.Conditions.MTLS[name.String()], in.Conditions.Access.For(traffic.Name(name))
+	if mtls != nil || len(policies) > 0 && in.Service != nil {
+		guard = newInbound(mtls, in.Service, v.trustDomain)
+		guard.policies = policies
 	}
-	if !reflect.DeepEqual(v.inbounds[name], guard) || guard != nil && changed[topic{configOf, name}] {
+	if !reflect.DeepEqual(v.inbounds[name], guard) || in.Conditions.Access != nil && in.Conditions != v.conditions || guard != nil && changed[topic{configOf, name}] {
 		changed[topic{aspect: anyInbound}] = true
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	put(v.inbounds, name, guard)
+	v.conditions = in.Conditions
 }
 
-// callers returns the callers that all policies of a server allow. It returns nil if no policy
-// applies, and the server then uses plaintext.
-func (v *view) callers(id string, at netip.AddrPort) (callers []string) {
+// serverPolicy is what one port of a server enforces.
+type serverPolicy struct {
+	// callers are those that mTLS admits. They are nil on a plaintext port.
+	callers []string
+	// table also has the effect of the access policies. It is never empty.
+	table access.Table
+	// governed is true if an access policy applies, even as a dry run.
+	governed bool
+	// declaredHTTP is true if all governed services declare that the port carries HTTP.
+	declaredHTTP bool
+}
+
+func newServerPolicy(set *access.Set, server access.Server) serverPolicy {
+	p := serverPolicy{callers: server.Callers, table: set.Compile(server), governed: set.Governs(server)}
+	p.declaredHTTP = !slices.ContainsFunc(server.Scopes, func(s access.Scope) bool { return s.Port.Protocol != access.HTTP })
+	switch {
+	case len(p.table) > 0:
+	case server.Callers == nil:
+		p.table = access.Table{{Grant: access.Grant{Denied: true}}}
+	default:
+		p.table = access.Table{{Caller: sortedOrDenyAll(nil, server.TrustDomain)[0]}}
+	}
+	return p
+}
+
+// policyOf returns what all policies of a server allow together.
+func (v *view) policyOf(id string, at netip.AddrPort, grpc bool) serverPolicy {
+	set, server := v.describeServer(id, at)
+	server.GRPC = grpc
+	return newServerPolicy(set, server)
+}
+
+// describeServer reads the mTLS and access policies of a server at the same moment. It takes the
+// latter from the inbounds, because the conditions are newer than those during an update.
+func (v *view) describeServer(id string, at netip.AddrPort) (*access.Set, access.Server) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
+	server, objects := access.Server{TrustDomain: v.trustDomain, Callers: v.callers(id, at)}, map[traffic.Origin]*access.Object{}
+	for name, in := range v.inbounds {
+		if len(in.policies) == 0 {
+			continue
+		}
+		ports, listing := in.portsOf(id, at)
+		for _, p := range ports {
+			server.Scopes = append(server.Scopes, access.Scope{Service: traffic.Name(name), Port: p, Clusters: serverClusters(v.conditions, listing, at.Addr())})
+			for _, o := range in.policies {
+				objects[o.Origin] = o
+			}
+		}
+	}
+	slices.SortStableFunc(server.Scopes, func(a, b access.Scope) int { return a.Service.Compare(b.Service) })
+	return access.NewSet(slices.Collect(maps.Values(objects))), server
+}
+
+// serverClusters returns the clusters that a server may belong to: those that list it as an endpoint,
+// or else those whose networks contain it, or else all of this region. Clusters can use the same
+// addresses, and a server connects to the replicas of its own region, so local ones take precedence.
+func serverClusters(cond *catalog.Conditions, listing []string, address netip.Addr) []string {
+	remote := func(cluster string) bool { return cond.ClusterRegion[cluster] != cond.Region }
+	candidates := slices.Clone(listing)
+	for cluster, networks := range cond.Networks {
+		if len(listing) == 0 && slices.ContainsFunc(networks, func(n catalog.ClientPrefix) bool { return n.Prefix.Contains(address) }) {
+			candidates = append(candidates, cluster)
+		}
+	}
+	if len(candidates) == 0 {
+		candidates = slices.Collect(maps.Keys(cond.ClusterRegion))
+	}
+	slices.Sort(candidates)
+	if local := slices.DeleteFunc(slices.Clone(candidates), remote); len(local) > 0 {
+		return local
+	}
+	return candidates
+}
+
+// callers returns the callers that all mTLS policies of a server allow. It returns nil if none
+// applies, and the server then uses plaintext. The caller holds the view's mutex.
+func (v *view) callers(id string, at netip.AddrPort) (callers []string) {
 	for _, in := range v.inbounds {
-		if !in.concerns(id, at) {
+		if !in.requiresMTLS(id, at) {
 			continue
 		}
 		if callers == nil {
@@ -68,7 +149,7 @@ func (v *view) rejectsServer(id string, at netip.AddrPort) bool {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	for name, in := range v.inbounds {
-		if s := v.services[name]; s != nil && in.concerns(id, at) && !slices.Contains(s.servers, id) {
+		if s := v.services[name]; s != nil && in.requiresMTLS(id, at) && !slices.Contains(s.servers, id) {
 			return true
 		}
 	}

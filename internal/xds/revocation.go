@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+
+	"github.com/federator/federator/internal/traffic/access"
 )
 
 // A connection is authorized once, when it is opened. The only way to close it through xDS is
@@ -22,8 +24,21 @@ import (
 type revocable struct {
 	// allowed has the same order on every replica. A * at the end of an entry stands for any suffix.
 	allowed []string
+	// table is what a gRPC server enforces. It says more than allowed only if governed is true.
+	table    access.Table
+	governed bool
 	// build returns the listener after one or more revocations.
 	build func(revocations int) *listenerv3.Listener
+}
+
+func (r *revocable) digest() string {
+	entries := slices.Clone(r.allowed)
+	if r.governed {
+		for _, class := range r.table {
+			entries = append(entries, fmt.Sprint(class.Caller, class.Grant))
+		}
+	}
+	return digest(entries...)
 }
 
 // revocations holds the state of one stream's listeners, by the digest of their names.
@@ -47,8 +62,7 @@ func (all revocations) apply(shared *resource) *resource {
 	if state.shared == shared {
 		return state.own
 	}
-	allowed := shared.revocable.allowed
-	if known && state.revokedBy(allowed) {
+	if known && state.revokedBy(shared.revocable) {
 		state.count++
 	}
 	own := *shared
@@ -56,21 +70,24 @@ func (all revocations) apply(shared *resource) *resource {
 		rebuilt := encode(shared.name, shared.revocable.build(state.count))
 		own.body, own.version = rebuilt.body, rebuilt.version
 	}
-	state.shared, state.own, state.allowedDigest = shared, &own, digest(allowed...)
+	state.shared, state.own, state.allowedDigest = shared, &own, shared.revocable.digest()
 	own.resumeToken = fmt.Sprintf("%s.%d.%s", key, state.count, state.allowedDigest)
 	own.version += " " + own.resumeToken
 	all[key] = state
 	return &own
 }
 
-// revokedBy reports whether a new list leaves out a peer that was allowed. If the list changed
+// revokedBy reports whether the next listener denies something that was allowed. If it changed
 // while the client was disconnected, that has to be assumed.
-func (s revocationState) revokedBy(allowed []string) bool {
+func (s revocationState) revokedBy(next *revocable) bool {
 	if s.shared == nil {
-		return s.allowedDigest != digest(allowed...)
+		return s.allowedDigest != next.digest()
+	}
+	if next.governed && !next.table.Covers(s.shared.revocable.table) {
+		return true
 	}
 	return slices.ContainsFunc(s.shared.revocable.allowed, func(peer string) bool {
-		return !slices.ContainsFunc(allowed, func(pattern string) bool { return includes(pattern, peer) })
+		return !slices.ContainsFunc(next.allowed, func(pattern string) bool { return includes(pattern, peer) })
 	})
 }
 
@@ -107,7 +124,7 @@ func (r *response) versionInfo() string {
 // drainOnRevocation makes Envoy drain the connections of a listener when an entry leaves the
 // allowed list. Envoy drains a filter chain whose name changes.
 func drainOnRevocation(r *resource, allowed []string) *resource {
-	r.revocable = &revocable{allowed, func(revocations int) *listenerv3.Listener {
+	r.revocable = &revocable{allowed: allowed, build: func(revocations int) *listenerv3.Listener {
 		var listener listenerv3.Listener
 		_ = r.body.UnmarshalTo(&listener) // it was encoded from one
 		for _, chain := range listener.GetFilterChains() {

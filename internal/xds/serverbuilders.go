@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+
+	"github.com/federator/federator/internal/traffic/access"
 )
 
 // server returns the builder for a listener or route configuration whose name has [serverPrefix].
@@ -31,31 +32,27 @@ func (a clientContext) grpcServer(k kind, name string) resourceBuilder {
 		if k == lds {
 			return []*resource{a.grpcServerListener(name, host, at)}
 		}
-		callers := a.callers(at)
-		if callers == nil { // the policy is gone, and its connections drain
-			callers = everyWorkload(a.view.trustDomain)
-		}
-		return []*resource{encode(name, grpcServerRoutes(name, callers))}
+		return []*resource{encode(name, grpcServerRoutes(name, a.policy(at).table))}
 	}}
 }
 
-// grpcServerListener drains the server's connections when a caller or the server's own identity
-// is removed. The routes alone would deny new calls, but let open streams continue.
+// grpcServerListener drains the server's connections when a caller loses access or the server's own
+// identity is removed. The routes alone would deny new calls, but let open streams continue.
 func (a clientContext) grpcServerListener(name, host string, at netip.AddrPort) *resource {
-	callers := a.callers(at)
+	policy := a.policy(at)
 	build := func(revocations int) *listenerv3.Listener {
-		var principals []string
+		var inListener access.Table
 		if a.nodeJS {
-			principals = slices.Clone(callers)
+			inListener = append(inListener, policy.table...)
 		}
 		if revocations > 0 { // gRPC compares only fields that it uses; no certificate has this ID
-			principals = append(principals, fmt.Sprintf("spiffe://%s/revocation/%d", a.view.trustDomain, revocations))
+			inListener = append(inListener, access.Class{Caller: fmt.Sprintf("spiffe://%s/revocation/%d", a.view.trustDomain, revocations)})
 		}
-		return grpcServerListener(name, socket(host, at.Port()), callers != nil, principals)
+		return grpcServerListener(name, socket(host, at.Port()), policy, inListener)
 	}
 	r := encode(name, build(0))
-	r.serves, r.mtls = strings.TrimPrefix(name, serverPrefix), callers != nil
-	r.revocable = &revocable{append(a.ownIdentity(at), callers...), build}
+	r.serves, r.mtls = strings.TrimPrefix(name, serverPrefix), policy.callers != nil
+	r.revocable = &revocable{allowed: append(a.ownIdentity(at), policy.callers...), table: policy.table, governed: policy.governed, build: build}
 	return r
 }
 
@@ -68,9 +65,9 @@ func (a clientContext) endpointAt(at netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(ip, at.Port())
 }
 
-// callers returns who may call the client where it listens; nil if it serves in plaintext.
-func (a clientContext) callers(at netip.AddrPort) []string {
-	return a.view.callers(a.identity, a.endpointAt(at))
+// policy returns what the client has to enforce where it listens.
+func (a clientContext) policy(at netip.AddrPort) serverPolicy {
+	return a.view.policyOf(a.identity, a.endpointAt(at), a.proxy == nil)
 }
 
 // ownIdentity is an entry for the allowed list of a server's listener. It is missing while the
@@ -85,9 +82,9 @@ func (a clientContext) ownIdentity(at netip.AddrPort) []string {
 // serveListeners returns the listeners of a port that Envoy serves. The first one accepts the
 // connections, and is drained when Envoy's own identity is removed from the service.
 func (a clientContext) serveListeners(at netip.AddrPort) []*resource {
-	callers := a.callers(at)
-	listeners := servedPort{at}.listeners(a.proxy, callers, a.view.trustDomain)
+	policy := a.policy(at)
+	listeners := servedPort{at}.listeners(a.proxy, policy, a.view.trustDomain)
 	public := drainOnRevocation(listeners[0], a.ownIdentity(at))
-	public.serves, public.mtls = at.String(), callers != nil
+	public.serves, public.mtls = at.String(), policy.callers != nil
 	return listeners
 }

@@ -92,7 +92,9 @@ func summarizeMTLSPort(l *listenerv3.Listener) string {
 	var proxy tcpv3.TcpProxy
 	var callers []string
 	for _, chain := range l.GetFilterChains() {
-		callers = append(callers, chain.GetName())
+		if caller, _, _ := strings.Cut(chain.GetName(), " "); len(chain.GetFilters()) > 0 && !slices.Contains(callers, caller) {
+			callers = append(callers, caller)
+		}
 		for _, filter := range chain.GetFilters() {
 			_ = filter.GetTypedConfig().UnmarshalTo(&proxy) // other filters leave it unchanged
 		}
@@ -101,7 +103,7 @@ func summarizeMTLSPort(l *listenerv3.Listener) string {
 	case !strings.HasPrefix(l.GetName(), serverPrefix):
 	case strings.HasSuffix(l.GetName(), callersListenerSuffix):
 		slices.Sort(callers)
-		return joinDetails(labelled("callers", callers), "cluster "+next)
+		return joinDetails(labelled("callers", callers), "cluster "+strings.TrimSuffix(l.GetName(), callersListenerSuffix))
 	case strings.HasSuffix(next, tlsListenerSuffix), strings.HasSuffix(next, callersListenerSuffix):
 		return "continues at listener " + next
 	}

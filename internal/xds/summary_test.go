@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/federator/federator/internal/traffic/access"
 )
 
 // subscribed has a client send requests and receive the responses.
@@ -104,11 +106,11 @@ func TestTheSummaryOfAServedPortShowsItsModeAndAllowedCallers(t *testing.T) {
 			"{listener server/10.0.0.1:80/tls mtls continues at listener server/10.0.0.1:80/callers}",
 			"{listener server/10.0.0.1:80/callers mtls callers bank/*, shop/web; cluster server/10.0.0.1:80}",
 		}},
-		{Proxy{}, callers, []string{"{listener server/10.0.0.1:80 mtls callers shop/web, bank/*; cluster server/10.0.0.1:80}"}},
+		{Proxy{}, callers, []string{"{listener server/10.0.0.1:80 mtls callers bank/*, shop/web; cluster server/10.0.0.1:80}"}},
 		{Proxy{InternalListeners: true}, nil, []string{"{listener server/10.0.0.1:80 plaintext cluster server/10.0.0.1:80}"}},
 	} {
 		var found []string
-		for _, listener := range port.listeners(&tt.proxy, tt.callers, "a") {
+		for _, listener := range port.listeners(&tt.proxy, newServerPolicy(nil, access.Server{Callers: tt.callers}), "a") {
 			summary, err := Summarize(protojson.Format(listener.body))
 			if err != nil {
 				t.Fatal(err)
