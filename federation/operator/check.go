@@ -15,6 +15,7 @@ func (s *Server) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.CheckRespon
 	}
 	v := s.checkSnapshot()
 	v.ProbeMTLSEndpoints(ctx, s.DialEndpoint) // of the whole region, so the other replicas need not
+	v.Access = s.accessFacts(ctx)
 	return v.CheckRegion(reports), nil
 }
 

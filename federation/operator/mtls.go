@@ -52,7 +52,9 @@ func (s *Server) RequireMTLS(ctx context.Context, r *pb.RequireMTLSRequest) (*pb
 	if err != nil {
 		return nil, err
 	}
-	return s.mtlsInfo(o), nil
+	info := s.mtlsInfo(o)
+	info.Clusters = mtlsFromClusters(s.Catalog.Conditions())[r.GetService()]
+	return info, nil
 }
 
 // subsumed returns the earlier callers that the next policy allows without listing them.
@@ -164,32 +166,22 @@ func loosened(before, next *catalog.MTLS, service *catalog.Service) string {
 }
 
 func (s *Server) mtlsInfo(o *catalog.Object) *pb.MTLSInfo {
-	policy := catalog.ReadMTLS(o)
-	out := &pb.MTLSInfo{Service: o.Name, Callers: policy.Callers, Redirect: map[uint32]uint32{}, Meta: metaOf(o)}
+	out := s.describeMTLS(o.Name, catalog.ReadMTLS(o))
+	out.Meta = metaOf(o)
+	return out
+}
+
+func (s *Server) describeMTLS(written string, policy *catalog.MTLS) *pb.MTLSInfo {
+	out := &pb.MTLSInfo{Service: written, Callers: policy.Callers, Redirect: map[uint32]uint32{}}
 	for _, p := range policy.Ports {
 		out.Ports = append(out.Ports, uint32(p))
 	}
 	for from, to := range policy.Redirect {
 		out.Redirect[uint32(from)] = uint32(to)
 	}
-	name, _ := catalog.ParseServiceName(o.Name) // an invalid name matches no service
+	name, _ := catalog.ParseServiceName(written) // an invalid name matches no service
 	if service := s.Catalog.Service(name); service != nil {
 		out.Lacking = policy.Lacking(service, s.TrustDomain)
 	}
 	return out
-}
-
-// ListMTLS lists the services that require mTLS.
-func (s *Server) ListMTLS(_ context.Context, r *pb.ListMTLSRequest) (*pb.ListMTLSResponse, error) {
-	part, next, err := list(r.GetPage(), living(s.objects(), catalog.KindMTLS), objectName, s.mtlsInfo)
-	return &pb.ListMTLSResponse{Policies: part, NextPage: next}, err
-}
-
-// DeleteMTLS deletes a service's mTLS policy. Nothing else turns mTLS off.
-func (s *Server) DeleteMTLS(ctx context.Context, r *pb.DeleteMTLSRequest) (*pb.DeleteMTLSResponse, error) {
-	o, err := s.object(catalog.KindMTLS, r.GetService())
-	if err == nil {
-		_, err = s.write(ctx, o.ObjectKey, nil)
-	}
-	return &pb.DeleteMTLSResponse{}, err
 }

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -37,7 +38,7 @@ func (v *View) checkMTLS() (out []problem) {
 				expected: "identities of " + v.TrustDomain + ", since the service requires mTLS", found: "no identities, so no xDS client is sent to this cluster", action: HowToSetIdentities})
 		}
 	}
-	return append(append(out, v.checkMTLSPorts()...), v.checkSharedServers()...)
+	return slices.Concat(out, v.checkMTLSPorts(), v.checkSharedServers(), v.checkAccess())
 }
 
 // HowToSetIdentities is the remedy for a cluster that lists no identity for a service.

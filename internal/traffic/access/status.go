@@ -13,8 +13,6 @@ const (
 	UndeclaredProtocol traffic.Reason = "UndeclaredProtocol"
 	// RuleNotApplied means that a rule, or an entry of it, has no effect on a service.
 	RuleNotApplied traffic.Reason = "RuleNotApplied"
-	// BackendDenies means that the policies of a route's backend deny all of the parent's callers.
-	BackendDenies traffic.Reason = "BackendDenies"
 )
 
 // Status says what became of an AccessPolicy, or of a cluster's MTLSPolicy.

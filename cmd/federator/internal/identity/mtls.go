@@ -24,6 +24,9 @@ func (a *app) mtlsCmd() *cobra.Command {
 		a.Ask("delete SERVICE", "Stop requiring mTLS for a service", cobra.ExactArgs(1),
 			func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 				r, err := agent.DeleteMTLS(ctx, &pb.DeleteMTLSRequest{Service: args[0]})
+				if clusters := strings.Join(r.GetRequiredBy(), ", "); clusters != "" {
+					return r, output.Line("%s still requires mTLS because of the MTLSPolicy objects in these Kubernetes clusters: %s; delete them there, and then repeat this command", args[0], clusters), err
+				}
 				return r, output.Line("%s no longer requires mTLS: any client can call it in plaintext", args[0]), err
 			}))
 	return cmd
@@ -57,7 +60,7 @@ a second port, require mTLS on it, and then redirect the first port to it.`
 }
 
 func mtlsTable(p *output.Printer, policies ...*pb.MTLSInfo) {
-	p.Heading("SERVICE", "PORTS", "REDIRECT", "CALLERS", "CLUSTERS LEFT OUT")
+	p.Heading("SERVICE", "PORTS", "REDIRECT", "CALLERS", "CLUSTERS LEFT OUT", "REQUIRED BY")
 	for _, m := range policies {
 		var ports, redirects []string
 		for _, port := range m.GetPorts() {
@@ -66,6 +69,24 @@ func mtlsTable(p *output.Printer, policies ...*pb.MTLSInfo) {
 		for _, from := range slices.Sorted(maps.Keys(m.GetRedirect())) {
 			redirects = append(redirects, output.Count(from)+"="+output.Count(m.GetRedirect()[from]))
 		}
-		p.Row(m.GetService(), output.Or(strings.Join(ports, ","), "all"), strings.Join(redirects, ","), output.Or(strings.Join(m.GetCallers(), ","), "every workload"), strings.Join(m.GetLacking(), ","))
+		p.Row(m.GetService(), output.Or(strings.Join(ports, ","), "all"), strings.Join(redirects, ","), output.Or(strings.Join(m.GetCallers(), ","), "every workload"), strings.Join(m.GetLacking(), ","), mtlsSources(m))
 	}
+}
+
+func mtlsSources(m *pb.MTLSInfo) string {
+	var sources []string
+	if m.GetMeta() != nil {
+		sources = append(sources, "admin")
+	}
+	for _, c := range m.GetClusters() {
+		source := "cluster " + c.GetCluster()
+		if callers := c.GetCallers(); len(callers) > 0 {
+			source += " (callers there: " + strings.Join(callers, ",") + ")"
+		}
+		if c.GetRemoved() {
+			source += " (object deleted; mtls delete lifts it)"
+		}
+		sources = append(sources, source)
+	}
+	return strings.Join(sources, ", ")
 }

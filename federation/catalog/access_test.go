@@ -1,0 +1,79 @@
+package catalog
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/access"
+)
+
+const accessDomain = "acme.example"
+
+func clusterMTLSRecord(cluster string, stored access.StoredMTLS) Record {
+	return jsonRecord(string(KindClusterMTLS), cluster+"/"+checkout.String(), traffic.FromCluster[access.StoredMTLS]{Spec: stored})
+}
+
+func TestMTLSIsRequiredWhileAnySourceRequiresIt(t *testing.T) {
+	admin := jsonRecord("mtls", checkout.String(), MTLS{Ports: []uint16{81}})
+	required := clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Ports: []uint16{80}})
+	for name, tt := range map[string]struct {
+		records []Record
+		want    []uint16
+	}{
+		"a cluster":                {[]Record{required}, []uint16{80}},
+		"a cluster and an admin":   {[]Record{required, admin}, []uint16{80, 81}},
+		"all ports and one":        {[]Record{clusterMTLSRecord("w2", access.StoredMTLS{Required: true}), required}, []uint16{80, 81, 82}},
+		"a deleted object":         {[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: true})}, []uint16{80}},
+		"an unreadable object":     {[]Record{jsonRecord("clustermtls", "w1/"+checkout.String(), 1)}, []uint16{80, 81, 82}},
+		"a pending object":         {[]Record{clusterMTLSRecord("w1", access.StoredMTLS{Pending: "later"})}, nil},
+		"a cluster without rights": {[]Record{required, ruleObject("r", 1, "west", []string{checkout.String()}, []string{"w2"})}, nil},
+	} {
+		c := New("west", "west")
+		_ = west(c, 1, tt.records...)
+		got := slices.DeleteFunc([]uint16{80, 81, 82}, func(n uint16) bool {
+			return !c.Conditions().MTLS[checkout.String()].Covers(Port{Protocol: TCP, Number: n})
+		})
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%s: got mTLS on %v, want %v", name, got, tt.want)
+		}
+	}
+}
+
+func TestAClustersCallersRestrictOnlyItsOwnServers(t *testing.T) {
+	c := New("west", "west")
+	_ = west(c, 1, namedSet("w1", checkout, false, "shop/checkout"), jsonRecord("mtls", checkout.String(), MTLS{Callers: []string{"shop/*"}}),
+		clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Callers: []access.Caller{"shop/web", "other/web"}}))
+	s := c.Service(checkout)
+	for _, tt := range []struct {
+		cluster string
+		caller  access.Caller
+		want    bool
+	}{{"w1", "shop/web", true}, {"w1", "shop/batch", false}, {"w2", "shop/batch", true}, {"w1", "other/web", false}} {
+		if d := c.Conditions().Authorize(s, s.Ports[0], tt.cluster, access.Request{TrustDomain: accessDomain, Caller: tt.caller.ID(accessDomain)}); d.Allowed != tt.want {
+			t.Errorf("%s in %s: got %+v", tt.caller, tt.cluster, d)
+		}
+	}
+}
+
+func TestAClustersMTLSPolicyWaitsForIdentitiesAndIsNeverLiftedByAFault(t *testing.T) {
+	c := New("west", "west")
+	_ = west(c, 1, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w2", checkout, false))
+	if got := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain); got.Required || got.Pending == "" {
+		t.Errorf("cluster w2 would lose its traffic: %+v", got)
+	}
+	_ = west(c, 2, namedSet("w1", checkout, false, "shop/checkout"))
+	stored := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain)
+	if !stored.Required || len(stored.ServerIdentities) != 1 || len(stored.ServerPorts) == 0 {
+		t.Fatalf("got %+v, want a requirement with its servers", stored)
+	}
+	for name, spec := range map[string]access.MTLS{"an unknown port": {Ports: []string{"typo"}}, "an invalid caller": {Callers: []access.Caller{"?"}}} {
+		if got := c.PrepareMTLS(checkout, spec, stored, accessDomain); !got.Required || got.Ports != nil || got.Pending+got.Invalid == "" {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+	_ = west(c, 3)
+	if got := c.PrepareMTLS(checkout, access.MTLS{}, stored, accessDomain); !got.Required || !slices.Equal(got.ServerIdentities, stored.ServerIdentities) {
+		t.Errorf("a withdrawn service lost its protection: %+v", got)
+	}
+}

@@ -1,0 +1,60 @@
+package diagnose
+
+import (
+	"net/netip"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/peering/pb"
+)
+
+func securedService(v *View, name string) *catalog.Service {
+	ports := []catalog.Port{{Name: "http", Protocol: catalog.TCP, Number: 80}}
+	set := &catalog.EndpointSet{Ports: ports, Identities: []string{"shop/" + name}, Endpoints: []catalog.Endpoint{{ID: "a", Address: netip.MustParseAddr("10.7.0.1")}}}
+	set.SetKey = catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: name}}
+	s := &catalog.Service{Name: set.Service, Ports: ports, Backends: []catalog.Backend{{Region: "us-west", Set: set, Health: []catalog.Health{catalog.Healthy}}}}
+	v.Services, v.Conditions.MTLS = append(v.Services, s), map[string]*catalog.MTLS{s.Name.String(): {}}
+	return s
+}
+
+func withAccessPolicy(v *View, spec string) {
+	v.Conditions.Access = access.NewSet([]*access.Object{access.Decode(traffic.Origin{Kind: access.AccessPolicy, Namespace: "shop", Name: "p"}, []byte(spec))})
+}
+
+func withGuardedService(v *View, servers ...*pb.XDSClient) {
+	securedService(v, "guarded")
+	withAccessPolicy(v, `{"targetRefs": [{"kind": "Service", "name": "guarded"}], "defaultDeny": true}`)
+	v.Access.Replicas = []*pb.XDSServer{{Clients: servers}}
+}
+
+func withCanary(v *View) {
+	parent := securedService(v, "guarded")
+	canary := *parent
+	canary.Name.Name = "canary"
+	backend := traffic.Backend{Service: traffic.Name(canary.Name), Port: 80}
+	parent.Traffic = &traffic.Config{Splits: []traffic.Split{{Port: 80, Backends: []traffic.Backend{backend}}}}
+	parent.Versions = map[traffic.Target]*catalog.Service{backend.Target(): &canary}
+}
+
+func withDryRunCaller(v *View, caller access.Caller) {
+	s := securedService(v, "guarded")
+	withAccessPolicy(v, `{"dryRun": true, "allow": [{"callers": ["shop/web"], "paths": ["/api"]}]}`)
+	v.TrustDomain, s.Backends[0].Set.Identities = "acme.example", []string{"shop/guarded"}
+	v.Access.Calls = []Call{{caller.ID(v.TrustDomain), s.Name, "west-1"}}
+}
+
+var _ = provoke(
+	problemCase{"a governed server does not use xDS", func(v *View) { withGuardedService(v) }, "warning access-not-enforced service shop/guarded", "10.7.0.1:80"},
+	problemCase{"a governed server listens on all addresses", func(v *View) {
+		withGuardedService(v, &pb.XDSClient{Address: "10.7.0.1:51000", Targets: []*pb.XDSTarget{{Name: "[::]:80", Role: "server"}}})
+	}, "", ""},
+	problemCase{"a backend lacks its parent's mTLS", withCanary, "warning mtls-backend-direct-calls service shop/canary, a backend of shop/guarded", "federator mtls require shop/canary"},
+	problemCase{"a backend denies everyone", func(v *View) {
+		withCanary(v)
+		v.Conditions.MTLS["shop/canary"] = &catalog.MTLS{}
+		withAccessPolicy(v, `{"defaultDeny": true}`)
+	}, "error access-backend-denies service shop/canary, a backend of shop/guarded", "targetRefs"},
+	problemCase{"a dry run would deny a caller", func(v *View) { withDryRunCaller(v, "shop/batch") }, "warning access-dry-run caller spiffe://acme.example/ns/shop/sa/batch of shop/guarded", "port 80"},
+	problemCase{"a dry run allows a caller some requests", func(v *View) { withDryRunCaller(v, "shop/web") }, "", ""},
+)

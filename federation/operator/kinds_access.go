@@ -1,0 +1,95 @@
+package operator
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/peering/pb"
+)
+
+// applyAccessPolicies writes access policies, and warns where they will not be enforced as written.
+func applyAccessPolicies(ctx context.Context, s *Server, changes []*objectChange, r *kindspb.ChangeRequest) error {
+//AWAIT	s.awaitCatalog(ctx) // the same request may have written the services and their mTLS policies
+	cond, services, xdsServers := s.Catalog.Conditions(), s.Catalog.Services(), diagnose.XDSServers(s.xdsClients(ctx))
+	return oneByOne(func(ctx context.Context, s *Server, c *objectChange, r *kindspb.ChangeRequest) error {
+		namespace, name, _ := strings.Cut(c.Name, "/")
+		policy := access.Decode(traffic.Origin{Kind: access.AccessPolicy, Namespace: namespace, Name: name}, c.Spec)
+		if found := newlyBrokenPort(cond, policy, services); found != "" && !r.GetForce() {
+			return unmet("NEEDS_FORCE", "%s, or pass --force", found)
+		}
+		c.warnings = s.accessWarnings(cond.AccessStatus(policy, services, s.TrustDomain), xdsServers)
+		_, err := s.write(ctx, c.key(), c.Spec)
+		return err
+	})(ctx, s, changes, r)
+}
+
+// newlyBrokenPort describes a port of unknown protocol that a deny rule would turn into an HTTP port,
+// unless the policy's previous version already did. It returns "" if there is none.
+func newlyBrokenPort(cond *catalog.Conditions, policy *access.Object, services []*catalog.Service) string {
+	undeclared := func(o *access.Object) (messages []string) {
+		denying := *o
+		denying.Policy.Allow = nil
+		for _, w := range cond.AccessStatus(&denying, services, "").Warnings {
+			if w.Reason == access.UndeclaredProtocol && !o.Policy.DryRun {
+				messages = append(messages, w.Message)
+			}
+		}
+		return messages
+	}
+	var known []string
+	for _, o := range cond.Access.All() {
+		if o.Origin == policy.Origin {
+			known = undeclared(o)
+		}
+	}
+	for _, message := range undeclared(policy) {
+		if !slices.Contains(known, message) {
+			return message
+		}
+	}
+	return ""
+}
+
+func (s *Server) accessWarnings(status access.Status, xdsServers map[netip.AddrPort]bool) (warnings []string) {
+	const maxWarnings = 10
+	if status.Acceptance.Reason != traffic.Accepted {
+		warnings = append(warnings, status.Acceptance.Message)
+	}
+	for _, w := range status.Warnings {
+		warnings = append(warnings, w.Message)
+	}
+	for _, name := range status.Services {
+		if service := s.Catalog.Service(catalog.ServiceName(name)); service != nil {
+			if found := diagnose.Unenforced(service, s.Self.Region, xdsServers); found != "" {
+				warnings = append(warnings, found+"; "+diagnose.HowToEnforceAccess)
+			}
+		}
+	}
+	return most(warnings, maxWarnings)
+}
+
+// xdsClients asks all replicas of the region for their clients.
+func (s *Server) xdsClients(ctx context.Context) []*pb.XDSServer {
+	if s.XDS == nil {
+		return nil
+	}
+	return s.XDS.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})
+}
+
+// accessFacts collects nothing while there is no access policy.
+func (s *Server) accessFacts(ctx context.Context) (facts diagnose.AccessFacts) {
+	if s.Catalog.Conditions().Access == nil {
+		return facts
+	}
+	if facts.Replicas = s.xdsClients(ctx); s.RecentCalls != nil {
+		facts.Calls = s.RecentCalls()
+	}
+	return facts
+}
