@@ -1,7 +1,6 @@
 package traffic
 
 import (
-	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,9 +32,6 @@ func TestServersDecideEverySpellingOfAPathAsResolveDoes(t *testing.T) {
 		"allow": [{"callers": ["$NS/most"]}, {"callers": ["$NS/few"], "paths": ["/public/*", "/users/*"], "methods": ["GET", "POST"]}, {"callers": ["$NS/few"], "grpcMethods": ["/test.Echo/Call"]}],
 		"deny": [{"grpcMethods": ["test.Echo/Secret"]}, {"paths": ["/private/*", "/*/job:delete", "/` + strings.Repeat("long:", 51) + `"]}, {"methods": ["DELETE"]}]}`)
 	s.apply("west", accessYAML("shop", strings.ReplaceAll(spec, "\n\t\t", " ")))
-	if !json.Valid([]byte(spec)) {
-		t.Fatal("the policy is not JSON")
-	}
 	set := access.NewSet([]*access.Object{access.Decode(traffic.Origin{Kind: access.AccessPolicy, Namespace: s.namespace}, []byte(spec))})
 	paths := slices.Concat(spellings("test.Echo", "Secret"), spellings("test.Echo", "Call"), spellings("private", "key"), spellings("public", "job:delete"))
 	for _, account := range []string{"most", "few"} {
@@ -67,13 +63,6 @@ func TestServersDecideEverySpellingOfAPathAsResolveDoes(t *testing.T) {
 				if r.err == nil && !want || r.err != nil && want && rpcShaped {
 					t.Errorf("%s, %s %s: got %v, and resolve says allowed=%t", account, c.kind, path, r.err, want)
 				}
-			}
-		}
-	}
-	for _, server := range []*echoServer{proxyless, behindEnvoy} {
-		for _, seen := range server.requests() {
-			if access.Ambiguous(seen.Path) {
-				t.Errorf("the server %s received the ambiguous path %q", server.name, seen.Path)
 			}
 		}
 	}

@@ -144,7 +144,7 @@ func anySet(t *rapid.T) *Set {
 		for range rapid.IntRange(0, 2).Draw(t, "rules") {
 			all = append(all, Rule{
 				Callers: some[Caller](t, "*", "a/*", "a/x", "b/x"), ExceptCallers: some[Caller](t, "a/*", "a/y", "c/x"),
-				Ports: some[int32](t, 80, 81), Methods: some(t, "GET", "POST"), Paths: some(t, "/a", "/a/*"),
+				Ports: some[uint32](t, 80, 81), Methods: some(t, "GET", "POST"), Paths: some(t, "/a", "/a/*"),
 			})
 		}
 		return all

@@ -85,7 +85,7 @@ type Rule struct {
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:Minimum=1
 	// +kubebuilder:validation:items:Maximum=65535
-	Ports []int32 `json:"ports,omitzero"`
+	Ports []uint32 `json:"ports,omitzero"`
 	// Methods are HTTP methods in upper case. Every gRPC call is a POST.
 	// +optional
 	// +listType=atomic

@@ -78,7 +78,7 @@ func (r *Rule) matchesPort(p Port, deny bool) bool {
 	case p.Number == 0:
 		return deny
 	}
-	return slices.Contains(r.Ports, int32(p.Number))
+	return slices.Contains(r.Ports, uint32(p.Number))
 }
 
 // matchesCaller accepts a SPIFFE ID, which is empty on a plaintext port.

@@ -136,7 +136,7 @@ func (r Rule) validate() []error {
 	return errs
 }
 
-func validatePort(port int32) []error {
+func validatePort(port uint32) []error {
 	if port < 1 || port > 65535 {
 		return problem("expected a port number from 1 to 65535, found %d", port)
 	}

@@ -46,7 +46,7 @@ func (o *Object) UnusedEntries(ports []ServicePort, trustDomain string) (out []t
 	}
 	for _, rule := range slices.Concat(o.Policy.Allow, o.Policy.Deny) {
 		for _, n := range rule.Ports {
-			if len(ports) > 0 && !slices.ContainsFunc(ports, func(p ServicePort) bool { return int32(p.Number) == n }) {
+			if len(ports) > 0 && !slices.ContainsFunc(ports, func(p ServicePort) bool { return uint32(p.Number) == n }) {
 				warn("no service of the policy has TCP port %d; rules name the port of the service, not that of its endpoints", n)
 			}
 		}
