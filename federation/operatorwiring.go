@@ -20,6 +20,7 @@ func (r *Replica) operatorServer() *operator.Server {
 		Zone: r.cfg.Zone, DNS: len(r.cfg.Listen.DNS) > 0 || r.info.Replica.DNSAddress != "", Started: r.started,
 
 		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier, XDS: r.xds, Rotations: r.rotator, Workloads: r.workloads,
+		RecentCalls:     r.recentCalls,
 		MeasuredTraffic: r.drills.MeasuredTraffic,
 
 		Links: r.importer.Status, ReachSince: r.observer.Since, WaitingFor: r.ready.WaitingFor,

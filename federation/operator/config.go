@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/internal/ca/provenance"
+	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/federation/state"
@@ -85,6 +86,8 @@ type Config struct {
 	XDS       XDS       // may be nil
 	Rotations Rotations // may be nil
 	Workloads Workloads // may be nil
+	// RecentCalls may be nil.
+	RecentCalls func() []diagnose.Call
 	// MeasuredTraffic returns the request rates for the plans of drills; it may be nil.
 	MeasuredTraffic func() drill.Traffic
 	// Provenance records who created which credential; it may be nil.

@@ -29,6 +29,9 @@ type changeFunc func(context.Context, *Server, []*objectChange, *kindspb.ChangeR
 // A kind that also has RPCs of its own is written through them, so that both share their checks.
 func handlerOf(k *kinds.Kind) kindHandler {
 	h := releasedHandler(k.Name)
+	if k.StoredAs == catalog.KindAccessPolicy {
+		h.apply = applyAccessPolicies
+	}
 	if h.apply == nil {
 		h.apply = oneByOne(func(ctx context.Context, s *Server, c *objectChange, _ *kindspb.ChangeRequest) error {
 			_, err := s.write(ctx, c.key(), c.Spec)

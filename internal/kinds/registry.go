@@ -17,7 +17,7 @@ type Registry []*Kind
 // Builtin returns the kinds that federator serves.
 func Builtin() Registry {
 	return Registry{
-		regionTrust(), trustDomain(), exportRule(), staticService(), drillGate(), resolutionPolicy(), mtlsPolicy(), drillSchedule(),
+		regionTrust(), trustDomain(), exportRule(), staticService(), drillGate(), resolutionPolicy(), mtlsPolicy(), accessPolicy(), drillSchedule(),
 		referenceGrant(), httpRoute(), grpcRoute(), trafficPolicy(),
 		rollout(),
 	}

@@ -161,7 +161,7 @@ func (a clientContext) envoyListeners() resourceBuilder {
 func (a clientContext) forwardListener(at netip.AddrPort) *resource {
 	name := forwardPrefix + at.String()
 	s, p := a.forward(a.proxy.Forward[at])
-	if s == nil {
+	if s == nil || s.limitsCallers && lendsIdentity(at) {
 		return envoyListener(name, at, chain(tcpProxy("unknown"), nil))
 	}
 	r := envoyListener(name, at, chain(tcpProxy(s.cluster(p)), nil))

@@ -46,11 +46,15 @@ func (a clientContext) envoyClusters() resourceBuilder {
 }
 
 func (a clientContext) envoyRoutes() resourceBuilder {
-	patterns := a.proxy.routed()
+	patterns, shared := a.proxy.routed(), lendsIdentity(a.proxy.Listen)
 	hosts := perService[*resource]{build: func(s *service) *resource {
-		return encodeRoutes(&routev3.RouteConfiguration{VirtualHosts: s.envoyHosts(a.zone, a.homeCluster)})
+		all := s.envoyHosts(a.zone, a.homeCluster)
+		if shared && s.limitsCallers {
+			s.refuseSharedPort(all)
+		}
+		return encodeRoutes(&routev3.RouteConfiguration{VirtualHosts: all})
 	}}
-	return resourceBuilder{fmt.Sprintln(patterns, a.homeCluster), configTopics(patterns), func() []*resource {
+	return resourceBuilder{fmt.Sprintln(patterns, a.homeCluster, shared), configTopics(patterns), func() []*resource {
 		return []*resource{joinRoutes(encodeRoutes(otherHosts()), hosts.of(a.view.matching(patterns)))}
 	}}
 }

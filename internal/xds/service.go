@@ -37,6 +37,8 @@ type serviceConfig struct {
 	// because clients take an empty list for "anybody".
 	servers []string
 	policy  traffic.Effective
+	// limitsCallers is true if access depends on the caller; see [lendsIdentity].
+	limitsCallers bool
 	// clusters has all clusters by their base names.
 	clusters map[string]clusterSpec
 	// rules has the rules for Envoy and for gRPC, in order of precedence.
@@ -52,6 +54,7 @@ func newService(in locality.Input, trustDomain string, now time.Time) *service {
 	}
 	s.compileRules(in.Service.Traffic, now)
 	if s.mtls != nil {
+		s.limitsCallers = in.Conditions.Access.LimitsCallers(traffic.Name(s.name))
 		s.servers = identitiesOf(in.Service, trustDomain)
 		for _, version := range in.Service.Versions {
 			s.servers = append(s.servers, identitiesOf(version, trustDomain)...)

@@ -9340,8 +9340,11 @@ type MTLSInfo struct {
 	Redirect map[uint32]uint32      `protobuf:"bytes,3,rep,name=redirect,proto3" json:"redirect,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	Callers  []string               `protobuf:"bytes,4,rep,name=callers,proto3" json:"callers,omitempty"`
 	// The clusters that name no identity, and get no traffic.
-	Lacking       []string    `protobuf:"bytes,5,rep,name=lacking,proto3" json:"lacking,omitempty"`
-	Meta          *ObjectMeta `protobuf:"bytes,6,opt,name=meta,proto3" json:"meta,omitempty"`
+	Lacking []string `protobuf:"bytes,5,rep,name=lacking,proto3" json:"lacking,omitempty"`
+	// Of the admin's policy; absent if only Kubernetes clusters require mTLS.
+	Meta *ObjectMeta `protobuf:"bytes,6,opt,name=meta,proto3" json:"meta,omitempty"`
+	// The Kubernetes clusters that also require mTLS. In a list, ports and redirect include theirs.
+	Clusters      []*MTLSSource `protobuf:"bytes,7,rep,name=clusters,proto3" json:"clusters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9418,6 +9421,76 @@ func (x *MTLSInfo) GetMeta() *ObjectMeta {
 	return nil
 }
 
+func (x *MTLSInfo) GetClusters() []*MTLSSource {
+	if x != nil {
+		return x.Clusters
+	}
+	return nil
+}
+
+// MTLSSource is the MTLSPolicy of a Kubernetes cluster.
+type MTLSSource struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Cluster string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// They restrict only this cluster's servers.
+	Callers []string `protobuf:"bytes,2,rep,name=callers,proto3" json:"callers,omitempty"`
+	// The object was deleted in Kubernetes. Its requirement stays until DeleteMTLS.
+	Removed       bool `protobuf:"varint,3,opt,name=removed,proto3" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MTLSSource) Reset() {
+	*x = MTLSSource{}
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MTLSSource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MTLSSource) ProtoMessage() {}
+
+func (x *MTLSSource) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MTLSSource.ProtoReflect.Descriptor instead.
+func (*MTLSSource) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
+}
+
+func (x *MTLSSource) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *MTLSSource) GetCallers() []string {
+	if x != nil {
+		return x.Callers
+	}
+	return nil
+}
+
+func (x *MTLSSource) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
 // ListMTLSRequest asks for the policies.
 type ListMTLSRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9429,7 +9502,7 @@ type ListMTLSRequest struct {
 
 func (x *ListMTLSRequest) Reset() {
 	*x = ListMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9441,7 +9514,7 @@ func (x *ListMTLSRequest) String() string {
 func (*ListMTLSRequest) ProtoMessage() {}
 
 func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9454,7 +9527,7 @@ func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSRequest.ProtoReflect.Descriptor instead.
 func (*ListMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ListMTLSRequest) GetPage() *Page {
@@ -9476,7 +9549,7 @@ type ListMTLSResponse struct {
 
 func (x *ListMTLSResponse) Reset() {
 	*x = ListMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9488,7 +9561,7 @@ func (x *ListMTLSResponse) String() string {
 func (*ListMTLSResponse) ProtoMessage() {}
 
 func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9501,7 +9574,7 @@ func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSResponse.ProtoReflect.Descriptor instead.
 func (*ListMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListMTLSResponse) GetPolicies() []*MTLSInfo {
@@ -9528,7 +9601,7 @@ type DeleteMTLSRequest struct {
 
 func (x *DeleteMTLSRequest) Reset() {
 	*x = DeleteMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9540,7 +9613,7 @@ func (x *DeleteMTLSRequest) String() string {
 func (*DeleteMTLSRequest) ProtoMessage() {}
 
 func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9553,7 +9626,7 @@ func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *DeleteMTLSRequest) GetService() string {
@@ -9563,16 +9636,18 @@ func (x *DeleteMTLSRequest) GetService() string {
 	return ""
 }
 
-// DeleteMTLSResponse has no fields.
+// DeleteMTLSResponse says whether mTLS is still required.
 type DeleteMTLSResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The Kubernetes clusters whose MTLSPolicy still requires it.
+	RequiredBy    []string `protobuf:"bytes,1,rep,name=required_by,json=requiredBy,proto3" json:"required_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteMTLSResponse) Reset() {
 	*x = DeleteMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9584,7 +9659,7 @@ func (x *DeleteMTLSResponse) String() string {
 func (*DeleteMTLSResponse) ProtoMessage() {}
 
 func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9597,7 +9672,14 @@ func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSResponse.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
+}
+
+func (x *DeleteMTLSResponse) GetRequiredBy() []string {
+	if x != nil {
+		return x.RequiredBy
+	}
+	return nil
 }
 
 // ListXDSServersRequest has no fields.
@@ -9609,7 +9691,7 @@ type ListXDSServersRequest struct {
 
 func (x *ListXDSServersRequest) Reset() {
 	*x = ListXDSServersRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9621,7 +9703,7 @@ func (x *ListXDSServersRequest) String() string {
 func (*ListXDSServersRequest) ProtoMessage() {}
 
 func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9634,7 +9716,7 @@ func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSServersRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
 }
 
 // ListXDSServersResponse is what a bootstrap is made of.
@@ -9652,7 +9734,7 @@ type ListXDSServersResponse struct {
 
 func (x *ListXDSServersResponse) Reset() {
 	*x = ListXDSServersResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9664,7 +9746,7 @@ func (x *ListXDSServersResponse) String() string {
 func (*ListXDSServersResponse) ProtoMessage() {}
 
 func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9677,7 +9759,7 @@ func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSServersResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListXDSServersResponse) GetTrustDomain() string {
@@ -9719,7 +9801,7 @@ type ListXDSClientsRequest struct {
 
 func (x *ListXDSClientsRequest) Reset() {
 	*x = ListXDSClientsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9731,7 +9813,7 @@ func (x *ListXDSClientsRequest) String() string {
 func (*ListXDSClientsRequest) ProtoMessage() {}
 
 func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9744,7 +9826,7 @@ func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListXDSClientsRequest) GetPage() *Page {
@@ -9768,7 +9850,7 @@ type ListXDSClientsResponse struct {
 
 func (x *ListXDSClientsResponse) Reset() {
 	*x = ListXDSClientsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9780,7 +9862,7 @@ func (x *ListXDSClientsResponse) String() string {
 func (*ListXDSClientsResponse) ProtoMessage() {}
 
 func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9793,7 +9875,7 @@ func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListXDSClientsResponse) GetClients() []*XDSClient {
@@ -9834,7 +9916,7 @@ type RegionTrustInfo struct {
 
 func (x *RegionTrustInfo) Reset() {
 	*x = RegionTrustInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9846,7 +9928,7 @@ func (x *RegionTrustInfo) String() string {
 func (*RegionTrustInfo) ProtoMessage() {}
 
 func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9859,7 +9941,7 @@ func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionTrustInfo.ProtoReflect.Descriptor instead.
 func (*RegionTrustInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *RegionTrustInfo) GetRegion() string {
@@ -9910,7 +9992,7 @@ type SetRegionTrustRequest struct {
 
 func (x *SetRegionTrustRequest) Reset() {
 	*x = SetRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9922,7 +10004,7 @@ func (x *SetRegionTrustRequest) String() string {
 func (*SetRegionTrustRequest) ProtoMessage() {}
 
 func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9935,7 +10017,7 @@ func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SetRegionTrustRequest) GetAll() bool {
@@ -9969,7 +10051,7 @@ type SetRegionTrustResponse struct {
 
 func (x *SetRegionTrustResponse) Reset() {
 	*x = SetRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9981,7 +10063,7 @@ func (x *SetRegionTrustResponse) String() string {
 func (*SetRegionTrustResponse) ProtoMessage() {}
 
 func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9994,7 +10076,7 @@ func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SetRegionTrustResponse) GetTrust() *RegionTrustInfo {
@@ -10014,7 +10096,7 @@ type ListRegionTrustRequest struct {
 
 func (x *ListRegionTrustRequest) Reset() {
 	*x = ListRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[147]
+	mi := &file_federator_v1_operator_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10026,7 +10108,7 @@ func (x *ListRegionTrustRequest) String() string {
 func (*ListRegionTrustRequest) ProtoMessage() {}
 
 func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[147]
+	mi := &file_federator_v1_operator_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10039,7 +10121,7 @@ func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{147}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListRegionTrustRequest) GetPage() *Page {
@@ -10060,7 +10142,7 @@ type ListRegionTrustResponse struct {
 
 func (x *ListRegionTrustResponse) Reset() {
 	*x = ListRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[148]
+	mi := &file_federator_v1_operator_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10072,7 +10154,7 @@ func (x *ListRegionTrustResponse) String() string {
 func (*ListRegionTrustResponse) ProtoMessage() {}
 
 func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[148]
+	mi := &file_federator_v1_operator_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10085,7 +10167,7 @@ func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{148}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListRegionTrustResponse) GetRegions() []*RegionTrustInfo {
@@ -10822,25 +10904,33 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x05force\x18\x06 \x01(\bR\x05force\x1a;\n" +
 	"\rRedirectEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9b\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd1\x02\n" +
 	"\bMTLSInfo\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05ports\x18\x02 \x03(\rR\x05ports\x12@\n" +
 	"\bredirect\x18\x03 \x03(\v2$.federator.v1.MTLSInfo.RedirectEntryR\bredirect\x12\x18\n" +
 	"\acallers\x18\x04 \x03(\tR\acallers\x12\x18\n" +
 	"\alacking\x18\x05 \x03(\tR\alacking\x12,\n" +
-	"\x04meta\x18\x06 \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\x1a;\n" +
+	"\x04meta\x18\x06 \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\x124\n" +
+	"\bclusters\x18\a \x03(\v2\x18.federator.v1.MTLSSourceR\bclusters\x1a;\n" +
 	"\rRedirectEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"9\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"Z\n" +
+	"\n" +
+	"MTLSSource\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
+	"\acallers\x18\x02 \x03(\tR\acallers\x12\x18\n" +
+	"\aremoved\x18\x03 \x01(\bR\aremoved\"9\n" +
 	"\x0fListMTLSRequest\x12&\n" +
 	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"c\n" +
 	"\x10ListMTLSResponse\x122\n" +
 	"\bpolicies\x18\x01 \x03(\v2\x16.federator.v1.MTLSInfoR\bpolicies\x12\x1b\n" +
 	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"-\n" +
 	"\x11DeleteMTLSRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\"\x14\n" +
-	"\x12DeleteMTLSResponse\"\x17\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\"5\n" +
+	"\x12DeleteMTLSResponse\x12\x1f\n" +
+	"\vrequired_by\x18\x01 \x03(\tR\n" +
+	"requiredBy\"\x17\n" +
 	"\x15ListXDSServersRequest\"\xa0\x01\n" +
 	"\x16ListXDSServersResponse\x12!\n" +
 	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x16\n" +
@@ -10960,7 +11050,7 @@ func file_federator_v1_operator_proto_rawDescGZIP() []byte {
 	return file_federator_v1_operator_proto_rawDescData
 }
 
-var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 153)
+var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 154)
 var file_federator_v1_operator_proto_goTypes = []any{
 	(*VersionRequest)(nil),             // 0: federator.v1.VersionRequest
 	(*VersionResponse)(nil),            // 1: federator.v1.VersionResponse
@@ -11098,47 +11188,48 @@ var file_federator_v1_operator_proto_goTypes = []any{
 	(*DeleteTrustDomainResponse)(nil),  // 133: federator.v1.DeleteTrustDomainResponse
 	(*RequireMTLSRequest)(nil),         // 134: federator.v1.RequireMTLSRequest
 	(*MTLSInfo)(nil),                   // 135: federator.v1.MTLSInfo
-	(*ListMTLSRequest)(nil),            // 136: federator.v1.ListMTLSRequest
-	(*ListMTLSResponse)(nil),           // 137: federator.v1.ListMTLSResponse
-	(*DeleteMTLSRequest)(nil),          // 138: federator.v1.DeleteMTLSRequest
-	(*DeleteMTLSResponse)(nil),         // 139: federator.v1.DeleteMTLSResponse
-	(*ListXDSServersRequest)(nil),      // 140: federator.v1.ListXDSServersRequest
-	(*ListXDSServersResponse)(nil),     // 141: federator.v1.ListXDSServersResponse
-	(*ListXDSClientsRequest)(nil),      // 142: federator.v1.ListXDSClientsRequest
-	(*ListXDSClientsResponse)(nil),     // 143: federator.v1.ListXDSClientsResponse
-	(*RegionTrustInfo)(nil),            // 144: federator.v1.RegionTrustInfo
-	(*SetRegionTrustRequest)(nil),      // 145: federator.v1.SetRegionTrustRequest
-	(*SetRegionTrustResponse)(nil),     // 146: federator.v1.SetRegionTrustResponse
-	(*ListRegionTrustRequest)(nil),     // 147: federator.v1.ListRegionTrustRequest
-	(*ListRegionTrustResponse)(nil),    // 148: federator.v1.ListRegionTrustResponse
-	nil,                                // 149: federator.v1.EndpointInfo.PortsEntry
-	nil,                                // 150: federator.v1.ApplyServicesRequest.FilesEntry
-	nil,                                // 151: federator.v1.RequireMTLSRequest.RedirectEntry
-	nil,                                // 152: federator.v1.MTLSInfo.RedirectEntry
-	(*Replica)(nil),                    // 153: federator.v1.Replica
-	(*timestamppb.Timestamp)(nil),      // 154: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 155: google.protobuf.Duration
-	(*structpb.Value)(nil),             // 156: google.protobuf.Value
-	(*Region)(nil),                     // 157: federator.v1.Region
-	(*XDSServer)(nil),                  // 158: federator.v1.XDSServer
-	(*XDSClient)(nil),                  // 159: federator.v1.XDSClient
-	(*IssueJWTRequest)(nil),            // 160: federator.v1.IssueJWTRequest
-	(*GetBundlesRequest)(nil),          // 161: federator.v1.GetBundlesRequest
-	(*XDSConfigRequest)(nil),           // 162: federator.v1.XDSConfigRequest
-	(*RemoveRegionRequest)(nil),        // 163: federator.v1.RemoveRegionRequest
-	(*CAStatusRequest)(nil),            // 164: federator.v1.CAStatusRequest
-	(*ChangeCARequest)(nil),            // 165: federator.v1.ChangeCARequest
-	(*IssueJWTResponse)(nil),           // 166: federator.v1.IssueJWTResponse
-	(*GetBundlesResponse)(nil),         // 167: federator.v1.GetBundlesResponse
-	(*XDSConfigResponse)(nil),          // 168: federator.v1.XDSConfigResponse
-	(*RemoveRegionResponse)(nil),       // 169: federator.v1.RemoveRegionResponse
-	(*CAStatusResponse)(nil),           // 170: federator.v1.CAStatusResponse
-	(*ChangeCAResponse)(nil),           // 171: federator.v1.ChangeCAResponse
+	(*MTLSSource)(nil),                 // 136: federator.v1.MTLSSource
+	(*ListMTLSRequest)(nil),            // 137: federator.v1.ListMTLSRequest
+	(*ListMTLSResponse)(nil),           // 138: federator.v1.ListMTLSResponse
+	(*DeleteMTLSRequest)(nil),          // 139: federator.v1.DeleteMTLSRequest
+	(*DeleteMTLSResponse)(nil),         // 140: federator.v1.DeleteMTLSResponse
+	(*ListXDSServersRequest)(nil),      // 141: federator.v1.ListXDSServersRequest
+	(*ListXDSServersResponse)(nil),     // 142: federator.v1.ListXDSServersResponse
+	(*ListXDSClientsRequest)(nil),      // 143: federator.v1.ListXDSClientsRequest
+	(*ListXDSClientsResponse)(nil),     // 144: federator.v1.ListXDSClientsResponse
+	(*RegionTrustInfo)(nil),            // 145: federator.v1.RegionTrustInfo
+	(*SetRegionTrustRequest)(nil),      // 146: federator.v1.SetRegionTrustRequest
+	(*SetRegionTrustResponse)(nil),     // 147: federator.v1.SetRegionTrustResponse
+	(*ListRegionTrustRequest)(nil),     // 148: federator.v1.ListRegionTrustRequest
+	(*ListRegionTrustResponse)(nil),    // 149: federator.v1.ListRegionTrustResponse
+	nil,                                // 150: federator.v1.EndpointInfo.PortsEntry
+	nil,                                // 151: federator.v1.ApplyServicesRequest.FilesEntry
+	nil,                                // 152: federator.v1.RequireMTLSRequest.RedirectEntry
+	nil,                                // 153: federator.v1.MTLSInfo.RedirectEntry
+	(*Replica)(nil),                    // 154: federator.v1.Replica
+	(*timestamppb.Timestamp)(nil),      // 155: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 156: google.protobuf.Duration
+	(*structpb.Value)(nil),             // 157: google.protobuf.Value
+	(*Region)(nil),                     // 158: federator.v1.Region
+	(*XDSServer)(nil),                  // 159: federator.v1.XDSServer
+	(*XDSClient)(nil),                  // 160: federator.v1.XDSClient
+	(*IssueJWTRequest)(nil),            // 161: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),          // 162: federator.v1.GetBundlesRequest
+	(*XDSConfigRequest)(nil),           // 163: federator.v1.XDSConfigRequest
+	(*RemoveRegionRequest)(nil),        // 164: federator.v1.RemoveRegionRequest
+	(*CAStatusRequest)(nil),            // 165: federator.v1.CAStatusRequest
+	(*ChangeCARequest)(nil),            // 166: federator.v1.ChangeCARequest
+	(*IssueJWTResponse)(nil),           // 167: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),         // 168: federator.v1.GetBundlesResponse
+	(*XDSConfigResponse)(nil),          // 169: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),       // 170: federator.v1.RemoveRegionResponse
+	(*CAStatusResponse)(nil),           // 171: federator.v1.CAStatusResponse
+	(*ChangeCAResponse)(nil),           // 172: federator.v1.ChangeCAResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
-	153, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
-	154, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	155, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
+	154, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
+	155, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	156, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
 	5,   // 3: federator.v1.StatusResponse.raft:type_name -> federator.v1.RaftStatus
 	6,   // 4: federator.v1.StatusResponse.regions:type_name -> federator.v1.RegionStatus
 	57,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
@@ -11147,55 +11238,55 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	1,   // 8: federator.v1.StatusResponse.build:type_name -> federator.v1.VersionResponse
 	71,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
 	4,   // 10: federator.v1.StatusResponse.imports:type_name -> federator.v1.ImportsStatus
-	154, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
-	155, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
-	154, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
-	155, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
-	155, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
-	155, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
-	154, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
-	154, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
-	154, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
-	154, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
-	154, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
-	154, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
+	155, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
+	156, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
+	155, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
+	156, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
+	156, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
+	156, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
+	155, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
+	155, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
+	155, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
+	155, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
+	155, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
+	155, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
 	11,  // 23: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
-	154, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	155, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
 	12,  // 25: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
 	15,  // 26: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
-	153, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
-	155, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
-	154, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
+	154, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
+	156, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
+	155, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
 	12,  // 30: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
 	18,  // 31: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
 	19,  // 32: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
 	20,  // 33: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
 	12,  // 34: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
 	23,  // 35: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
-	149, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
-	154, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
+	150, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
+	155, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
 	28,  // 38: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
 	31,  // 39: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
 	26,  // 40: federator.v1.ResolveResponse.split:type_name -> federator.v1.ResolvedSplit
 	27,  // 41: federator.v1.ResolvedSplit.versions:type_name -> federator.v1.ResolvedVersion
 	29,  // 42: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
 	30,  // 43: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
-	155, // 44: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
-	154, // 45: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
+	156, // 44: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
+	155, // 45: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
 	12,  // 46: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
 	34,  // 47: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
-	154, // 48: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	154, // 49: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
+	155, // 48: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	155, // 49: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
 	35,  // 50: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
-	156, // 51: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
+	157, // 51: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
 	12,  // 52: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
 	36,  // 53: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
 	39,  // 54: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
-	154, // 55: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
-	156, // 56: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
+	155, // 55: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
+	157, // 56: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
 	36,  // 57: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
 	35,  // 58: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
-	156, // 59: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
+	157, // 59: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
 	12,  // 60: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
 	45,  // 61: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
 	45,  // 62: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
@@ -11204,224 +11295,225 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	52,  // 65: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
 	52,  // 66: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
 	52,  // 67: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
-	154, // 68: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
-	155, // 69: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
-	154, // 70: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
-	155, // 71: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
+	155, // 68: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
+	156, // 69: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
+	155, // 70: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
+	156, // 71: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
 	35,  // 72: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 73: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
 	57,  // 74: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	155, // 75: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
-	155, // 76: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	156, // 75: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
+	156, // 76: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
 	12,  // 77: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
 	71,  // 78: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	154, // 79: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	154, // 80: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	154, // 81: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	155, // 82: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	155, // 83: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	155, // 84: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	155, // 85: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	155, // 86: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	155, // 87: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	155, // 79: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	155, // 80: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	155, // 81: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	156, // 82: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	156, // 83: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	156, // 84: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	156, // 85: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	156, // 86: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	156, // 87: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
 	72,  // 88: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	155, // 89: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	155, // 90: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	156, // 89: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	156, // 90: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
 	73,  // 91: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	154, // 92: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	155, // 93: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	155, // 92: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	156, // 93: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
 	12,  // 94: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
 	81,  // 95: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	154, // 96: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	155, // 96: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
 	35,  // 97: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
 	88,  // 98: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
 	12,  // 99: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
 	88,  // 100: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
 	35,  // 101: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	154, // 102: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	156, // 103: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	150, // 104: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
+	155, // 102: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	157, // 103: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	151, // 104: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
 	94,  // 105: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
-	155, // 106: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	156, // 106: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
 	99,  // 107: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	154, // 108: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	154, // 109: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	154, // 110: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	155, // 108: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	155, // 109: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	155, // 110: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
 	12,  // 111: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
 	99,  // 112: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	155, // 113: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	154, // 114: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	156, // 113: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	155, // 114: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
 	35,  // 115: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 116: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
 	106, // 117: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	157, // 118: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	158, // 118: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
 	117, // 119: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	154, // 120: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	155, // 121: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
-	155, // 122: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
+	155, // 120: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	156, // 121: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	156, // 122: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
 	125, // 123: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
-	154, // 124: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
+	155, // 124: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
 	35,  // 125: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
 	12,  // 126: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
 	125, // 127: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
-	154, // 128: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
-	154, // 129: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
+	155, // 128: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
+	155, // 129: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
 	35,  // 130: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
 	129, // 131: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
-	151, // 132: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
-	152, // 133: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	152, // 132: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	153, // 133: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
 	35,  // 134: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 135: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
-	135, // 136: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
-	158, // 137: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
-	12,  // 138: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
-	159, // 139: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
-	144, // 140: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
-	12,  // 141: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
-	144, // 142: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
-	0,   // 143: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 144: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 145: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 146: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 147: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 148: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 149: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	32,  // 150: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	119, // 151: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	37,  // 152: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
-	40,  // 153: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
-	41,  // 154: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
-	43,  // 155: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
-	46,  // 156: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
-	48,  // 157: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
-	49,  // 158: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
-	53,  // 159: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
-	55,  // 160: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	58,  // 161: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
-	60,  // 162: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
-	61,  // 163: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
-	63,  // 164: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	65,  // 165: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	66,  // 166: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	67,  // 167: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	68,  // 168: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	70,  // 169: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	74,  // 170: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	76,  // 171: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
-	77,  // 172: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	78,  // 173: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	79,  // 174: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	82,  // 175: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
-	84,  // 176: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
-	86,  // 177: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	89,  // 178: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
-	91,  // 179: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	92,  // 180: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
-	95,  // 181: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
-	97,  // 182: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	100, // 183: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	102, // 184: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	104, // 185: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	107, // 186: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	109, // 187: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	121, // 188: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
-	160, // 189: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
-	161, // 190: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
-	123, // 191: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
-	126, // 192: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
-	102, // 193: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
-	128, // 194: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
-	130, // 195: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
-	132, // 196: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
-	134, // 197: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
-	136, // 198: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
-	138, // 199: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
-	140, // 200: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
-	142, // 201: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
-	162, // 202: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
-	111, // 203: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	163, // 204: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	145, // 205: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
-	147, // 206: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
-	113, // 207: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	115, // 208: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	118, // 209: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	164, // 210: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
-	165, // 211: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
-	1,   // 212: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 213: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 214: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 215: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 216: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 217: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 218: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	33,  // 219: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	120, // 220: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	38,  // 221: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	36,  // 222: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	42,  // 223: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	44,  // 224: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	47,  // 225: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	45,  // 226: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	50,  // 227: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	54,  // 228: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	56,  // 229: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	59,  // 230: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	57,  // 231: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	62,  // 232: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	64,  // 233: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	71,  // 234: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	71,  // 235: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	71,  // 236: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	69,  // 237: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	71,  // 238: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	75,  // 239: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	81,  // 240: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	81,  // 241: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	81,  // 242: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	80,  // 243: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	83,  // 244: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	85,  // 245: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	87,  // 246: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	90,  // 247: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	71,  // 248: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	93,  // 249: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	96,  // 250: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	98,  // 251: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	101, // 252: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	103, // 253: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	105, // 254: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	108, // 255: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	110, // 256: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	122, // 257: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	166, // 258: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
-	167, // 259: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
-	124, // 260: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
-	127, // 261: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
-	103, // 262: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
-	129, // 263: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
-	131, // 264: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
-	133, // 265: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
-	135, // 266: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	137, // 267: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	139, // 268: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	141, // 269: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	143, // 270: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	168, // 271: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	112, // 272: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	169, // 273: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	146, // 274: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
-	148, // 275: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
-	114, // 276: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	116, // 277: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	116, // 278: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	170, // 279: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
-	171, // 280: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
-	212, // [212:281] is the sub-list for method output_type
-	143, // [143:212] is the sub-list for method input_type
-	143, // [143:143] is the sub-list for extension type_name
-	143, // [143:143] is the sub-list for extension extendee
-	0,   // [0:143] is the sub-list for field type_name
+	136, // 135: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
+	12,  // 136: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
+	135, // 137: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
+	159, // 138: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	12,  // 139: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
+	160, // 140: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	145, // 141: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
+	12,  // 142: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
+	145, // 143: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
+	0,   // 144: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 145: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 146: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 147: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 148: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 149: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 150: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	32,  // 151: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	119, // 152: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	37,  // 153: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
+	40,  // 154: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
+	41,  // 155: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
+	43,  // 156: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
+	46,  // 157: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
+	48,  // 158: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
+	49,  // 159: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
+	53,  // 160: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
+	55,  // 161: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	58,  // 162: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
+	60,  // 163: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
+	61,  // 164: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
+	63,  // 165: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	65,  // 166: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	66,  // 167: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	67,  // 168: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	68,  // 169: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	70,  // 170: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	74,  // 171: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	76,  // 172: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
+	77,  // 173: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	78,  // 174: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	79,  // 175: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	82,  // 176: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
+	84,  // 177: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
+	86,  // 178: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	89,  // 179: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
+	91,  // 180: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	92,  // 181: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
+	95,  // 182: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
+	97,  // 183: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	100, // 184: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	102, // 185: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	104, // 186: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	107, // 187: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	109, // 188: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	121, // 189: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	161, // 190: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
+	162, // 191: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
+	123, // 192: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
+	126, // 193: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
+	102, // 194: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
+	128, // 195: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
+	130, // 196: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
+	132, // 197: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
+	134, // 198: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	137, // 199: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	139, // 200: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	141, // 201: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	143, // 202: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	163, // 203: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	111, // 204: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	164, // 205: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	146, // 206: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
+	148, // 207: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
+	113, // 208: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	115, // 209: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	118, // 210: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	165, // 211: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	166, // 212: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 213: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 214: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 215: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 216: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 217: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 218: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 219: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	33,  // 220: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	120, // 221: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	38,  // 222: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
+	36,  // 223: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
+	42,  // 224: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
+	44,  // 225: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
+	47,  // 226: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
+	45,  // 227: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
+	50,  // 228: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
+	54,  // 229: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
+	56,  // 230: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	59,  // 231: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
+	57,  // 232: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
+	62,  // 233: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
+	64,  // 234: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	71,  // 235: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	71,  // 236: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	71,  // 237: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	69,  // 238: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	71,  // 239: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	75,  // 240: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	81,  // 241: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
+	81,  // 242: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	81,  // 243: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	80,  // 244: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	83,  // 245: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
+	85,  // 246: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
+	87,  // 247: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	90,  // 248: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
+	71,  // 249: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	93,  // 250: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
+	96,  // 251: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
+	98,  // 252: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	101, // 253: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	103, // 254: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	105, // 255: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	108, // 256: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	110, // 257: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	122, // 258: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	167, // 259: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
+	168, // 260: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
+	124, // 261: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
+	127, // 262: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
+	103, // 263: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
+	129, // 264: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
+	131, // 265: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
+	133, // 266: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
+	135, // 267: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	138, // 268: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	140, // 269: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	142, // 270: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	144, // 271: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	169, // 272: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	112, // 273: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	170, // 274: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	147, // 275: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
+	149, // 276: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
+	114, // 277: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	116, // 278: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	116, // 279: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	171, // 280: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	172, // 281: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	213, // [213:282] is the sub-list for method output_type
+	144, // [144:213] is the sub-list for method input_type
+	144, // [144:144] is the sub-list for extension type_name
+	144, // [144:144] is the sub-list for extension extendee
+	0,   // [0:144] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }
@@ -11442,7 +11534,7 @@ func file_federator_v1_operator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_operator_proto_rawDesc), len(file_federator_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   153,
+			NumMessages:   154,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

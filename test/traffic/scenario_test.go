@@ -25,6 +25,8 @@ type scenario struct {
 	namespace  string
 	federation *fleet.Fleet
 	local      *fleet.Fleet // has the scenario's addresses, files and processes
+	// editBootstrap, if set, changes every xDS bootstrap.
+	editBootstrap func(string) string
 }
 
 var scenarios, nodes atomic.Int32
@@ -191,7 +193,11 @@ func (s *scenario) svid(region, account string) string {
 func (s *scenario) bootstrap(region, account string, flags ...string) (text, node string) {
 	s.Helper()
 	node = fmt.Sprintf("%s-%d", s.namespace, nodes.Add(1))
-	return s.run(region, append([]string{"xds", "bootstrap", "--svid", s.svid(region, account), "--node", node}, flags...)...).Out, node
+	text = s.run(region, append([]string{"xds", "bootstrap", "--svid", s.svid(region, account), "--node", node}, flags...)...).Out
+	if s.editBootstrap != nil {
+		text = s.editBootstrap(text)
+	}
+	return text, node
 }
 
 // host returns NAME.NAMESPACE. A name that already has a dot is kept.

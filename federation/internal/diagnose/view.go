@@ -60,9 +60,10 @@ type View struct {
 	RegionTrust    map[string]catalog.RegionTrust // of the regions whose state is known
 	UnsignedCopies []catalog.Copy
 
-	// Sources and Panics are collected for check only.
+	// Sources, Panics and Access are collected for check only.
 	Sources []Source
 	Panics  []Panic
+	Access  AccessFacts
 
 	// mtlsEndpoints are those that check has tried a TLS handshake with.
 	mtlsEndpoints []mtlsEndpoint
