@@ -1,0 +1,27 @@
+package demo
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/orca"
+
+	"github.com/federator/federator/internal/wait"
+)
+
+// handlingTime is how long a demo server pretends to work on a call.
+const handlingTime = 8 * time.Millisecond
+
+// withLatency adds the server options that send each call's handling time to the client, which
+// passes it on in its load reports.
+func withLatency(options ...grpc.ServerOption) []grpc.ServerOption {
+	timed := func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		start := time.Now()
+		wait.For(ctx, handlingTime)
+		response, err := handle(ctx, request)
+		orca.CallMetricsRecorderFromContext(ctx).SetNamedMetric("latency_seconds", time.Since(start).Seconds())
+		return response, err
+	}
+	return append(options, orca.CallMetricsServerOption(nil), grpc.ChainUnaryInterceptor(timed))
+}
