@@ -239,11 +239,25 @@ func (e *explanation) applied(f traffic.Filters) traffic.Filters {
 	return f
 }
 
+// policy returns the policy that the request meets. The fault of a drill replaces that of a policy.
 func (e *explanation) policy() traffic.Effective {
+	policy := e.service.Traffic.ServicePolicy()
 	if e.rule != nil {
-		return e.rule.Policy.At(e.server.Now())
+		policy = e.rule.Policy
 	}
-	return e.service.Traffic.ServicePolicy().At(e.server.Now())
+	policy = policy.At(e.server.Now())
+	if fault := e.drillFault(); fault != nil {
+		policy.Fault = fault
+	}
+	return policy
+}
+
+// drillFault returns nil for a client in another region, whose drills only that region applies.
+func (e *explanation) drillFault() *traffic.Fault {
+	if e.in.Client.Region != e.in.Conditions.Region {
+		return nil
+	}
+	return e.in.Conditions.Faults[e.service.Name]
 }
 
 func (e *explanation) addPolicy() error {
@@ -258,7 +272,9 @@ func (e *explanation) addPolicy() error {
 			return refused(err)
 		}
 		section := &routespb.PolicySection{Name: name, Settings: settings, Source: sourceOf(policy.Sources[name].Origin)}
-		if name == "fault" {
+		if name == "fault" && e.drillFault() != nil {
+			section.Source = nil
+		} else if name == "fault" {
 			section.Expires = timestamppb.New(policy.FaultEnd())
 		}
 		e.out.Policy = append(e.out.Policy, section)

@@ -547,8 +547,9 @@ type PolicySection struct {
 	// The name in a TrafficPolicy, such as "timeouts".
 	Name     string          `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Settings *structpb.Value `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
-	Source   *Source         `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
-	// Set for a fault.
+	// Not set for the fault of a drill.
+	Source *Source `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	// Set for the fault of a policy.
 	Expires       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expires,proto3" json:"expires,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

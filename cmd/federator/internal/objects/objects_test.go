@@ -104,6 +104,9 @@ func TestTheOutputOfGetRecreatesEveryKind(t *testing.T) {
 	a.succeeds(input, "apply -f -")
 	printed, written := a.succeeds("", "get all -o yaml", "name: checkout\n", "a: b", "BEGIN CERTIFICATE"), a.audit()
 	for _, k := range a.kinds {
+		if k.Name == kinds.KindRollout { // applying one starts it, which requires a whole replica
+			continue
+		}
 		contains(t, "get all -o yaml", printed, []string{"kind: " + k.Name + "\n"})
 		a.succeeds("", "get "+k.Plural, append([]string{"NAME"}, k.Headings...)...)
 	}
@@ -140,7 +143,7 @@ func TestNothingIsWrittenUnlessEveryObjectPassesItsChecks(t *testing.T) {
 		document("DrillGate", "g", "{operator: [a]}"):      "standard input:10: spec.operator: unknown field",
 		document("MTLSPolicy", "shop/nothing", "{}"):       "standard input:7: mtlspolicy/shop/nothing: service shop/nothing",
 		document("RegionTrust", "eu", "{all: true}"):       "only region eu",
-		document("Greeting", "shop/door", "{text: hello}"): "upgrade all of its replicas",
+		document("Greeting", "shop/door", "{text: hello}"): "upgrade us-west/a first",
 		strings.Replace(checkout, "}", ", cluster: x}", 1): "cluster x",
 		refusing: "--force",
 		last:     "--loosen",

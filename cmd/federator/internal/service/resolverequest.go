@@ -219,7 +219,11 @@ func showPolicy(p *output.Printer, sections []*routespb.PolicySection) {
 		if s.GetExpires() != nil {
 			settings = fmt.Appendf(settings, " until %s", output.Time(s.GetExpires()))
 		}
-		p.Row(s.GetName(), s.GetSource().Ref(), string(settings))
+		source := "a running drill"
+		if s.GetSource() != nil {
+			source = s.GetSource().Ref()
+		}
+		p.Row(s.GetName(), source, string(settings))
 	}
 }
 
