@@ -88,6 +88,7 @@ func everyKind(a *agent) string {
 		document("DrillSchedule", "tuesdays", `{days: [Tuesday], at: ["9:30"], kind: evacuate, scope: {region: us-west, service: shop/checkout}, shape: {hold: 10m}}`) +
 		document("TrustDomain", "partner.example", fmt.Sprintf(`{bundle: %q, workloads: ["shop/*"]}`, pem)) +
 		document("RegionTrust", "us-west", `{regions: []}`) +
+		document("AccessPolicy", "shop/deny.all", `{defaultDeny: true}`) +
 		document("TrafficPolicy", "shop/limits", `{targetRefs: [{kind: Service, name: checkout}], timeouts: {request: 2s}}`) +
 		gatewayDocument("HTTPRoute", "shop/checkout.v2", `{parentRefs: [{group: "", kind: Service, name: checkout}], rules: [{backendRefs: [{name: web, port: 443}]}]}`) +
 		gatewayDocument("GRPCRoute", "shop/rpc", `{parentRefs: [{group: "", kind: Service, name: rpc}], rules: [{matches: [{method: {method: Get}}]}]}`) +
