@@ -10,7 +10,7 @@ import (
 func accessPolicy() *Kind {
 	return Declare(Declaration[access.Policy]{
 		Info: Info{
-			Name: string(access.AccessPolicy), Plural: "accesspolicies", Aliases: []string{"ap"}, Namespaced: true,
+			Name: string(access.AccessPolicy), Plural: "accesspolicies", Aliases: []string{"ap"}, Namespaced: true, DottedNames: true,
 			StoredAs: catalog.KindAccessPolicy, Role: catalog.RoleAdmin, Protocol: catalog.TrafficProtocol,
 		},
 		Validate: func(_ string, p access.Policy) []error { return p.Validate() },
