@@ -63,7 +63,7 @@ var mistakes = map[string]string{
 	service + "spec:\n  ports: [{port: 80}]\n  prots: 1\n":                            "f:6: spec.prots: unknown field",
 	service + "spec:\n  ports: [{port: 80}]\n  check:\n    https: {caFile: ca.pem}\n": `f:7: caFile "ca.pem"`,
 	"# note\n\nservices:\n  - name: a/b\n\n    ports: [{port: 0}]\n":                  "f:6: services[0].ports[0].port: ",
-	"apiVersion: v1\nkind: Service\n":                                                 "f:2: kind: expected one of DrillGate, ",
+	"apiVersion: v1\nkind: Service\n":                                                 "f:2: kind: expected one of AccessPolicy, ",
 	"apiVersion: v1\nkind: DrillGate\n":                                               "f:1: apiVersion: expected federator.dev/v1alpha1",
 	"- a\n":                                                                           "f:1: expected an object",
 }
