@@ -1,0 +1,115 @@
+package catalog
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/canary"
+)
+
+// rolloutRecords returns a rollout of shop/checkout to shop/canary, with the ballot of west.
+func rolloutRecords(b canary.Ballot) []Record {
+	name := traffic.Name(checkout)
+	spec := canary.Spec{Strategy: canary.Strategy{Service: "checkout", To: "canary", Regions: []string{"west"}}}.WithDefaults()
+	b.Rollout, b.Region, b.Service, b.Sequence = "r", "west", name, 1
+	return []Record{
+		jsonRecord(canary.KindRollout, "r@west", canary.Rollout{ID: "r", Service: name, From: name, Sequence: 1, Spec: spec, Members: []string{"west"}, Region: "west"}),
+		jsonRecord(canary.KindBallot, "r@west", b),
+	}
+}
+
+func activeRecord() Record {
+	return jsonRecord(canary.KindActive, "shop/checkout@west", canary.Active{Service: traffic.Name(checkout), Backend: traffic.Name(canaryName), Rollout: "r", Sequence: 1})
+}
+
+func TestARolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
+	c := New("west", "west")
+	_ = west(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, false), namedSet("w1", canaryName, false))...)
+	share := func(region string) uint32 { return c.Service(checkout).Traffic.SplitFor(80, "", region).Backends[1].Weight }
+	if c.Service(checkout).Versions[traffic.Target{Service: traffic.Name(canaryName)}] == nil || share("west") != 0 {
+		t.Fatal("the new version must be present at weight zero before the first step")
+	}
+	w := c.Watch()
+	defer w.Close()
+	w.Take()
+	update := func(b canary.Ballot) []ServiceName {
+		seq := c.Version("west").Seq + 1
+		_ = c.Apply(Delta{Region: "west", Version: Version{1, seq}, Upserts: rolloutRecords(b)[1:]}, t0)
+		return w.Take().Services
+	}
+	b := canary.Ballot{Granted: t0, Steps: []canary.Step{{Number: 1, Percent: 5}}}
+	if changed := update(b); !slices.Equal(changed, []ServiceName{checkout}) || share("west") != 5 || share("east") != 0 {
+		t.Errorf("expected 5 %% for west alone, found %d and %d, and changes of %v", share("west"), share("east"), changed)
+	}
+	b.Steps[0].Evidence.Canary.Requests = 10
+	if changed := update(b); len(changed) != 0 {
+		t.Errorf("evidence alone rebuilt %v", changed)
+	}
+	b.Abort = &canary.Abort{State: canary.RolledBack}
+	if update(b); c.Service(checkout).Traffic != nil {
+		t.Error("the splits outlived the rollout")
+	}
+}
+
+func TestTheActiveBackendAnswersForItsService(t *testing.T) {
+	other := ServiceName{"shop", "other"}
+	old, next := namedSet("w1", checkout, false), namedSet("w2", canaryName, false)
+	for name, tt := range map[string]struct {
+		records []Record
+		want    []string
+	}{
+		"as soon as the votes are complete": {append(rolloutRecords(canary.Ballot{Final: &canary.Final{}}), old, next), []string{"w2"}},
+		"without the rollout's record":      {[]Record{activeRecord(), old, next}, []string{"w2"}},
+		"after the old version is retired":  {[]Record{activeRecord(), next}, []string{"w2"}},
+		"unless it is not exported":         {[]Record{activeRecord(), old}, []string{"w1"}},
+		"unless an export rule forbids it":  {[]Record{activeRecord(), old, next, ruleObject("r", 1, "west", []string{"shop/checkout"}, []string{"w1"})}, []string{"w1"}},
+		"unless another region wrote it":    {[]Record{jsonRecord(canary.KindActive, "shop/checkout@east", json.RawMessage(activeRecord().Object.Spec)), old, next}, []string{"w1"}},
+	} {
+		c := New("west", "west")
+		_ = west(c, 1, append(tt.records, namedSet("w1", other, false), routeRecord("", other, checkout))...)
+		if got := exporters(c); !slices.Equal(got, tt.want) || c.Service(checkout).Name != checkout {
+			t.Errorf("%s: expected the endpoints of %v, found %v", name, tt.want, got)
+		}
+		if got := c.Service(other).Versions[traffic.Target{Service: traffic.Name(checkout)}].Backends[0].Set.Cluster; got != tt.want[0] {
+			t.Errorf("%s: a route to the service leads to %s", name, got)
+		}
+	}
+	c := New("west", "west")
+	_ = west(c, 1, activeRecord(), next)
+	c.ApplyHealth(HealthDelta{Cluster: "w2", Changes: []HealthChange{{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{1, 256, 1}}}}, t0)
+	if got := healthOf(c); !slices.Equal(got, []Health{Unhealthy}) {
+		t.Errorf("the backend's health did not reach the service: %v", got)
+	}
+}
+
+func TestARouteAndARolloutNeverGovernOneService(t *testing.T) {
+	for want, b := range map[traffic.Reason]canary.Ballot{traffic.Accepted: {}, traffic.Conflicted: {Granted: t0}} {
+		c := New("west", "west")
+		_ = west(c, 1, append(rolloutRecords(b), namedSet("w1", checkout, false), namedSet("w1", canaryName, false), routeRecord("", checkout, canaryName))...)
+		config := c.Service(checkout).Traffic
+		byRollout := slices.ContainsFunc(config.Splits, func(s traffic.Split) bool { return s.Origin.Kind == "Rollout" })
+		if got := c.TrafficStatuses()[0].Acceptance.Reason; got != want || byRollout == (len(config.Rules) > 0) {
+			t.Errorf("expected the route to be %s, found %s and %+v", want, got, config)
+		}
+	}
+}
+
+func FuzzRolloutObjects(f *testing.F) {
+	seed := rolloutRecords(canary.Ballot{Granted: t0, Steps: []canary.Step{{Number: 1, Percent: 5}}})
+	f.Add([]byte(seed[0].Object.Spec), []byte(seed[1].Object.Spec), []byte(activeRecord().Object.Spec))
+	f.Add([]byte(seed[0].Object.Spec), []byte(seed[1].Object.Spec), []byte("{}"))
+	f.Fuzz(func(t *testing.T, rollout, ballot, active []byte) {
+		records := append(rolloutRecords(canary.Ballot{}), activeRecord(), namedSet("w1", checkout, false), namedSet("w1", canaryName, false))
+		records[0].Object.Spec, records[1].Object.Spec, records[2].Object.Spec = rollout, ballot, active
+		c := New("west", "west")
+		_ = west(c, 1, records...)
+		if s := c.Service(checkout).Traffic.SplitFor(80, "", "west"); s != nil && (s.Backends[0].Weight > 100 || s.Backends[0].Weight+s.Backends[1].Weight != 100) {
+			t.Errorf("found the split %+v", s)
+		}
+		for _, h := range c.Rollouts() {
+			h.Summaries()
+		}
+	})
+}

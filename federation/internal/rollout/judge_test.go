@@ -1,0 +1,100 @@
+package rollout
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/internal/loadreport"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/canary"
+)
+
+func row(caller string, kind loadreport.ClientKind, requests, errors uint64) loadreport.Row {
+	return loadreport.Row{Key: loadreport.Key{Caller: caller, Kind: kind}, Counts: loadreport.Counts{Requests: requests, Errors: errors}}
+}
+
+// rows returns the reports of a single caller.
+func rows(requests, errors uint64) loadreport.Rows {
+	if requests == 0 {
+		return nil
+	}
+	return loadreport.Rows{row("a", loadreport.GRPC, requests, errors)}
+}
+
+func timed(latency time.Duration) loadreport.Rows {
+	all := rows(1000, 0)
+	all[0].Timed, all[0].Seconds = 1000, 1000*latency.Seconds()
+	return all
+}
+
+func TestJudge(t *testing.T) {
+	const ms = time.Millisecond
+	type change = func(*canary.Spec, *Observation)
+	reports := func(next, stable loadreport.Rows) change {
+		return func(_ *canary.Spec, o *Observation) { o.Step.Canary, o.Step.Stable = next, stable }
+	}
+	early := func(_ *canary.Spec, o *Observation) { o.Elapsed, o.Step.Period = time.Second, time.Second }
+	disrupted := func(_ *canary.Spec, o *Observation) { o.Disrupted = true }
+	down := func(_ *canary.Spec, o *Observation) { o.Healthy, o.DownFor = 0, time.Minute }
+	maxLatency := func(s *canary.Spec, _ *Observation) { s.Analysis.MaxLatency = traffic.Duration(50 * ms) }
+	query := func(next, stable time.Duration) change {
+		return func(s *canary.Spec, o *Observation) {
+			s.Latency, o.CanaryLatency, o.StableLatency, o.LatencyError = &canary.LatencyQuery{}, next, stable, "the query failed"
+		}
+	}
+	last := func(errorRate float64) change {
+		return func(_ *canary.Spec, o *Observation) {
+			o.Percent, o.Baseline = 100, canary.Measurement{Requests: 1000, Samples: 1000, ErrorRate: errorRate, PerSecond: 10}
+		}
+	}
+	grpcAndEnvoy := func(grpc, envoy uint64) loadreport.Rows {
+		return loadreport.Rows{row("a", loadreport.GRPC, grpc, grpc/5), row("a", loadreport.Envoy, envoy, 0)}
+	}
+	for name, tt := range map[string]struct {
+		changes      []change
+		want, reason string
+	}{
+		"no errors":                          {nil, "passed", ""},
+		"before the interval":                {[]change{early}, "interval", ""},
+		"errors fail before the interval":    {[]change{early, reports(rows(100, 10), rows(900, 0))}, "failed", "10.0 % over 100 requests"},
+		"errors in too few requests":         {[]change{reports(rows(99, 99), rows(900, 0))}, "few-requests", "99 of the 100"},
+		"errors that may be chance":          {[]change{reports(rows(100, 26), rows(900, 180))}, "inconclusive", "rule out chance"},
+		"a certain but tolerated increase":   {[]change{reports(rows(1e6, 1e4), rows(1e6, 0))}, "passed", ""},
+		"NOT_FOUND in both versions":         {[]change{reports(rows(1000, 200), rows(9000, 1800))}, "passed", ""},
+		"both versions above the limit":      {[]change{reports(rows(1000, 900), rows(9000, 8100))}, "inconclusive", "the limit is 50 %"},
+		"only the canary above the limit":    {[]change{reports(rows(1e6, 510000), rows(1e6, 495000))}, "failed", "the limit is 50 %"},
+		"a different mix of clients":         {[]change{reports(grpcAndEnvoy(9000, 1000), grpcAndEnvoy(1000, 9000))}, "passed", ""},
+		"a busy caller hides no errors":      {[]change{reports(append(rows(1e6, 0), row("b", loadreport.GRPC, 200, 60)), append(rows(1e6, 0), row("b", loadreport.GRPC, 2000, 0)))}, "failed", "15.0 %"},
+		"one error of a rare caller":         {[]change{reports(append(rows(1000, 0), row("b", loadreport.GRPC, 1, 1)), rows(9000, 0))}, "passed", ""},
+		"silence":                            {[]change{reports(nil, nil)}, "no-clients", ""},
+		"a dead canary":                      {[]change{reports(nil, rows(9000, 0))}, "few-requests", "refuse connections"},
+		"a dead canary with all traffic":     {[]change{last(0), reports(nil, nil)}, "failed", "refuse connections"},
+		"silence during a regional failure":  {[]change{last(0), reports(nil, nil), disrupted}, "no-clients", ""},
+		"the last step uses the baseline":    {[]change{last(0.2), reports(rows(1000, 200), nil)}, "passed", ""},
+		"the last step without any baseline": {[]change{reports(rows(1000, 200), nil)}, "failed", "unknown and taken as 0"},
+		"too few healthy endpoints":          {[]change{func(_ *canary.Spec, o *Observation) { o.Healthy = 1 }}, "unhealthy", "1 of the new version's 4"},
+		"no healthy endpoint":                {[]change{down}, "failed", "no healthy endpoint"},
+		"none healthy in a regional failure": {[]change{down, disrupted}, "unhealthy", ""},
+		"a late fault": {[]change{reports(rows(1e6, 100), rows(1e6, 0)), func(_ *canary.Spec, o *Observation) {
+			o.Recent = Reports{rows(200, 100), rows(200, 0), time.Minute}
+		}}, "failed", "in the last 2m0s"},
+		"three times as slow":          {[]change{reports(timed(60*ms), timed(20*ms))}, "failed", "latency is 60ms"},
+		"slow while it warms up":       {[]change{reports(timed(60*ms), timed(20*ms)), early}, "interval", ""},
+		"slower by a few milliseconds": {[]change{reports(timed(3*ms), timed(ms))}, "passed", ""},
+		"above the latency limit":      {[]change{reports(timed(60*ms), timed(45*ms)), maxLatency}, "failed", "the limit is 50ms"},
+		"both above the latency limit": {[]change{reports(timed(60*ms), timed(55*ms)), maxLatency}, "inconclusive", "both versions"},
+		"a latency limit without data": {[]change{maxLatency}, "no-latency", "ORCA"},
+		"slow by the query":            {[]change{query(90*ms, 20*ms)}, "failed", "latency is 90ms"},
+		"a query that fails":           {[]change{query(0, 20*ms)}, "no-latency", "the query failed"},
+	} {
+		spec := canary.Spec{}.WithDefaults()
+		o := Observation{Percent: 10, Elapsed: 2 * time.Minute, Step: Reports{rows(1000, 0), rows(9000, 0), 2 * time.Minute}, Healthy: 4, Endpoints: 4}
+		for _, change := range tt.changes {
+			change(&spec, &o)
+		}
+		if j := Judge(spec, o); string(j.Verdict)+string(j.Code) != tt.want || !strings.Contains(j.Reason, tt.reason) {
+			t.Errorf("%s: expected %s with %q, found %s%s with %q", name, tt.want, tt.reason, j.Verdict, j.Code, j.Reason)
+		}
+	}
+}
