@@ -77,7 +77,7 @@ func TestTheActiveBackendAnswersForItsService(t *testing.T) {
 		}
 	}
 	c := New("west", "west")
-	_ = west(c, 1, activeRecord(), next)
+	_ = west(c, 1, Record{Cluster: &Cluster{Name: "w2"}}, activeRecord(), next)
 	c.ApplyHealth(HealthDelta{Cluster: "w2", Changes: []HealthChange{{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{1, 256, 1}}}}, t0)
 	if got := healthOf(c); !slices.Equal(got, []Health{Unhealthy}) {
 		t.Errorf("the backend's health did not reach the service: %v", got)

@@ -50,18 +50,12 @@ func (s *Server) startDeclaredRollout(ctx context.Context, c *objectChange, req 
 	return nil
 }
 
-// deleteRolloutObject aborts the document's open rollout. A finished one stays in effect.
+// deleteRolloutObject deletes only the document, and changes no traffic.
 func deleteRolloutObject(ctx context.Context, s *Server, c *objectChange, _ *kindspb.ChangeRequest) error {
 	for _, h := range s.Catalog.Rollouts() {
 		for _, v := range h.Rollouts {
-			if v.Document != c.Name || v.State.Ended() || strings.HasPrefix(v.Actor, catalog.FromKubernetes) {
-				continue
-			}
-			if c.warnings = append(c.warnings, "this aborts rollout "+v.ID); s.isDryRun() {
-				continue
-			}
-			if err := s.Rollouts.Abort(ctx, s.meta(ctx), v.ID, "its document was deleted"); err != nil {
-				return refused(err)
+			if v.Document == c.Name && !v.State.Ended() {
+				c.warnings = append(c.warnings, "rollout "+v.ID+" continues; to end it, run \"federator rollout abort "+v.ID+"\"")
 			}
 		}
 	}

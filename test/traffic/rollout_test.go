@@ -118,7 +118,7 @@ func TestRolloutWithErrorsIsRolledBackEverywhere(t *testing.T) {
 	s := newRolloutScenario(t)
 	failEvery(10, behavior{status: http.StatusInternalServerError, code: codes.Internal}, s.v2...)
 	s.startLoad()
-	s.start("east", "--to", "$NS/shop-v2", "--steps", "50,100", "--interval", "10m", "--min-requests", "100")
+	s.start("east", "--to", "$NS/shop-v2", "--steps", "20,100", "--interval", "10m", "--min-requests", "100")
 	s.await("a region's new version to have enough requests", func() error {
 		if !slices.ContainsFunc(s.v2, func(e *echoServer) bool { return len(e.requests()) >= 100 }) {
 			return fmt.Errorf("found %d in west", len(s.v2[0].requests()))

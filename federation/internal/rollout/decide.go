@@ -241,9 +241,10 @@ func (d *decider) proceed() canary.Hold {
 		d.event("voted to finish%s", prefixed(" without ", strings.Join(v.Without, ", ")))
 		return canary.Hold{}
 	}
-	d.Ballot.Baseline = d.Baseline
-	if step := d.Ballot.Current(); step != nil {
-		d.Ballot.Baseline = step.Evidence.Stable // the earlier baseline, if the step had too few requests
+	if step := d.Ballot.Current(); step == nil {
+		d.Ballot.Baseline = d.Baseline
+	} else if !step.Evidence.FromBaseline {
+		d.Ballot.Baseline = pool(d.Ballot.Baseline, step.Evidence.Stable)
 	}
 	d.Ballot.Steps = append(d.Ballot.Steps, canary.Step{Number: next, Percent: v.Spec.Steps[next-1], Started: d.Now})
 	d.event("began step %d (%d %%)", next, v.Spec.Steps[next-1])

@@ -77,7 +77,7 @@ func evidence(spec canary.Spec, o Observation, reports Reports) canary.Evidence 
 	if spec.Latency != nil {
 		e.Canary.Latency, e.Stable.Latency = traffic.Duration(o.CanaryLatency), traffic.Duration(o.StableLatency)
 	}
-	if e.Stable.Samples < float64(enough) && o.Baseline.Samples > e.Stable.Samples {
+	if (o.Percent == 100 || e.Stable.Samples < float64(enough)) && o.Baseline.Samples > e.Stable.Samples {
 		e.Stable, e.FromBaseline = o.Baseline, true
 	}
 	if o.Baseline.Latency > 0 && (o.Percent == 100 || e.Stable.Latency == 0) {
@@ -94,10 +94,10 @@ func errorFailure(a canary.Analysis, e canary.Evidence) string {
 	if e.Canary.Requests < uint64(a.MinRequests) {
 		return ""
 	}
-	if e.Canary.ErrorRate-e.Stable.ErrorRate > a.MaxErrorIncreasePercent.Fraction() && clearlyWorse(e.Canary, e.Stable) {
+	if e.Canary.ErrorRate-e.Stable.ErrorRate > a.MaxErrorIncreasePercent.Fraction() && worse(e.Canary, e.Stable, certain) {
 		return fmt.Sprintf("%s; the limit is %g points more", describeErrors(e), float64(a.MaxErrorIncreasePercent)/100)
 	}
-	if low, _ := bounds(e.Canary); low > a.MaxErrorPercent.Fraction() && e.Stable.ErrorRate <= a.MaxErrorPercent.Fraction() {
+	if low, _ := bounds(e.Canary, certain); low > a.MaxErrorPercent.Fraction() && e.Stable.ErrorRate <= a.MaxErrorPercent.Fraction() {
 		return fmt.Sprintf("%s; the limit is %g %%", describeErrors(e), float64(a.MaxErrorPercent)/100)
 	}
 	return ""
@@ -149,6 +149,12 @@ func Unhealthy(a canary.Analysis, healthy, endpoints int) string {
 	return fmt.Sprintf("%d of the new version's %d endpoints are healthy, and %d %% are required", healthy, endpoints, a.MinHealthyPercent)
 }
 
+// baselineIsTheDoubt reports whether the imprecision of the baseline explains a difference. The
+// baseline gets no more requests, so waiting would not settle it.
+func baselineIsTheDoubt(e canary.Evidence) bool {
+	return e.FromBaseline && e.Canary.Samples >= e.Stable.Samples && !worse(e.Canary, e.Stable, likely)
+}
+
 // holdReason says why a step that has not failed cannot pass yet. The code is empty if it can.
 func holdReason(spec canary.Spec, o Observation, e canary.Evidence) (canary.HoldCode, string) {
 	a, stableRequests := spec.Analysis, o.Step.Stable.Total().Requests
@@ -164,7 +170,7 @@ func holdReason(spec canary.Spec, o Observation, e canary.Evidence) (canary.Hold
 		return canary.HoldFewRequests, fmt.Sprintf("the new version has answered no request, and the stable version %d; it may refuse connections", stableRequests)
 	case e.Canary.Requests < uint64(a.MinRequests):
 		return canary.HoldFewRequests, fmt.Sprintf("the new version has answered %d of the %d requests that are required", e.Canary.Requests, a.MinRequests)
-	case e.Canary.ErrorRate-e.Stable.ErrorRate > a.MaxErrorIncreasePercent.Fraction():
+	case e.Canary.ErrorRate-e.Stable.ErrorRate > a.MaxErrorIncreasePercent.Fraction() && !baselineIsTheDoubt(e):
 		return canary.HoldInconclusive, describeErrors(e) + "; more requests are needed to rule out chance"
 	case e.Canary.ErrorRate > a.MaxErrorPercent.Fraction():
 		return canary.HoldInconclusive, fmt.Sprintf("%s; the limit is %g %%", describeErrors(e), float64(a.MaxErrorPercent)/100)

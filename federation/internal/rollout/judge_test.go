@@ -73,6 +73,8 @@ func TestJudge(t *testing.T) {
 		"silence during a regional failure":  {[]change{last(0), reports(nil, nil), disrupted}, "no-clients", ""},
 		"the last step uses the baseline":    {[]change{last(0.2), reports(rows(1000, 200), nil)}, "passed", ""},
 		"the last step without any baseline": {[]change{reports(rows(1000, 200), nil)}, "failed", "unknown and taken as 0"},
+		"within the baseline's imprecision":  {[]change{last(0.2), reports(rows(2000, 450), nil)}, "passed", ""},
+		"beyond the baseline's imprecision":  {[]change{last(0.2), reports(rows(2000, 490), nil)}, "inconclusive", ""},
 		"too few healthy endpoints":          {[]change{func(_ *canary.Spec, o *Observation) { o.Healthy = 1 }}, "unhealthy", "1 of the new version's 4"},
 		"no healthy endpoint":                {[]change{down}, "failed", "no healthy endpoint"},
 		"none healthy in a regional failure": {[]change{down, disrupted}, "unhealthy", ""},

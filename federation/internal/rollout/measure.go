@@ -74,23 +74,37 @@ func (r Reports) measure(rows loadreport.Rows, weights map[group]float64, enough
 	return m
 }
 
-// confidence is the width of the intervals in standard deviations. It is wide because a step is
-// judged again after every report, in every region.
-const confidence = 4
+// The widths of confidence intervals, in standard deviations.
+const (
+	// certain fails a step. It is wide because a step is judged after every report, in every region.
+	certain = 4
+	// likely keeps a step from passing against a baseline.
+	likely = 2
+)
+
+// pool adds the stable version's requests of a step to the baseline.
+func pool(baseline, step canary.Measurement) canary.Measurement {
+	if samples := baseline.Samples + step.Samples; samples > 0 {
+		step.ErrorRate, step.Samples = (baseline.ErrorRate*baseline.Samples+step.ErrorRate*step.Samples)/samples, samples
+	}
+	step.Requests, step.Errors, step.Latency = step.Requests+baseline.Requests, step.Errors+baseline.Errors, cmp.Or(step.Latency, baseline.Latency)
+	return step
+}
 
 // bounds returns the Wilson score interval of an error rate. Without samples it is the rate itself.
-func bounds(m canary.Measurement) (low, high float64) {
+func bounds(m canary.Measurement, deviations float64) (low, high float64) {
 	if m.Samples <= 0 {
 		return m.ErrorRate, m.ErrorRate
 	}
-	p, k := m.ErrorRate, confidence*confidence/m.Samples
-	center, half := (p+k/2)/(1+k), math.Sqrt(k*p*(1-p)+k*k/4)/(1+k)
-	return center - half, center + half
+	k := deviations * deviations / m.Samples
+	bound := func(p, sign float64) float64 { return (p + k/2 + sign*math.Sqrt(k*p*(1-p)+k*k/4)) / (1 + k) }
+	// The lower bound overstates a handful of errors, so it leaves one of them out.
+	return bound(max(0, m.ErrorRate-1/m.Samples), -1), bound(m.ErrorRate, 1)
 }
 
-// clearlyWorse reports whether Newcombe's interval for the difference of two error rates lies above zero.
-func clearlyWorse(next, stable canary.Measurement) bool {
-	low, _ := bounds(next)
-	_, high := bounds(stable)
+// worse reports whether Newcombe's interval for the difference of two error rates lies above zero.
+func worse(next, stable canary.Measurement, deviations float64) bool {
+	low, _ := bounds(next, deviations)
+	_, high := bounds(stable, deviations)
 	return next.ErrorRate-stable.ErrorRate > math.Hypot(next.ErrorRate-low, high-stable.ErrorRate)
 }

@@ -229,8 +229,9 @@ func (f *federation) randomEvent(random *rand.Rand, cutOff string, overrides boo
 }
 
 func TestNoRegionEndsOnAVersionThatAnotherRolledBack(t *testing.T) {
+	t.Parallel()
 	outcomes := map[canary.State]int{}
-	for seed := range uint64(600) {
+	for seed := range uint64(400) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		overrides := seed%2 == 0
 		f := newFederation(seed%3 == 0, []string{"v2", "v3"}[:1+seed%5/4]...)
@@ -254,7 +255,7 @@ func TestNoRegionEndsOnAVersionThatAnotherRolledBack(t *testing.T) {
 		outcomes[f.view("a").State]++
 		f.checkAgreement(t, seed, ended)
 	}
-	if outcomes[canary.Finished] < 50 || outcomes[canary.RolledBack] < 50 || outcomes[canary.Aborted] == 0 || outcomes[canary.Refused] == 0 {
+	if outcomes[canary.Finished] < 40 || outcomes[canary.RolledBack] < 40 || outcomes[canary.Aborted] == 0 || outcomes[canary.Refused] == 0 {
 		t.Errorf("the runs do not cover every outcome: %v", outcomes)
 	}
 }

@@ -56,7 +56,9 @@ func simulatedRollout(random *rand.Rand, perSecond uint64, stableRate, canaryRat
 				return false, seconds, errors
 			}
 			if j.Verdict == canary.Passed {
-				baseline = j.Evidence.Stable
+				if !j.Evidence.FromBaseline {
+					baseline = pool(baseline, j.Evidence.Stable)
+				}
 				break
 			}
 		}
@@ -65,7 +67,8 @@ func simulatedRollout(random *rand.Rand, perSecond uint64, stableRate, canaryRat
 }
 
 func TestTheManualHasTheFiguresOfTheSimulation(t *testing.T) {
-	const runs = 100
+	t.Parallel()
+	const runs = 200
 	manual, err := os.ReadFile("../../../docs/rollouts.md")
 	if err != nil {
 		t.Fatal(err)

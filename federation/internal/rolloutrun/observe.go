@@ -19,6 +19,8 @@ import (
 const (
 	// reportDelay is how long after a request its report may arrive.
 	reportDelay = 2 * time.Second
+	// baselineFactor is how many times the minimum number of requests a baseline should have.
+	baselineFactor = 20
 	// latencyEvery is how often the latency query runs.
 	latencyEvery = 2 * time.Second
 )
@@ -59,7 +61,7 @@ func (r *Runner) baseline(v *canary.View, now time.Time) (m canary.Measurement) 
 			reports.Stable = append(reports.Stable, reports.Canary...)
 		}
 		reports.Canary = nil
-		if _, m = reports.Measure(enough); m.Requests >= enough {
+		if _, m = reports.Measure(enough); m.Requests >= baselineFactor*enough {
 			break
 		}
 	}

@@ -77,8 +77,8 @@ type Ballot struct {
 	Granted time.Time `json:"granted,omitzero"`
 	// Steps are those that the region's clients have entered. The last one is in effect.
 	Steps []Step `json:"steps,omitempty"`
-	// Baseline is the latest sufficient measurement of the stable version. A step in which that
-	// version gets too few requests is compared with it.
+	// Baseline measures the stable version before the rollout and during the earlier steps. A step
+	// in which that version gets too few requests is compared with it.
 	Baseline Measurement `json:"baseline,omitzero"`
 	// Hold says why the region does not advance.
 	Hold Hold `json:"hold,omitzero"`
