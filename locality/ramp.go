@@ -171,7 +171,9 @@ type Ramps struct {
 }
 
 type serviceRamps struct {
-	own      Ramp
+	own Ramp
+	// backend is the service whose endpoints own has seen. A rollout replaces it.
+	backend  catalog.ServiceName
 	versions map[traffic.Target]*Ramp
 }
 
@@ -187,6 +189,9 @@ func rampSuffix(parent catalog.ServiceName, version traffic.Target) string {
 // full, so that a change of a route does not spill traffic into other regions.
 func (r *serviceRamps) step(now time.Time, over time.Duration, in Input) (Factors, time.Time) {
 	parent := in.Service
+	if len(parent.Backends) > 0 && parent.Backends[0].Set.Service != r.backend {
+		r.own, r.backend = Ramp{}, parent.Backends[0].Set.Service
+	}
 	factors, next := r.own.Step(now, over, Availability(in))
 	maps.DeleteFunc(r.versions, func(t traffic.Target, _ *Ramp) bool { return parent.Versions[t] == nil })
 	for target, version := range parent.Versions {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -101,12 +102,12 @@ func (s *rolloutScenario) awaitEnd(sequence uint64, want canary.State) (status c
 	return status
 }
 
-// failEvery makes servers fail every nth request.
+// failEvery makes servers fail every nth gRPC call, and every nth HTTP request.
 func failEvery(n int64, failure behavior, servers ...*echoServer) {
 	for _, server := range servers {
-		var count atomic.Int64
-		server.setBehavior(func(echo) behavior {
-			if count.Add(1)%n == 0 {
+		counts := map[string]*atomic.Int64{http.MethodPost: {}, http.MethodGet: {}}
+		server.setBehavior(func(e echo) behavior {
+			if counts[e.Method].Add(1)%n == 0 {
 				return failure
 			}
 			return behavior{}
@@ -176,7 +177,6 @@ func TestGoodRolloutFinishesDespiteNotFoundAndOutlivesTheOldVersion(t *testing.T
 	s := newRolloutScenario(t)
 	failEvery(5, behavior{status: http.StatusNotFound, code: codes.NotFound}, slices.Concat(s.v1, s.v2)...)
 	s.startLoad()
-	s.loads[3]() // Envoy does not count 404, and it shares west's servers, whose errors would then fall unevenly
 	s.apply("south", rolloutYAML)
 	status := s.awaitEnd(1, canary.Finished)
 	if steps := status.Ballot("east").Steps; len(steps) != 2 || steps[1].Verdict != canary.Passed || steps[1].Evidence.Canary.Errors == 0 {
@@ -245,4 +245,36 @@ func TestRolloutKeepsMTLSWhenTheVersionsHaveDifferentIdentities(t *testing.T) {
 	s.run("west", "delete", "staticservice", "$NS/shop")
 	s.all[0].await(request{}, "an answer of v2 over mTLS", func(r response) bool { return secure(r) && r.Server == "v2" })
 	s.noneFailed()
+}
+
+func TestRolloutObeysDrillsAlarmsAndTheLatencyQuery(t *testing.T) {
+	s := &rolloutScenario{scenario: newScenario(t)}
+	v1, v2, watched := s.server("v1"), s.server("v2"), s.server("watched")
+	s.apply("west", serviceYAML("shop", "", v1)+serviceYAML("shop-v2", "", v2))
+	s.export("east", "shop", s.server("v1"))
+	s.all = []*client{s.grpcClient("west", "client", "shop")}
+	s.all[0].load(request{}, 10*time.Millisecond)
+	prometheus := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		seconds := map[string]string{"shop in west": "0.02", "shop-v2 in west": "0.2"}[r.FormValue("query")]
+		fmt.Fprintf(w, `{"status": "success", "data": {"resultType": "scalar", "result": [0, %q]}}`, seconds)
+	}))
+	t.Cleanup(prometheus.Close)
+	flags := []string{"--to", "shop-v2", "--steps", "50,100", "--regions", "west"}
+
+	s.start("west", append(flags, "--interval", "1s", "--latency-prometheus", prometheus.URL, "--latency-query", "$version in $region")...)
+	if reason := s.awaitEnd(1, canary.RolledBack).Abort.Reason; !strings.Contains(reason, "latency is 200ms, and the stable version's is 20ms") {
+		t.Errorf("expected a rollback for latency, found %s", reason)
+	}
+
+	s.start("west", append(flags, "--interval", "10m", "--alarm-url", "shop=http://"+watched.address()+healthPath)...)
+	s.awaitStatus("west", "at 50 %", func(status canary.Status) bool { return status.Percents["west"] == 50 })
+	s.run("west", "drill", "start", "--id", "$NS", "--evacuate", "east", "--service", "$NS/shop", "--force")
+	s.awaitStatus("west", "paused", func(status canary.Status) bool {
+		return strings.HasPrefix(status.Ballot("west").Hold.Message, "drill ")
+	})
+	watched.setHealthy(false)
+	if reason := s.awaitEnd(2, canary.RolledBack).Abort.Reason; !strings.Contains(reason, "alarm shop") {
+		t.Errorf("expected a rollback for the alarm, found %s", reason)
+	}
+	s.run("west", "drill", "stop", "$NS")
 }

@@ -54,5 +54,5 @@ func (v *View) checkOpenRollout(r *canary.View) problem {
 		}
 	}
 	return problem{info, "rollout-running", subject, "one version answers for the service",
-		fmt.Sprintf("the rollout of %s from %s to %s is %s", r.Service, r.From, r.To(), r.State), "watch it: federator rollout status " + r.ID, r.Created}
+		fmt.Sprintf("the rollout of %s to %s is %s", r.Service, r.To(), r.State), "watch it: federator rollout status " + r.ID, r.Created}
 }

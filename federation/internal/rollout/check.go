@@ -49,6 +49,12 @@ func (w World) Check(r *canary.Rollout) (problems []string) {
 		add("only one of %s and %s is headless; both versions must be of the same type", r.Service, r.To())
 	}
 	own, other := w.Conditions.MTLS[r.Service.String()], w.Conditions.MTLS[r.To().String()]
+	limitsCallers := func(name traffic.Name, m *catalog.MTLS) bool {
+		return m != nil && (len(m.Callers) > 0 || len(w.Conditions.Access.For(name)) > 0)
+	}
+	if other != nil && limitsCallers(r.Service, own) && !limitsCallers(r.To(), other) {
+		add("%s limits its callers, but the servers of %s would accept every workload; give both the same callers and access policies", r.Service, r.To())
+	}
 	for _, p := range w.Service.Ports {
 		same := func(q catalog.Port) bool { return p.Name == q.Name && p.Number == q.Number && p.Protocol == q.Protocol }
 		switch {

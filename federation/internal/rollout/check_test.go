@@ -19,11 +19,14 @@ func TestWhatBlocksOrPausesARollout(t *testing.T) {
 		change func(*World)
 		want   string
 	}{
-		"nothing":                    {func(*World) {}, ""},
-		"no new version":             {func(w *World) { w.Next = nil }, "export the new version first"},
-		"a missing port":             {func(w *World) { w.Next.Ports = nil }, "has no port 80/TCP"},
-		"another type":               {func(w *World) { w.Next.Headless = true }, "headless"},
-		"mTLS for one version":       {func(w *World) { w.Conditions.MTLS = map[string]*catalog.MTLS{"shop/checkout": {}} }, "requires mTLS on port 80"},
+		"nothing":              {func(*World) {}, ""},
+		"no new version":       {func(w *World) { w.Next = nil }, "export the new version first"},
+		"a missing port":       {func(w *World) { w.Next.Ports = nil }, "has no port 80/TCP"},
+		"another type":         {func(w *World) { w.Next.Headless = true }, "headless"},
+		"mTLS for one version": {func(w *World) { w.Conditions.MTLS = map[string]*catalog.MTLS{"shop/checkout": {}} }, "requires mTLS on port 80"},
+		"callers for one version": {func(w *World) {
+			w.Conditions.MTLS = map[string]*catalog.MTLS{"shop/checkout": {Callers: []string{"a/b"}}, "shop/v2": {}}
+		}, "limits its callers"},
 		"a route":                    {func(w *World) { w.Routes[0].Origin.Kind = traffic.GRPCRoute }, "delete the route"},
 		"a missing gate":             {func(w *World) { w.Gates = nil }, "gate g does not exist"},
 		"a closed gate":              {func(w *World) { w.Now = w.Now.Add(time.Hour) }, "gate g is closed"},

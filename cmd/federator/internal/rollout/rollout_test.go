@@ -1,0 +1,46 @@
+package rollout
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/internal/traffic/canary"
+)
+
+func TestFlagsBecomeASpec(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--to shop/v2 --blue-green":                     `"to":"v2","steps":[100],"interval":"2m0s"`,
+		"--to v2 --steps 20,100 --max-error-percent .5": `"maxErrorPercent":0.5`,
+		"--to v2 --alarm-url a=http://a.example/":       `"alarms":[{"name":"a"`,
+		"--to other/v2":                                 "must be in the namespace shop",
+		"--to v2 --min-requests 0":                      "at least 1",
+		"--to v2 --max-error-percent 0":                 "--max-error-percent: expected",
+		"--to v2 --latency-query $version":              "latency.prometheus: expected an http",
+	} {
+		f, cmd := &specFlags{}, &cobra.Command{}
+		f.add(cmd)
+		if err := cmd.ParseFlags(strings.Fields(flags)); err != nil {
+			t.Fatal(err)
+		}
+		r, err := f.request("shop/checkout")
+		if got := fmt.Sprint(string(r.GetSpec()), err); !strings.Contains(got, want) {
+			t.Errorf("%s: expected %s, found %s", flags, want, got)
+		}
+	}
+}
+
+func TestReportsKeepUsersTextAsText(t *testing.T) {
+	abort := &canary.Abort{State: canary.RolledBack, Region: "a", Reason: "<script>\x1b[2J"}
+	steps := []canary.Step{{Number: 1, Percent: 5, Verdict: canary.Failed, Evidence: canary.Evidence{Canary: canary.Measurement{Requests: 120, Errors: 12, ErrorRate: 0.1, Samples: 120}}}}
+	v := &canary.View{Rollout: canary.Rollout{Reason: abort.Reason, Members: []string{"a"}}, State: abort.State, Abort: abort, Ballots: []canary.Ballot{{Region: "a", Steps: steps}}}
+	for format, forbidden := range map[string]string{"html": "<script>", "text": "\x1b"} {
+		var out strings.Builder
+		err := writeReport(&out, v.Status(), format)
+		if got := out.String(); err != nil || strings.Contains(got, forbidden) || !strings.Contains(got, "answered 120 requests; 12 failed") || !strings.Contains(got, "10.0 %") {
+			t.Errorf("%s: found %v and\n%s", format, err, got)
+		}
+	}
+}
