@@ -27,7 +27,7 @@ func faultsOf(name string) []grpc.ServerOption {
 		return nil
 	}
 	var calls atomic.Int64
-	return []grpc.ServerOption{grpc.UnaryInterceptor(func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	return []grpc.ServerOption{grpc.ChainUnaryInterceptor(func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		if calls.Add(1)%3 == 0 {
 			return nil, status.Error(badVersionCode, "this version has a bug")
 		}
