@@ -27,7 +27,9 @@ func activeRecord() Record {
 func TestARolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	c := New("west", "west")
 	_ = west(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, false), namedSet("w1", canaryName, false))...)
-	share := func(region string) uint32 { return c.Service(checkout).Traffic.SplitFor(80, "", region).Backends[1].Weight }
+	share := func(region string) uint32 {
+		return c.Service(checkout).Traffic.SplitFor(80, "", region).Backends[1].Weight
+	}
 	if c.Service(checkout).Versions[traffic.Target{Service: traffic.Name(canaryName)}] == nil || share("west") != 0 {
 		t.Fatal("the new version must be present at weight zero before the first step")
 	}

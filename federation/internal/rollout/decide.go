@@ -194,6 +194,9 @@ func (d *decider) advance() canary.Hold {
 	case d.View.Pause.Paused:
 		return canary.Hold{Code: canary.HoldPaused, Message: "paused by " + d.View.Pause.Actor + prefixed(": ", d.View.Pause.Reason)}
 	case d.Disruption != "":
+		if d.Ballot.Hold.Code != canary.HoldDisrupted {
+			d.event("paused: %s", d.Disruption)
+		}
 		return canary.Hold{Code: canary.HoldDisrupted, Message: d.Disruption}
 	case d.AlarmPending != "":
 		return canary.Hold{Code: canary.HoldAlarm, Message: d.AlarmPending}
