@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/canary"
 )
 
 // decode reads a node into a settable value, structs by the JSON names of their
@@ -33,6 +34,11 @@ func (r *Reader) decode(n *yaml.Node, to reflect.Value, at string) {
 		return
 	case *traffic.Duration:
 		r.decode(n, reflect.ValueOf((*catalog.Duration)(v)).Elem(), at)
+		return
+	case *canary.Percent:
+		if n.Kind != yaml.ScalarNode || v.UnmarshalJSON([]byte(n.Value)) != nil {
+			r.Fail(n, "%s: expected a percentage from 0.01 to 100, found %s", at, Describe(n))
+		}
 		return
 	case *time.Time:
 		t, err := time.Parse(time.RFC3339, n.Value)
@@ -103,6 +109,13 @@ func (r *Reader) decodeScalar(n *yaml.Node, to reflect.Value, at string) {
 			return
 		}
 		to.SetUint(v)
+	case reflect.Int32:
+		v, err := strconv.ParseInt(n.Value, 10, 32)
+		if n.Kind != yaml.ScalarNode || err != nil {
+			r.Fail(n, "%s: expected a whole number, found %s", at, Describe(n))
+			return
+		}
+		to.SetInt(v)
 	case reflect.Float64:
 		f, err := strconv.ParseFloat(n.Value, 64)
 		if n.Kind != yaml.ScalarNode || err != nil || math.IsNaN(f) || math.IsInf(f, 0) {

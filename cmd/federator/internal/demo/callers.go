@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/xds"
 
 	"github.com/federator/federator/internal/wait"
@@ -106,14 +107,19 @@ func (c *caller) call(ctx context.Context, endpoints []*Endpoint) {
 	_, err := healthpb.NewHealthClient(c.conn).Check(ctx, &healthpb.HealthCheckRequest{}, grpc.Peer(&server))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	region := "nobody"
 	if c.tally.calls++; err != nil {
 		c.tally.failed, c.tally.last = c.tally.failed+1, err
-	} else if i := slices.IndexFunc(endpoints, func(e *Endpoint) bool { return e.Address == server.Addr.String() }); i >= 0 {
-		region = endpoints[i].Region
-	} else { // of somebody who edited the services file
-		region = server.Addr.String()
 	}
+	if server.Addr == nil || err != nil && status.Code(err) != badVersionCode {
+		c.note("nobody")
+	} else if i := slices.IndexFunc(endpoints, func(e *Endpoint) bool { return e.Address == server.Addr.String() }); i >= 0 {
+		c.note(endpoints[i].Region)
+	} else { // of somebody who edited the services file
+		c.note(server.Addr.String())
+	}
+}
+
+func (c *caller) note(region string) {
 	c.recent = append(c.recent[max(0, len(c.recent)-recentCalls+1):], region)
 }
 

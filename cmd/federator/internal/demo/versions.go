@@ -16,7 +16,7 @@ type checkoutVersion struct {
 }
 
 func checkoutVersions() []checkoutVersion {
-	return []checkoutVersion{{"shop/checkout-v2", 31}}
+	return []checkoutVersion{{"shop/checkout-v2", 31}, {badVersion, 41}}
 }
 
 func (l *Lab) canaryFile() string { return filepath.Join(l.dir, "canary.yaml") }
