@@ -86,9 +86,20 @@ func (s *scenario) awaitStatus(config *tls.Config, server *echoServer, method, t
 	})
 }
 
-func isAllowed(r response) bool { return r.err == nil }
+// awaitFinding ignores the exit code, because check also reports the problems of other scenarios.
+func (s *scenario) awaitFinding(text string) {
+	s.Helper()
+	s.await("check to report "+text, func() error {
+		if r := s.try("west", "", "check", "-o", "json"); !strings.Contains(r.Out, s.expand(text)) {
+			return fmt.Errorf("found %+v", r)
+		}
+		return nil
+	})
+}
 
-func isDenied(r response) bool {
+func accessAllowed(r response) bool { return r.err == nil }
+
+func accessDenied(r response) bool {
 	return r.code == codes.PermissionDenied || r.status == http.StatusForbidden
 }
 
@@ -130,7 +141,9 @@ func TestAccessPolicyGuide(t *testing.T) {
 			return nil
 		})
 	}
-	s.directGRPC(stranger, proxyless).await(request{}, "an answer during the dry run", isAllowed)
+	s.directGRPC(stranger, proxyless).await(request{}, "an answer during the dry run", accessAllowed)
+	s.grpcClient("west", "other/batch", "shop").await(request{}, "an answer during the dry run", accessAllowed)
+	s.awaitFinding("/ns/other/sa/batch of $NS/shop")
 
 	s.apply("east", strings.Replace(defaultDeny, "dryRun: true", "", 1)+"---\n"+checkout)
 	s.awaitStatus(billing, behindEnvoy, "DELETE", "/orders/1", 403)
@@ -138,16 +151,16 @@ func TestAccessPolicyGuide(t *testing.T) {
 	s.awaitStatus(frontend, behindEnvoy, "DELETE", "/orders/1", 200)
 	s.awaitStatus(frontend, behindEnvoy, "GET", "/admin/users", 403)
 	s.awaitStatus(stranger, behindEnvoy, "GET", "/orders/1", 0)
-	s.directGRPC(stranger, proxyless).await(request{}, "a denial", isDenied)
+	s.directGRPC(stranger, proxyless).await(request{}, "a denial", accessDenied)
 	for _, server := range []*echoServer{proxyless, behindEnvoy} {
 		c := s.directGRPC(billing, server)
-		c.await(request{path: "/shop.Checkout/Pay"}, "a denial", isDenied)
-		c.await(request{path: "/shop.Checkout/GetOrder"}, "an answer", isAllowed)
+		c.await(request{path: "/shop.Checkout/Pay"}, "a denial", accessDenied)
+		c.await(request{path: "/shop.Checkout/GetOrder"}, "an answer", accessAllowed)
 	}
 
 	s.run("east", "delete", "accesspolicy", "$NS/checkout")
 	s.awaitStatus(frontend, behindEnvoy, "GET", "/orders/1", 0)
-	s.directGRPC(frontend, proxyless).await(request{}, "the default deny", isDenied)
+	s.directGRPC(frontend, proxyless).await(request{}, "the default deny", accessDenied)
 }
 
 func TestDenyingACallerClosesItsConnectionsOnly(t *testing.T) {
@@ -166,9 +179,9 @@ func TestDenyingACallerClosesItsConnectionsOnly(t *testing.T) {
 	if kept.status("GET", "/") != 200 || closed.status("GET", "/") != 200 {
 		t.Fatal("an allowed caller was refused")
 	}
-	s.directGRPC(s.callerTLS("unlisted"), proxyless).await(request{}, "a denial", isDenied)
+	s.directGRPC(s.callerTLS("unlisted"), proxyless).await(request{}, "a denial", accessDenied)
 	rpc := s.directGRPC(leaves, proxyless)
-	before := rpc.await(request{}, "an answer", isAllowed).Peer
+	before := rpc.await(request{}, "an answer", accessAllowed).Peer
 
 	s.apply("west", accessYAML("block", `deny: [{callers: [other/leaves], ports: [8080], grpcMethods: [test.Echo/Secret]}]`))
 	rpc.await(request{}, "a new connection", func(r response) bool { return r.err == nil && r.Peer != before })
@@ -182,7 +195,7 @@ func TestDenyingACallerClosesItsConnectionsOnly(t *testing.T) {
 	s.apply("west", accessYAML("block", `deny: [{callers: [other/leaves]}]`))
 	s.awaitStatus(leaves, behindEnvoy, "GET", "/", 0)
 	s.awaitStatus(s.callerTLS("other/neighbor"), behindEnvoy, "GET", "/", 200)
-	rpc.await(request{}, "a denial", isDenied)
+	rpc.await(request{}, "a denial", accessDenied)
 	s.must(kept.SetDeadline(time.Now().Add(patience)))
 	if kept.status("GET", "/") != 200 {
 		t.Error("the connection of a caller whose access did not change was closed")
@@ -248,41 +261,36 @@ func TestTheParentsPoliciesGovernACanaryWithAnotherAccount(t *testing.T) {
 	}
 	s.apply("west", route(0)+accessYAML("shop", "targetRefs: [{kind: Service, name: shop}]\nallow: [{callers: [$NS/client], grpcMethods: [test.Echo/Call]}]"))
 	allowed, stranger := s.callerTLS("client"), s.callerTLS("stranger")
-	s.directGRPC(stranger, canary).await(request{}, "a denial before the canary has weight", isDenied)
+	s.directGRPC(stranger, canary).await(request{}, "a denial before the canary has weight", accessDenied)
 	s.awaitStatus(allowed, behindEnvoy, "GET", "/other", 403)
 	s.awaitStatus(stranger, behindEnvoy, "GET", defaultPath, 0)
-	s.await("check to name the canary's direct callers", func() error {
-		if r := s.try("west", "", "check"); !strings.Contains(r.Out, "federator mtls require "+s.namespace+"/canary") {
-			return fmt.Errorf("found %+v", r)
-		}
-		return nil
-	})
+	s.awaitFinding("federator mtls require $NS/canary")
 
 	s.apply("west", route(100))
 	c := s.grpcClient("west", "client", "shop")
 	if caller := c.reaches(request{}, "canary").Caller; caller != s.expand("/ns/$NS/sa/client") {
 		t.Errorf("the canary saw the caller %q", caller)
 	}
-	c.await(request{path: "/test.Echo/Other"}, "a denial", isDenied)
+	c.await(request{path: "/test.Echo/Other"}, "a denial", accessDenied)
 }
 
 func TestAPolicyWithoutMTLSWarnsAndFailsClosed(t *testing.T) {
 	s := newScenario(t)
 	behindEnvoy, _ := s.sidecar("west", "shop", "sidecar")
-	proxyless := s.xdsServer("west", "shop", "grpc")
-	s.export("west", "shop", proxyless, behindEnvoy)
+	proxyless, unaware := s.xdsServer("west", "shop", "grpc"), s.server("without xDS")
+	s.export("west", "shop", proxyless, behindEnvoy, unaware)
 	r := s.apply("west", accessYAML("shop", "allow: [{callers: [$NS/client]}, {grpcMethods: [test.Echo/Public]}]"))
-	if !strings.Contains(r.Out+r.Err, "does not require mTLS") {
+	if !strings.Contains(r.Out+r.Err, "does not require mTLS") || !strings.Contains(r.Out+r.Err, "enforce nothing: "+unaware.address()+";") {
 		t.Errorf("apply did not warn: %+v", r)
 	}
 	web, rpc := s.httpClient(behindEnvoy.address(), "shop"), (&envoy{s: s, address: proxyless.address()}).grpc("shop")
 	for _, c := range []*client{web, rpc} {
-		c.await(request{}, "a denial", isDenied)
-		c.await(request{path: "/test.Echo/Public"}, "an answer", isAllowed)
+		c.await(request{}, "a denial", accessDenied)
+		c.await(request{path: "/test.Echo/Public"}, "an answer", accessAllowed)
 	}
 	s.run("west", "delete", "accesspolicy", "$NS/shop")
 	for _, c := range []*client{web, rpc} {
-		c.await(request{}, "an answer", isAllowed)
+		c.await(request{}, "an answer", accessAllowed)
 	}
 }
 
@@ -293,8 +301,8 @@ func TestPoliciesApplyWhileTheServiceIsNotExported(t *testing.T) {
 	s.run("west", "mtls", "require", "$NS/shop")
 	s.run("west", "delete", "staticservice", "$NS/shop")
 	s.apply("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}]"))
-	s.directGRPC(s.callerTLS("stranger"), server).await(request{}, "a denial", isDenied)
-	s.directGRPC(s.callerTLS("client"), server).await(request{}, "an answer", isAllowed)
+	s.directGRPC(s.callerTLS("stranger"), server).await(request{}, "a denial", accessDenied)
+	s.directGRPC(s.callerTLS("client"), server).await(request{}, "an answer", accessAllowed)
 }
 
 func TestABootstrapWithoutInternalListenersEnforcesPolicies(t *testing.T) {

@@ -54,8 +54,8 @@ func TestServersDecideEverySpellingOfAPathAsResolveDoes(t *testing.T) {
 		}
 		for _, server := range []*echoServer{proxyless, behindEnvoy} {
 			c := s.directGRPC(config, server)
-			c.await(request{path: "/test.Echo/Secret"}, "a denial", isDenied)
-			c.await(request{}, "an answer", isAllowed)
+			c.await(request{path: "/test.Echo/Secret"}, "a denial", accessDenied)
+			c.await(request{}, "an answer", accessAllowed)
 			for _, path := range paths {
 				r, want := c.call(request{path: path}), allows("POST", path)
 				// HTTP/2 has no absolute form, and gRPC itself rejects a method without a service.
