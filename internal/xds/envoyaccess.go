@@ -92,7 +92,8 @@ func narrowings(t access.Table, index int) string {
 
 // httpManager is the HTTP mode of a served port. It passes requests to the program as they came, with
 // the caller's HTTP version, and has no timeout that a TCP proxy lacks except for request headers.
-// It does not normalize paths; see package access.
+// It does not normalize paths; see package access. A malformed HTTP/2 request ends only its own
+// stream, because the connection may come from an Envoy that carries other requests too.
 func (s servedPort) httpManager(t access.Table, callerFormat string) *hcmv3.HttpConnectionManager {
 	action := toCluster(s.name())
 	action.Timeout = durationpb.New(0)
@@ -107,7 +108,7 @@ func (s servedPort) httpManager(t access.Table, callerFormat string) *hcmv3.Http
 		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(0)},
 
 		HttpProtocolOptions:        &corev3.Http1ProtocolOptions{AcceptHttp_10: true},
-		Http2ProtocolOptions:       &corev3.Http2ProtocolOptions{MaxConcurrentStreams: wrapperspb.UInt32(maxConcurrentStreams)},
+		Http2ProtocolOptions:       &corev3.Http2ProtocolOptions{MaxConcurrentStreams: wrapperspb.UInt32(maxConcurrentStreams), OverrideStreamErrorOnInvalidHttpMessage: wrapperspb.Bool(true)},
 		UpgradeConfigs:             []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: "websocket"}},
 		Proxy_100Continue:          true,
 		GenerateRequestId:          wrapperspb.Bool(false),
