@@ -1,0 +1,68 @@
+package traffic
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// The cases have the names of the policies in the manual.
+func TestTrafficPolicyExamplesInTheManual(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/traffic-policy.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	checks := map[string]func(*policyCase, []*echoServer){
+		"retries": func(c *policyCase, servers []*echoServer) {
+			servers[0].setBehavior(always(unavailableAnswer))
+			c.http().reaches(request{}, "b")
+		},
+		"breaker": func(c *policyCase, servers []*echoServer) {
+			servers[0].setBehavior(always(unavailableAnswer))
+			c.await("an ejection", func() error {
+				for range 12 {
+					c.http().call(request{})
+				}
+				return errors.Join(c.http().call(request{}).err, c.http().call(request{}).err)
+			})
+		},
+		"sticky": func(c *policyCase, _ []*echoServer) { awaitPinned(c.http(), 2, newUser) },
+		"chaos": func(c *policyCase, _ []*echoServer) {
+			client := c.http()
+			c.await("an injected error", func() error {
+				for range 20 {
+					if strings.Contains(client.call(request{}).body, "fault filter abort") {
+						return nil
+					}
+				}
+				return errors.New("found none")
+			})
+		},
+		"limits": func(c *policyCase, _ []*echoServer) {
+			client, key := c.http(), request{header: map[string]string{"x-api-key": "a"}}
+			c.await("the limit", func() error {
+				if served := allowed(client, key) + allowed(client, key); served > 10 {
+					return fmt.Errorf("%d requests were served", served)
+				}
+				return nil
+			})
+		},
+		"callers": func(*policyCase, []*echoServer) {}, // TestRateLimitsByCaller has the servers that it needs
+	}
+	cases := map[string]func(*policyCase){}
+	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?metadata: {name: (\\w+).*?)```").FindAllStringSubmatch(string(manual), -1) {
+		cases[example[2]] = func(c *policyCase) {
+			c.apply("west", strings.NewReplacer("namespace: shop", "namespace: $NS", "name: checkout", "name: "+c.service).Replace(example[1]))
+			servers := c.serve("west", "a", "b")
+			c.http().await(request{}, "an answer", served)
+			checks[c.service](c, servers)
+		}
+	}
+	if len(cases) != len(checks) {
+		t.Fatalf("the manual has %d examples, and this test checks %d", len(cases), len(checks))
+	}
+	runPolicyCases(t, cases)
+}
