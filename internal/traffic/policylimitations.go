@@ -38,7 +38,7 @@ func (p *Policy) Limitations() (l Limitations) {
 		use(t.BackendRequest != nil, "timeouts.backendRequest", FeatureTryTimeout)
 	}
 	use(p.Fault != nil, "fault", FeatureFault)
-	use(len(p.RateLimits) > 0, "rateLimits", FeatureRateLimit)
+	use(len(p.ClientLimits()) > 0, "rateLimits", FeatureRateLimit)
 	use(p.ErrorFailover != nil, "errorFailover", FeatureErrorFailover)
 	return l
 }

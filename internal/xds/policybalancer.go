@@ -12,7 +12,6 @@ import (
 	orcav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/client_side_weighted_round_robin/v3"
 	lbcommonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/common/v3"
 	leastrequestv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/least_request/v3"
-	ringhashv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/ring_hash/v3"
 	roundrobinv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/round_robin/v3"
 	wrrlocalityv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/wrr_locality/v3"
 	"google.golang.org/protobuf/proto"
@@ -52,20 +51,25 @@ func orcaWeights() *orcav3.ClientSideWeightedRoundRobin {
 	return &orcav3.ClientSideWeightedRoundRobin{BlackoutPeriod: durationpb.New(orcaBlackout)}
 }
 
-// grpcLoadBalancing returns nil for gRPC's default, which is round robin within weighted localities.
-func grpcLoadBalancing(b *traffic.LoadBalancer) *clusterv3.LoadBalancingPolicy {
+// applyGRPCLoadBalancing replaces gRPC's default, which is round robin within weighted localities.
+func applyGRPCLoadBalancing(c *clusterv3.Cluster, b *traffic.LoadBalancer) {
 	switch {
 	case b.Algorithm() == traffic.LeastRequest:
-		return withinLocality(&leastrequestv3.LeastRequest{})
+		c.LoadBalancingPolicy = withinLocality(&leastrequestv3.LeastRequest{})
 	case b.Algorithm() == traffic.BackendUtilization:
-		return withinLocality(orcaWeights())
+		c.LoadBalancingPolicy = withinLocality(orcaWeights())
 	case hashPolicy(b, traffic.GRPC) != nil:
-		// One ring spans the localities of a priority. Choosing a locality first would be random.
-		return lbPolicies(&ringhashv3.RingHash{
-			HashFunction: ringhashv3.RingHash_XX_HASH, MinimumRingSize: wrapperspb.UInt64(minRingSize), MaximumRingSize: wrapperspb.UInt64(maxRingSize),
-		})
+		useRingHash(c)
 	}
-	return nil
+}
+
+// useRingHash builds one ring over the localities of a priority, because choosing a locality first
+// would be random. It uses the older fields: Node does not accept a ring size in load_balancing_policy.
+func useRingHash(c *clusterv3.Cluster) {
+	c.LbPolicy = clusterv3.Cluster_RING_HASH
+	c.LbConfig = &clusterv3.Cluster_RingHashLbConfig_{RingHashLbConfig: &clusterv3.Cluster_RingHashLbConfig{
+		MinimumRingSize: wrapperspb.UInt64(minRingSize), MaximumRingSize: wrapperspb.UInt64(maxRingSize),
+	}}
 }
 
 // applyEnvoyLoadBalancing changes the algorithm of a cluster that weights its localities.
@@ -88,10 +92,7 @@ func applyEnvoyLoadBalancing(c *clusterv3.Cluster, b *traffic.LoadBalancer) {
 	case traffic.Random:
 		c.LbPolicy = clusterv3.Cluster_RANDOM
 	case traffic.RingHash:
-		c.LbPolicy = clusterv3.Cluster_RING_HASH
-		c.LbConfig = &clusterv3.Cluster_RingHashLbConfig_{RingHashLbConfig: &clusterv3.Cluster_RingHashLbConfig{
-			MinimumRingSize: wrapperspb.UInt64(minRingSize), MaximumRingSize: wrapperspb.UInt64(maxRingSize),
-		}}
+		useRingHash(c)
 	case traffic.BackendUtilization:
 		weights := orcaWeights()
 		if slowStart != nil {

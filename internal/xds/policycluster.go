@@ -23,7 +23,7 @@ const (
 
 // applyGRPCClusterPolicy modifies a complete cluster for gRPC. It may use only [clusterSettings].
 func applyGRPCClusterPolicy(c *clusterv3.Cluster, policy traffic.Effective) {
-	c.LoadBalancingPolicy = grpcLoadBalancing(policy.LoadBalancer)
+	applyGRPCLoadBalancing(c, policy.LoadBalancer)
 	if b := policy.CircuitBreaker; b != nil {
 		c.CircuitBreakers.Thresholds[0].MaxRequests = numberOr(b.MaxRequests, math.MaxInt32)
 	}

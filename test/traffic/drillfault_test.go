@@ -1,0 +1,43 @@
+package traffic
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/federator/federator/federation/drill"
+)
+
+func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
+	s := newScenario(t)
+	s.export("west", "shop", s.server("west"))
+	affected, elsewhere := s.clients("west", "client", "shop"), s.grpcClient("east", "client", "shop")
+	for _, c := range append(affected, elsewhere) {
+		c.await(request{}, "an answer", served)
+		c.load(request{}, 50*time.Millisecond)
+	}
+	s.awaitOutput("east", `\n\nSAFE`, "drill", "plan", "--fault", "west", "--service", "$NS/shop", "--delay", "1s") // without a warning, so east knows of the traffic in west
+
+	id := s.namespace + "-fault"
+	s.run("east", "drill", "start", "--id", id, "--fault", "west", "--service", "$NS/shop", "--abort", "503", "--percent", "50", "--ramp", "0s", "--hold", "9s", "--return", "0s")
+	for _, c := range affected {
+		c.await(request{}, "the injected status", failsWith(http.StatusServiceUnavailable, codes.Unavailable))
+	}
+	elsewhere.reaches(request{}, "west")
+	s.try("south", "", "drill", "stop", id) // it may have ended by itself
+	for _, c := range affected {
+		c.reaches(request{}, "west")
+	}
+	s.await("the report to count the requests", func() error {
+		var report drill.Report
+		s.must(json.Unmarshal([]byte(s.run("east", "drill", "report", id, "-o", "json").Out), &report))
+		if report.Verdict != drill.Passed || report.Totals.Requests.Total == 0 {
+			return fmt.Errorf("found the verdict %s (%v) and %+v", report.Verdict, report.Why, report.Totals)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,81 @@
+package xds
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/test/xdsserver"
+)
+
+// setTrafficPolicy replaces the TrafficPolicy of shop/checkout with settings in JSON.
+func setTrafficPolicy(t *testing.T, s *xdsserver.Server, settings string) {
+	p := traffic.Policy{TargetRefs: []traffic.TargetRef{{Kind: "Service", Name: "checkout"}}}
+	ok(t, json.Unmarshal([]byte(settings), &p.Settings))
+	if errs := p.Validate(); len(errs) > 0 {
+		t.Fatal(errs)
+	}
+	now := time.Now().UnixNano() // a fault's duration counts from it
+	s.Publish(xdsserver.Region, catalog.Record{Object: &catalog.Object{
+		ObjectKey: catalog.ObjectKey{Kind: catalog.ObjectKind(traffic.TrafficPolicy.StoredAs()), Name: "shop/checkout"}, Spec: []byte(asJSON(t, p)),
+		Version: catalog.ObjectVersion{Generation: uint64(now), HLC: now, Region: xdsserver.Region},
+	}})
+}
+
+// test/traffic observes each setting with grpc-go and Envoy. This test shows that the other
+// languages reject none of them, and keep the weights of localities with every algorithm.
+func TestLanguagesAcceptTrafficPolicies(t *testing.T) {
+	const others = `"circuitBreaker": {"maxRequests": 100, "maxConnections": 1}, "timeouts": {"request": "1m", "backendRequest": "1m"},
+		"outlierDetection": {"failurePercentage": 100, "consecutive5xxErrors": 1}, "rateLimits": [{"requests": 1, "unit": "Hour"}],
+		"retry": {"attempts": 10, "codes": [503], "grpcCodes": ["UNAVAILABLE", "DEADLINE_EXCEEDED"], "backoff": "1ms", "budget": {"percent": 1}}`
+	eachLanguageClient(t, func(t *testing.T, s *xdsserver.Server, c client) {
+		s.Object(catalog.KindPolicy, "shop/checkout", catalog.Policy{Weights: map[string]uint32{"west": 3, "east": 1}, Ramp: new(catalog.Duration)})
+		for i, balancer := range []string{
+			`{"type": "LeastRequest", "slowStart": {"window": "1m"}}`, `{"type": "BackendUtilization"}`,
+			`{"consistentHash": {"cookie": {"name": "session"}}}`, `{"consistentHash": {"header": "x-absent"}}`,
+		} {
+			t.Log(balancer)
+			setTrafficPolicy(t, s, `{"loadBalancer": `+balancer+`, `+others+`}`)
+			if i > 0 {
+				acknowledged(t, s)
+				c.reachesAll(t, fmt.Sprint("west-", i-1), fmt.Sprint("east-", i-1))
+			}
+			west, east := fmt.Sprint("west-", i), fmt.Sprint("east-", i)
+			s.Export(xdsserver.Set("shop/checkout", "west", plainServer(t, west)),
+				xdsserver.Set("shop/checkout", "east", plainServer(t, east), plainServer(t, east), plainServer(t, east)))
+			c.reachesAll(t, west, east)
+			until(t, "west to get about 75% of the calls, and not the 50% that weights for each endpoint would give it", func() error {
+				found := map[string]int{}
+				for range 300 {
+					name, _, err := c()
+					ok(t, err)
+					found[name]++
+				}
+				if found[west] < 195 || found[west] > 255 {
+					return fmt.Errorf("found %v", found)
+				}
+				return nil
+			})
+		}
+		t.Log("the programs send the same x-user in every call")
+		setTrafficPolicy(t, s, `{"loadBalancer": {"consistentHash": {"header": "x-user"}}}`)
+		s.Export(xdsserver.Set("shop/checkout", "west", plainServer(t, "a")), xdsserver.Set("shop/checkout", "east", plainServer(t, "b")))
+		until(t, "the calls to stay with one server", func() error {
+			found := map[string]int{}
+			for range 60 {
+				name, _, _ := c()
+				found[name]++
+			}
+			if found["a"] != 60 && found["b"] != 60 {
+				return fmt.Errorf("found %v", found)
+			}
+			return nil
+		})
+		t.Log("a fault")
+		setTrafficPolicy(t, s, `{"fault": {"duration": "1h", "delay": {"fixedDelay": "1ms", "percentage": 50}, "abort": {"grpcStatus": "DATA_LOSS", "percentage": 100}}}`)
+		c.fails(t, "DATA_LOSS")
+	})
+}
