@@ -11,7 +11,7 @@ import (
 
 func trafficPolicy() *Kind {
 	return Declare(Declaration[traffic.Policy]{
-		Info:     Info{Name: string(traffic.TrafficPolicy), Plural: "trafficpolicies", Aliases: []string{"tp"}, Namespaced: true, DottedNames: true, Role: catalog.RoleOperator},
+		Info:     Info{Name: string(traffic.TrafficPolicy), Plural: "trafficpolicies", Aliases: []string{"trafpol"}, Namespaced: true, DottedNames: true, Role: catalog.RoleOperator},
 		Required: []string{"targetRefs"},
 		Validate: func(_ string, p traffic.Policy) []error { return append(p.Validate(), p.ValidateExpiry(time.Now())...) },
 		Read:     readTrafficPolicy,

@@ -42,7 +42,7 @@ func (s *service) endpoints(cluster string, in locality.Input, trustDomain strin
 			}
 		}
 	}
-	if b := spec.settings.LoadBalancer; b != nil && b.Type == traffic.RingHash {
+	if spec.settings.LoadBalancer.Algorithm() == traffic.RingHash {
 		weighEndpointsForRing(l.out)
 	}
 	return l.out

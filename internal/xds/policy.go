@@ -67,7 +67,7 @@ func applyEnvoyRoutePolicy(route *routev3.Route, policy traffic.Effective) {
 		configureFilter(&route.TypedPerFilterConfig, faultFilter, httpFault(policy.Fault))
 	}
 	if limits := policy.ClientLimits(); len(limits) > 0 {
-		configureFilter(&route.TypedPerFilterConfig, rateLimitFilter, localRateLimit(limits, nil))
+		configureFilter(&route.TypedPerFilterConfig, rateLimitFilter, localRateLimit(limits, ""))
 	}
 }
 

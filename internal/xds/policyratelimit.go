@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/access"
 )
 
 const (
@@ -33,9 +34,8 @@ func disabledRateLimitFilter() *hcmv3.HttpFilter {
 }
 
 // localRateLimit gives each limit a descriptor of its own, so that a request takes a token from
-// every limit that applies to it. caller returns the actions that identify the caller of a request,
-// and is needed only for limits by caller.
-func localRateLimit(limits []traffic.RateLimit, caller func(traffic.RateLimit, *rateLimitKey)) *localratelimitv3.LocalRateLimit {
+// every limit that applies to it. The trust domain is needed only for limits by caller.
+func localRateLimit(limits []traffic.RateLimit, trustDomain string) *localratelimitv3.LocalRateLimit {
 	always := &corev3.RuntimeFractionalPercent{DefaultValue: &typev3.FractionalPercent{Numerator: 100}}
 	unlimited := &typev3.TokenBucket{MaxTokens: math.MaxUint32, TokensPerFill: wrapperspb.UInt32(math.MaxUint32), FillInterval: durationpb.New(time.Second)}
 	config := &localratelimitv3.LocalRateLimit{
@@ -46,12 +46,12 @@ func localRateLimit(limits []traffic.RateLimit, caller func(traffic.RateLimit, *
 	}
 	for i, l := range limits {
 		var key rateLimitKey
-		key.addValue("limit", strconv.Itoa(i), strconv.Itoa(i))
+		key.addConstant("limit", strconv.Itoa(i))
 		if l.Header != nil {
-			key.addHeader(l.Header)
+			key.addHeader("header", l.Header)
 		}
 		if l.Caller != "" {
-			caller(l, &key)
+			key.addCaller(access.Caller(l.Caller).ID(trustDomain))
 		}
 		config.RateLimits = append(config.RateLimits, &routev3.RateLimit{Actions: key.actions})
 		config.Descriptors = append(config.Descriptors, &ratelimitv3.LocalRateLimitDescriptor{Entries: key.entries, TokenBucket: &typev3.TokenBucket{
@@ -68,19 +68,18 @@ type rateLimitKey struct {
 	entries []*ratelimitv3.RateLimitDescriptor_Entry
 }
 
-// addValue adds an action whose value is a format string of Envoy.
-func (k *rateLimitKey) addValue(name, format, value string) {
+func (k *rateLimitKey) addConstant(name, value string) {
 	k.actions = append(k.actions, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_GenericKey_{
-		GenericKey: &routev3.RateLimit_Action_GenericKey{DescriptorKey: name, DescriptorValue: format},
+		GenericKey: &routev3.RateLimit_Action_GenericKey{DescriptorKey: name, DescriptorValue: value},
 	}})
 	k.entries = append(k.entries, &ratelimitv3.RateLimitDescriptor_Entry{Key: name, Value: value})
 }
 
-func (k *rateLimitKey) addHeader(h *traffic.RateLimitHeader) {
+func (k *rateLimitKey) addHeader(name string, h *traffic.RateLimitHeader) {
 	k.actions = append(k.actions, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_RequestHeaders_{
-		RequestHeaders: &routev3.RateLimit_Action_RequestHeaders{HeaderName: strings.ToLower(h.Name), DescriptorKey: "header"},
+		RequestHeaders: &routev3.RateLimit_Action_RequestHeaders{HeaderName: strings.ToLower(h.Name), DescriptorKey: name},
 	}})
-	k.entries = append(k.entries, &ratelimitv3.RateLimitDescriptor_Entry{Key: "header", Value: h.Value})
+	k.entries = append(k.entries, &ratelimitv3.RateLimitDescriptor_Entry{Key: name, Value: h.Value})
 }
 
 // shareServiceRateLimits moves the rate limits of a service from its routes to their virtual host.
@@ -90,7 +89,7 @@ func shareServiceRateLimits(host *routev3.VirtualHost, service traffic.Effective
 	if len(limits) == 0 {
 		return
 	}
-	configureFilter(&host.TypedPerFilterConfig, rateLimitFilter, localRateLimit(limits, nil))
+	configureFilter(&host.TypedPerFilterConfig, rateLimitFilter, localRateLimit(limits, ""))
 	for _, route := range host.GetRoutes() {
 		if proto.Equal(route.GetTypedPerFilterConfig()[rateLimitFilter], host.GetTypedPerFilterConfig()[rateLimitFilter]) {
 			delete(route.TypedPerFilterConfig, rateLimitFilter)

@@ -1,8 +1,10 @@
 package traffic
 
 import (
+	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc/codes"
@@ -64,4 +66,56 @@ func TestRateLimits(t *testing.T) {
 			t.Errorf("%s: expected %d of 10 requests to be served, found %d", step.what, step.want, got)
 		}
 	}
+}
+
+func TestRateLimitsByCaller(t *testing.T) {
+	s := newScenario(t)
+	limit := func(limits string) {
+		s.apply("west", trafficPolicyYAML("shop", "kind: Service, name: shop", "rateLimits: ["+limits+"]"))
+	}
+	limit("{requests: 3, unit: Hour, caller: $NS-batch/*}, {requests: 1, unit: Hour, caller: $NS/cron}")
+	server, sidecar := s.sidecar("west", "shop", "west")
+	s.export("west", "shop", server)
+	s.run("west", "mtls", "require", "$NS/shop", "--force")
+	free := s.grpcClient("west", "client", "shop")
+	sidecar.awaitAdmin("/config_dump?resource=dynamic_route_configs", "-batch/")
+	if seen := free.reaches(request{}, "west").Header.Get("X-Federator-Caller"); seen != "" {
+		t.Errorf("the program received Envoy's internal header: %s", seen)
+	}
+	asAnotherCaller := request{header: map[string]string{"x-federator-caller": "another"}}
+	for caller, c := range map[string]struct {
+		*client
+		want int
+	}{
+		"a caller of the namespace, through Envoy": {s.envoy("west", "$NS-batch/a").http("shop"), 3},
+		"another caller of the namespace":          {s.grpcClient("west", "$NS-batch/b", "shop"), 3},
+		"a single caller":                          {s.grpcClient("west", "cron", "shop"), 1},
+		"a caller whose name is longer":            {s.grpcClient("west", "cron2", "shop"), 10},
+	} {
+		if got := allowed(c.client, asAnotherCaller); got != c.want {
+			t.Errorf("%s: expected %d of 10 requests to be served, found %d", caller, c.want, got)
+		}
+	}
+
+	const listenerUpdates = "/stats?filter=listener_manager.listener_modified"
+	before, err := sidecar.admin(listenerUpdates)
+	s.must(err)
+	limit(`{requests: 1, unit: Hour, caller: "*"}`)
+	free.await(request{}, "the new limit", func(r response) bool { return r.code == codes.ResourceExhausted })
+	if after, _ := sidecar.admin(listenerUpdates); after != before {
+		t.Errorf("a changed limit has changed a listener: %s, then %s", before, after)
+	}
+	s.run("west", "delete", "trafficpolicy", "$NS/shop")
+	free.reaches(request{}, "west")
+}
+
+// awaitAdmin waits until an admin page contains a text.
+func (e *envoy) awaitAdmin(path, text string) {
+	e.s.Helper()
+	e.s.await(path+" to contain "+text, func() error {
+		if page, err := e.admin(path); err != nil || !strings.Contains(page, text) {
+			return fmt.Errorf("found %.300s, and the error %v", page, err)
+		}
+		return nil
+	})
 }

@@ -39,7 +39,7 @@ func TestLanguagesAcceptTrafficPolicies(t *testing.T) {
 		} {
 			t.Log(balancer)
 			setTrafficPolicy(t, s, `{"loadBalancer": `+balancer+`, `+others+`}`)
-			if i > 0 {
+			if i > 0 { // Java can hang if balancer and endpoints change at once under outlier detection
 				acknowledged(t, s)
 				c.reachesAll(t, fmt.Sprint("west-", i-1), fmt.Sprint("east-", i-1))
 			}
@@ -61,7 +61,10 @@ func TestLanguagesAcceptTrafficPolicies(t *testing.T) {
 			})
 		}
 		t.Log("the programs send the same x-user in every call")
-		setTrafficPolicy(t, s, `{"loadBalancer": {"consistentHash": {"header": "x-user"}}}`)
+		setTrafficPolicy(t, s, `{"loadBalancer": {"consistentHash": {"header": "x-user"}}, `+others+`}`)
+		acknowledged(t, s)
+		_, _, err := c()
+		ok(t, err)
 		s.Export(xdsserver.Set("shop/checkout", "west", plainServer(t, "a")), xdsserver.Set("shop/checkout", "east", plainServer(t, "b")))
 		until(t, "the calls to stay with one server", func() error {
 			found := map[string]int{}

@@ -19,7 +19,7 @@ func (v *View) checkRoutes() []problem {
 	}
 	// An object may name one service several times, once for each port.
 	out = slices.CompactFunc(out, func(a, b problem) bool { return a == b })
-	return slices.Concat(out, v.accessProblems(), v.replicasWithoutRoutes())
+	return slices.Concat(out, v.accessProblems(), v.callerLimitsWithoutMTLS(), v.replicasWithoutRoutes())
 }
 
 type routeOfService struct {
