@@ -30,12 +30,14 @@ const recordedCaller, peerCaller = "%FILTER_STATE(" + callerKey + ":PLAIN)%", "%
 // classFilters returns the network filters for the connections of one class. Envoy closes a
 // connection that has none. A dry run must not break a port, so it reads HTTP only where the port is
 // declared to carry that.
-func (s servedPort) classFilters(class access.Class, declaredHTTP bool, proxy *tcpv3.TcpProxy) []*listenerv3.Filter {
+func (s servedPort) classFilters(class access.Class, policy serverPolicy, proxy *tcpv3.TcpProxy) []*listenerv3.Filter {
 	class.Caller = "" // the filter chain has matched it
 	switch {
 	case class.Denied:
 		return nil
-	case needsHTTP(class, declaredHTTP):
+	case policy.limited:
+		return networkFilters(s.withCallerLimits(s.httpManager(access.Table{class}, recordedCaller)))
+	case needsHTTP(class, policy.declaredHTTP):
 		return networkFilters(s.httpManager(access.Table{class}, recordedCaller))
 	case class.DryRun != nil && class.DryRun.Denied:
 		proxy.StatPrefix = "dry_run_denied"
@@ -54,6 +56,8 @@ func needsHTTP(class access.Class, declaredHTTP bool) bool {
 // filter chain terminates TLS for all callers.
 func (s servedPort) tableFilters(policy serverPolicy, proxy *tcpv3.TcpProxy) []*listenerv3.Filter {
 	switch {
+	case policy.limited:
+		return append([]*listenerv3.Filter{recordCaller()}, networkFilters(s.withCallerLimits(s.httpManager(policy.table, peerCaller)))...)
 	case slices.ContainsFunc(policy.table, func(c access.Class) bool { return needsHTTP(c, policy.declaredHTTP) }):
 		return networkFilters(s.httpManager(policy.table, peerCaller))
 	case slices.ContainsFunc(policy.table, func(c access.Class) bool { return c.Denied }):

@@ -73,7 +73,7 @@ func (s servedPort) listeners(p *Proxy, policy serverPolicy, trustDomain string)
 	public.FilterChains = chain(proxy, nil)
 	switch {
 	case policy.callers == nil:
-		public.FilterChains[0].Filters = s.classFilters(policy.table[0], policy.declaredHTTP, proxy)
+		public.FilterChains[0].Filters = s.classFilters(policy.table[0], policy, proxy)
 	case !p.InternalListeners:
 		public.FilterChains = terminatingTLS(proxy, p.Secrets, admitted(policy.table))
 		public.FilterChains[0].Filters = s.tableFilters(policy, proxy)
@@ -146,10 +146,10 @@ func (s servedPort) callersListener(policy serverPolicy) *resource {
 		// The chain without the dry run stays, so that starting a dry run closes no connection.
 		name := class.Caller + narrowings(policy.table, i)
 		enforced := access.Class{Caller: class.Caller, Grant: class.Grant}
-		l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{Name: name, Filters: s.classFilters(enforced, policy.declaredHTTP, tcpProxy(s.name()))})
+		l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{Name: name, Filters: s.classFilters(enforced, policy, tcpProxy(s.name()))})
 		if class.DryRun != nil {
 			name += " (dry run)"
-			l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{Name: name, Filters: s.classFilters(class, policy.declaredHTTP, tcpProxy(s.name()))})
+			l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{Name: name, Filters: s.classFilters(class, policy, tcpProxy(s.name()))})
 		}
 		matchers.Matchers = append(matchers.Matchers, selectChain(class.Caller, name))
 	}

@@ -63,6 +63,8 @@ type serverPolicy struct {
 	governed bool
 	// declaredHTTP is true if all governed services declare that the port carries HTTP.
 	declaredHTTP bool
+	// limited is true if Envoy enforces rate limits by caller.
+	limited bool
 }
 
 func newServerPolicy(set *access.Set, server access.Server) serverPolicy {

@@ -15,7 +15,7 @@ import (
 // server returns the builder for a listener or route configuration whose name has [serverPrefix].
 func (a clientContext) server(k kind, name string) resourceBuilder {
 	if a.proxy != nil {
-		return resourceBuilder{}
+		return a.servedRoutes(k, name)
 	}
 	return a.grpcServer(k, name)
 }
@@ -83,6 +83,7 @@ func (a clientContext) ownIdentity(at netip.AddrPort) []string {
 // connections, and is drained when Envoy's own identity is removed from the service.
 func (a clientContext) serveListeners(at netip.AddrPort) []*resource {
 	policy := a.policy(at)
+	policy.limited = policy.callers != nil && len(a.view.callerLimits(a.identity, a.endpointAt(at))) > 0
 	listeners := servedPort{at}.listeners(a.proxy, policy, a.view.trustDomain)
 	public := drainOnRevocation(listeners[0], a.ownIdentity(at))
 	public.serves, public.mtls = at.String(), policy.callers != nil
