@@ -3,6 +3,7 @@ package traffic
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,19 +14,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// reported returns the sum of a region's metric over the series that have all of the labels.
-func (s *scenario) reported(region, metric string, labels ...string) (sum float64) {
-	s.Helper()
-	page := s.httpClient(s.replica(region).HTTP, "replica").call(request{path: "/metrics"})
-	s.must(page.err)
-	for line := range strings.Lines(page.body) {
-		matches := strings.HasPrefix(line, metric+"{")
-		for _, label := range labels {
-			matches = matches && strings.Contains(line, s.expand(label))
-		}
-		if matches {
-			value, err := strconv.ParseFloat(strings.Fields(line)[1], 64)
-			s.must(err)
+// sumOfMetric adds the series of a metrics page that start with a prefix and have all of the labels.
+func sumOfMetric(page, prefix string, labels ...string) (sum float64) {
+	for line := range strings.Lines(page) {
+		if strings.HasPrefix(line, prefix) && !slices.ContainsFunc(labels, func(label string) bool { return !strings.Contains(line, label) }) {
+			value, _ := strconv.ParseFloat(strings.Fields(line)[1], 64)
 			sum += value
 		}
 	}
@@ -56,7 +49,8 @@ func TestClientsReportRequestsErrorsAndLatency(t *testing.T) {
 			c.call(request{path: "/test.Echo/Fail"})
 		}
 		s.await("seven errors of "+kind, func() error {
-			if n := s.reported("west", "federator_load_errors_total", `caller="$NS/`+kind, `client_kind="`+kind, `destination_region="east"`); n != 7 {
+			page := s.httpClient(s.replica("west").HTTP, "replica").call(request{path: "/metrics"}).body
+			if n := sumOfMetric(page, "federator_load_errors_total{", `caller="`+s.identity(kind), `client_kind="`+kind, `destination_region="east"`); n != 7 {
 				return fmt.Errorf("found %v", n)
 			}
 			return nil

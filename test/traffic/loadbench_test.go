@@ -8,8 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -40,15 +39,17 @@ func BenchmarkLoadReports(b *testing.B) {
 	for i := range services {
 		documents += serviceYAML(fmt.Sprint("s", i), "", &echoServer{ip: "127.0.0.1"})
 	}
-	f.Pipe(regexp.MustCompile(`\$NS`).ReplaceAllString(documents, "bench"), "apply", "-f", "-", "--socket", replica.Sock).OK(b)
+	f.Pipe(strings.ReplaceAll(documents, "$NS", "bench"), "apply", "-f", "-", "--socket", replica.Sock).OK(b)
 	measure := func(b *testing.B) {
-		cpu, requests, start := metricOf(b, replica, "process_cpu_seconds_total"), metricOf(b, replica, "federator_load_requests_total"), time.Now()
+		start := time.Now()
+		cpuBefore, requestsBefore := usageOf(b, replica)
 		for b.Loop() {
 			time.Sleep(time.Second)
 		}
 		elapsed := time.Since(start).Seconds()
-		b.ReportMetric(100*(metricOf(b, replica, "process_cpu_seconds_total")-cpu)/elapsed, "%core")
-		b.ReportMetric((metricOf(b, replica, "federator_load_requests_total")-requests)/requestsPerReport/elapsed, "reports/s")
+		cpu, requests := usageOf(b, replica)
+		b.ReportMetric(100*(cpu-cpuBefore)/elapsed, "%core")
+		b.ReportMetric((requests-requestsBefore)/requestsPerReport/elapsed, "reports/s")
 	}
 	b.Run("idle", measure)
 
@@ -76,24 +77,21 @@ func BenchmarkLoadReports(b *testing.B) {
 		})
 	}
 	time.Sleep(2 * time.Second)
-	if b.Run(fmt.Sprint(clients, " clients"), measure); metricOf(b, replica, "federator_load_requests_total") == 0 {
+	b.Run(fmt.Sprint(clients, " clients"), measure)
+	if _, requests := usageOf(b, replica); requests == 0 {
 		b.Fatal("expected the replica to count the reports")
 	}
 }
 
-// metricOf returns the sum of all series of a metric.
-func metricOf(b *testing.B, r *fleet.Replica, name string) (sum float64) {
+// usageOf returns the CPU time of a replica, and the number of requests that were reported to it.
+func usageOf(b *testing.B, r *fleet.Replica) (cpuSeconds, requests float64) {
 	answer, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + r.HTTP + "/metrics")
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer answer.Body.Close()
 	page, _ := io.ReadAll(answer.Body)
-	for _, match := range regexp.MustCompile(`(?m)^`+name+`\S* (\S+)$`).FindAllSubmatch(page, -1) {
-		value, _ := strconv.ParseFloat(string(match[1]), 64)
-		sum += value
-	}
-	return sum
+	return sumOfMetric(string(page), "process_cpu_seconds_total "), sumOfMetric(string(page), "federator_load_requests_total{")
 }
 
 func workloadTLS(b *testing.B, r *fleet.Replica, identity string) *tls.Config {
@@ -109,7 +107,7 @@ func workloadTLS(b *testing.B, r *fleet.Replica, identity string) *tls.Config {
 }
 
 func openReports(b *testing.B, r *fleet.Replica, config *tls.Config) lrsv3.LoadReportingService_StreamLoadStatsClient {
-	address := regexp.MustCompile(`\d+$`).ReplaceAllString(r.Peer, "7444")
+	address := strings.Replace(r.Peer, ":7443", ":7444", 1)
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithNoProxy())
 	if err != nil {
 		b.Fatal(err)

@@ -111,25 +111,30 @@ func classOf(k loadreport.Key) class { return class{k.Version, k.Kind} }
 // reference holds the error rates of another locality.
 type reference map[class]loadreport.Weighted
 
-// source returns what is known about another locality.
-type source func(catalog.Locality) reference
+// source knows about other localities. It is used only where it has minRequests.
+type source struct {
+	minRequests uint64
+	about       func(catalog.Locality) reference
+}
 
 // own is what this region's clients have seen since a time.
 func (e *evidence) own(since time.Time) source {
-	return func(at catalog.Locality) reference {
+	return source{uint64(e.Rule.MinRequests), func(at catalog.Locality) reference {
 		ref := reference{}
 		exact := e.latest(at, since).Where(func(k loadreport.Key) bool { return k.Locality == at })
 		for c, rows := range loadreport.GroupBy(exact, classOf) {
 			ref[c] = loadreport.EqualWeight(rows, 1)
 		}
 		return ref
-	}
+	}}
 }
 
 // summarized is what the clients of other regions see, according to the summaries that are not
 // older than a time. Of a summary's two error rates it uses the higher.
 func (e *evidence) summarized(notBefore time.Time) source {
-	return func(at catalog.Locality) reference {
+	// A summary may be shorter than the window, and then needs only the same rate of requests.
+	share := min(1, loadreport.SummaryWindow.Seconds()/e.Rule.Window.Seconds())
+	return source{max(callerRequests, uint64(share*float64(e.Rule.MinRequests))), func(at catalog.Locality) reference {
 		ref := reference{}
 		for _, s := range e.Summaries {
 			for i := range s.Rows {
@@ -145,7 +150,7 @@ func (e *evidence) summarized(notBefore time.Time) source {
 			}
 		}
 		return ref
-	}
+	}}
 }
 
 // comparison sets the requests to a locality against those of the same classes elsewhere.
@@ -155,8 +160,8 @@ type comparison struct {
 	there loadreport.Weighted
 }
 
-// compare returns false if the reference has too few requests of the same classes.
-func (e *evidence) compare(rows loadreport.Rows, ref reference) (c comparison, known bool) {
+// compare leaves out the classes that only one side has.
+func compare(rows loadreport.Rows, ref reference) (c comparison) {
 	rows = rows.Where(func(k loadreport.Key) bool { return ref[classOf(k)].Callers > 0 })
 	c.here = loadreport.EqualWeight(rows, 1)
 	byCaller := loadreport.GroupBy(rows, func(k loadreport.Key) string { return k.Caller })
@@ -170,7 +175,7 @@ func (e *evidence) compare(rows loadreport.Rows, ref reference) (c comparison, k
 		c.there.Total.Add(ref[class].Total)
 		c.there.Callers = max(c.there.Callers, ref[class].Callers)
 	}
-	return c, e.enough(c.there.Total.Requests)
+	return c
 }
 
 // best compares rows with the alternative that has the lowest error rate. For each alternative it
@@ -178,8 +183,8 @@ func (e *evidence) compare(rows loadreport.Rows, ref reference) (c comparison, k
 func (e *evidence) best(scope catalog.Locality, rows loadreport.Rows, sources ...source) (best comparison, known bool) {
 	for _, at := range e.alternatives(scope, rows) {
 		for _, from := range sources {
-			c, enough := e.compare(rows, from(at))
-			if !enough {
+			c := compare(rows, from.about(at))
+			if c.there.Total.Requests < from.minRequests {
 				continue
 			}
 			if !known || c.there.ErrorRate < best.there.ErrorRate {

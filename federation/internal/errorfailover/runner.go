@@ -223,5 +223,9 @@ func (c Change) String() string {
 }
 
 func describe(r catalog.ErrorRate) string {
-	return fmt.Sprintf("%.1f%% errors (%d of %d requests, %d callers)", float64(r.PerMillion)/1e4, r.Errors, r.Requests, r.Callers)
+	callers := "1 caller"
+	if r.Callers != 1 {
+		callers = fmt.Sprint(r.Callers, " callers")
+	}
+	return fmt.Sprintf("%.1f%% errors (%d of %d requests, %s)", float64(r.PerMillion)/1e4, r.Errors, r.Requests, callers)
 }

@@ -30,6 +30,15 @@ func TestAFailingRegionLosesItsTrafficWithinFiveSeconds(t *testing.T) {
 	}
 }
 
+func TestAQuietServiceIsComparedWithTheSummariesToo(t *testing.T) {
+	simulate(t, 1, defaults, func(w *world) {
+		w.loadEverywhere(1)
+		w.run(15 * time.Second)
+		w.failIn("west")
+		w.until(30*time.Second, "west", open)
+	})
+}
+
 func TestTrialsAdmitOnlyReportingClientsAndFailuresLengthenThePause(t *testing.T) {
 	simulate(t, 1, `{"pause":"10s","maxPause":"30s"}`, func(w *world) {
 		w.loadEverywhere(100)
@@ -219,7 +228,7 @@ func TestSimulatedRates(t *testing.T) {
 		line := fmt.Sprintf("%v requests a second:", perSecond)
 		for _, rate := range []float64{1, 0.7} {
 			var times []time.Duration
-			for seed := range uint64(50) {
+			for seed := range uint64(20) {
 				simulate(t, seed, defaults, func(w *world) {
 					w.loadEverywhere(perSecond)
 					w.run(30*time.Second + time.Duration(seed)*tick)

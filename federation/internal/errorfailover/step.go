@@ -222,8 +222,9 @@ func (e *evidence) errorsFollowed(b *catalog.Breaker) bool {
 	for _, at := range e.alternatives(b.Locality, e.since(e.windowStart())) {
 		rows := e.latest(at, later(e.windowStart(), b.Since))
 		if !e.enough(rows.Total().Requests) {
-			for _, w := range e.summarized(time.Time{})(at) {
-				if e.enough(w.Total.Requests) && w.ErrorRate <= limit {
+			summaries := e.summarized(time.Time{})
+			for _, w := range summaries.about(at) {
+				if w.Total.Requests >= summaries.minRequests && w.ErrorRate <= limit {
 					return false
 				}
 			}

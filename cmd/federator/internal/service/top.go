@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/wait"
 )
@@ -100,6 +101,11 @@ func topFields() string {
 }
 
 func validateTop(r *loadpb.TopRequest) error {
+	if service := r.GetFilter().GetService(); service != "" && !strings.HasSuffix(service, "/*") {
+		if _, err := catalog.ParseServiceName(service); err != nil {
+			return usage.Errorf("%s", err)
+		}
+	}
 	if len(r.GetBy()) == 0 {
 		return usage.Errorf("--by: expected some of %s", topFields())
 	}

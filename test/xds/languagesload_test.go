@@ -1,0 +1,34 @@
+package xds
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/test/e2e/fleet"
+	"github.com/federator/federator/test/xdsserver"
+)
+
+// Java and Node report through the relay.
+func TestLanguagesReportLoad(t *testing.T) {
+	eachLanguage(t, func(t *testing.T, s *xdsserver.Server, l language) {
+		var reported atomic.Uint64
+		s.Reported = func(r xds.LoadReport) {
+			for _, load := range r.Loads {
+				if r.Caller == "spiffe://"+xdsserver.TrustDomain+"/ns/shop/sa/frontend" && load.Service.String() == "shop/checkout" && load.Locality.Region == "west" {
+					reported.Add(load.Requests - load.Errors)
+				}
+			}
+		}
+		s.Export(xdsserver.Set("shop/checkout", "west", plainServer(t, "west")))
+		c := l.client(t, l.bootstrap(t, s, "shop/frontend"))
+		c.reaches(t, "west")
+		ok(t, fleet.Await(xdsserver.Patience, func() error {
+			if _, _, err := c(); err != nil || reported.Load() == 0 {
+				return fmt.Errorf("expected a report, found %d requests and the error %v", reported.Load(), err)
+			}
+			return nil
+		}))
+	})
+}
