@@ -183,7 +183,7 @@ func (s *shop) seen(t *testing.T) {
 	}
 	s.says(s.west, "servers shop/checkout", "xds", "config", "--for", "grpc", "--summary")
 	listing := s.says(s.west, "checkout.shop", "xds", "clients").Out
-	for _, row := range []string{`client +checkout\.shop +mtls +\d\w+ `, `server +[\d.]+:9000 +mtls +\d\w+ `} {
+	for _, row := range []string{`client +checkout\.shop +mtls +yes +\d\w+ `, `server +[\d.]+:9000 +mtls +- +\d\w+ `} {
 		if !regexp.MustCompile(row).MatchString(listing) {
 			t.Errorf("expected a row with %q, found\n%s", row, listing)
 		}
