@@ -71,6 +71,7 @@ e2e-xds-timeouts: envoy ## the tests of test/xds that wait for real timeouts; ro
 
 failover-time: envoy ## how long failover on errors takes, with grpc-go and Envoy
 	FEDERATOR_FAILOVER_TIME=1 go test -count=1 -v -run TimeOfFailoverOnErrors ./test/traffic
+	FEDERATOR_FAILOVER_TIME=1 go test -count=1 -v -run SimulatedRates ./federation/internal/errorfailover
 
 e2e-java-spiffe: ## the test of the Workload API with java-spiffe too; needs Maven
 	mvn -q -B -f test/servers/testdata/pom.xml dependency:build-classpath -Dmdep.outputFile=$(CURDIR)/bin/java-spiffe
