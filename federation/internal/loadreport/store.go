@@ -44,6 +44,8 @@ func (s *Store) second(t time.Time) second {
 	return second(max(0, min(math.MaxInt32, t.Sub(s.epoch)/time.Second)))
 }
 
+func (s *Store) roundUp(t time.Time) second { return s.second(t.Add(time.Second - 1)) }
+
 func (s *Store) time(at second) time.Time { return s.epoch.Add(time.Duration(at) * time.Second) }
 
 // Add counts rows that were reported at a time. It returns how many of them exceeded a limit.
@@ -186,11 +188,10 @@ func (s *Store) Read(q Query) Usage {
 
 func (s *Store) read(q Query) Usage {
 	now := time.Now()
-	roundUp := func(t time.Time) second { return s.second(t.Add(time.Second - 1)) }
-	from, to := max(roundUp(q.Since), s.second(now.Add(-Retention))), second(math.MaxInt32)
+	from, to := max(s.roundUp(q.Since), s.second(now.Add(-Retention))), second(math.MaxInt32)
 	u := Usage{From: s.time(from), To: now}
 	if !q.Until.IsZero() && q.Until.Before(now) {
-		to = roundUp(q.Until)
+		to = s.roundUp(q.Until)
 		u.To = s.time(to)
 	}
 	s.each(q.Service, func(one *series) {

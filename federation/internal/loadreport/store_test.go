@@ -41,6 +41,22 @@ func TestEqualWeightIgnoresVolume(t *testing.T) {
 	}
 }
 
+func TestSummariesWeighCallersEqually(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, quiet := NewStore(), row("quiet", "a", 4, 0)
+		quiet.Timed, quiet.Seconds = 4, 2
+		s.Add(time.Now(), row("gone", "a", 9, 9))
+		time.Sleep(time.Minute)
+		s.Add(time.Now(), quiet, row("loud", "a", 1000, 0))
+		time.Sleep(5 * time.Second)
+		s.Add(time.Now(), row("loud", "a", 1000, 1000))
+		rows := s.Summarize("west").Rows
+		if want := EqualWeight(s.Read(Last(shop, SummaryWindow)).Rows, 1); len(rows) != 1 || rows[0].Weighted != want || want.ErrorRate != 0.25 || rows[0].Recent != 1 {
+			t.Errorf("expected %+v with a recent error rate of 1, found %+v", want, rows)
+		}
+	})
+}
+
 func TestQueriesNeverIncludeOlderRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewStore()

@@ -2,6 +2,7 @@ package loadreport
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -41,14 +42,54 @@ type SummaryRow struct {
 // PerSecond converts a count of the summary to a rate.
 func (s *Summary) PerSecond(count uint64) float64 { return float64(count) / max(1, s.Window.Seconds()) }
 
-// Summarize returns the summary of this region's reports.
+// callerSums adds up the callers of one summary row. Each caller has exactly one series there.
+type callerSums struct {
+	total                          Counts
+	callers, recent, timed         int
+	errorRate, recentRate, seconds float64
+}
+
+func (sums *callerSums) add(all, recent Counts) {
+	sums.total.Add(all)
+	sums.callers++
+	sums.errorRate += all.ErrorRate()
+	if recent.Requests > 0 {
+		sums.recent++
+		sums.recentRate += recent.ErrorRate()
+	}
+	if all.Timed > 0 {
+		sums.timed++
+		sums.seconds += all.Seconds / float64(all.Timed)
+	}
+}
+
+func (sums *callerSums) row(k Key) SummaryRow {
+	latency := time.Duration(sums.seconds / float64(max(1, sums.timed)) * float64(time.Second))
+	return SummaryRow{k, Weighted{sums.total, sums.callers, sums.errorRate / float64(sums.callers), latency}, sums.recentRate / float64(max(1, sums.recent))}
+}
+
+// Summarize returns the summary of this region's reports. It runs several times a second, so it
+// does not copy the series as [Store.Read] does.
 func (s *Store) Summarize(region string) *Summary {
-	withoutCaller := func(k Key) Key { k.Caller = ""; return k }
-	usage := s.read(Last(catalog.ServiceName{}, SummaryWindow))
-	recent := GroupBy(s.read(Last(catalog.ServiceName{}, RecentWindow)).Rows, withoutCaller)
-	out := &Summary{Region: region, Time: usage.To, Window: usage.To.Sub(usage.From)}
-	for k, rows := range GroupBy(usage.Rows, withoutCaller) {
-		out.Rows = append(out.Rows, SummaryRow{k, EqualWeight(rows, 1), EqualWeight(recent[k], 1).ErrorRate})
+	now := time.Now()
+	from, recentFrom := s.roundUp(now.Add(-SummaryWindow)), s.roundUp(now.Add(-RecentWindow))
+	groups := map[Key]*callerSums{}
+	s.each(catalog.ServiceName{}, func(one *series) {
+		if one.last() < from {
+			return
+		}
+		k := one.key
+		k.Caller = ""
+		sums := groups[k]
+		if sums == nil {
+			sums = &callerSums{}
+			groups[k] = sums
+		}
+		sums.add(one.sum(from, math.MaxInt32), one.sum(recentFrom, math.MaxInt32))
+	})
+	out := &Summary{Region: region, Time: now, Window: now.Sub(s.time(from)), Rows: make([]SummaryRow, 0, len(groups))}
+	for k, sums := range groups {
+		out.Rows = append(out.Rows, sums.row(k))
 	}
 	if len(out.Rows) > MaxSummaryRows {
 		slices.SortFunc(out.Rows, func(a, b SummaryRow) int { return cmp.Or(cmp.Compare(b.Callers, a.Callers), a.Key.Compare(b.Key)) })
