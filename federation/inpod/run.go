@@ -270,7 +270,7 @@ func (r *runner) found(ctx context.Context, f pod.Founding) error {
 func (r *runner) join(ctx context.Context, a pod.Admission) error {
 	tok, err := token.Parse(a.Token)
 	if err != nil {
-		return fmt.Errorf("the token in Secret %s: %w", pod.JoinSecret(r.Pod.Self.Name), err)
+		return fmt.Errorf("the token in Secret %s: %w", a.SecretName(), err)
 	}
 	result, err := federation.Join(ctx, federation.JoinOptions{
 		Place: r.place(), Token: tok, Log: r.Log,

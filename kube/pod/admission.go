@@ -28,6 +28,10 @@ const (
 	// with this annotation are replaced when their token expires or is permanently refused.
 	ExpiresAnnotation = "federator.dev/expires"
 
+	// syncedSecret is a Secret with a token for the pod with ordinal 0, which another controller
+	// copies from a secret store. It is never deleted, because that controller would restore it.
+	syncedSecret = "federator-join"
+
 	// WaitingLabel is on the ConfigMaps of pods that wait for a token.
 	WaitingLabel = "federator.dev/waiting"
 )
@@ -125,8 +129,12 @@ type Admission struct {
 	Token    string
 	// secret is the UID of the token's Secret if that may be replaced. It is "" for a Secret
 	// without [ExpiresAnnotation].
-	secret types.UID
+	secret     types.UID
+	secretName string
 }
+
+// SecretName returns the name of the Secret that holds the token.
+func (a Admission) SecretName() string { return a.secretName }
 
 // Admit waits until this pod has a token or may create the trust domain. waiting receives a
 // description of what is missing. Errors of the API server are retried.
@@ -157,16 +165,22 @@ func (p *Pod) admission(ctx context.Context) (a Admission, missing string, err e
 	}
 	name := JoinSecret(p.Self.Name)
 	secret, err := p.Core.CoreV1().Secrets(p.Self.Namespace).Get(ctx, name, metav1.GetOptions{})
+	// The pod's own Secret comes first: after the loss of a disk, the synced token is spent.
+	if _, ordinal, _ := p.Self.Ordinal(); apierrors.IsNotFound(err) && ordinal == 0 {
+		if secret, err = p.Core.CoreV1().Secrets(p.Self.Namespace).Get(ctx, syncedSecret, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+			name = syncedSecret
+		}
+	}
 	switch {
 	case apierrors.IsNotFound(err):
-		return a, fmt.Sprintf("the Secret %s with a join token in its key %q; a running replica of this cluster creates it; for the first pod, run federator join --context CLUSTER --to CLUSTER, or create the ConfigMap %s to start a new trust domain", name, TokenKey, InitName), nil
+		return a, fmt.Sprintf("the Secret %s with a join token in its key %q; a running replica of this cluster creates it; for the first pod, run federator join --context CLUSTER --to CLUSTER, or store a token in the Secret %s, or create the ConfigMap %s to start a new trust domain", name, TokenKey, syncedSecret, InitName), nil
 	case err != nil:
 		return a, "", fmt.Errorf("the Secret %s: %w", name, err)
 	case len(secret.Data[TokenKey]) == 0:
 		return a, fmt.Sprintf("the key %q in Secret %s", TokenKey, name), nil
 	}
-	a.Token = strings.TrimSpace(string(secret.Data[TokenKey]))
-	if secret.Annotations[ExpiresAnnotation] != "" {
+	a.Token, a.secretName = strings.TrimSpace(string(secret.Data[TokenKey])), name
+	if name != syncedSecret && secret.Annotations[ExpiresAnnotation] != "" {
 		a.secret = secret.UID
 	}
 	return a, "", nil

@@ -8,6 +8,9 @@
 // joining, even if it crashed in between, and Kubernetes deletes them with the pod. A pod gets
 // its Secret by name, and never lists or watches Secrets.
 //
+// Without its own Secret, the pod with ordinal 0 uses the token in the Secret federator-join. That
+// Secret is for GitOps, and is never changed or deleted.
+//
 // The pod with ordinal 0 creates the trust domain instead if the ConfigMap federator-init
 // exists and is unused. That ConfigMap holds only the public recovery key.
 package pod

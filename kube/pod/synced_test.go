@@ -1,0 +1,49 @@
+package pod
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+func tokenSecret(name, token string) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: meta(name), Data: map[string][]byte{TokenKey: []byte(token)}}
+}
+
+func TestSyncedTokenIsOnlyTheFirstPodsFallback(t *testing.T) {
+	synced, own := tokenSecret("federator-join", "synced\n"), tokenSecret("federator-join-federator-0", "own")
+	for name, test := range map[string]struct {
+		pod           string
+		secrets       []runtime.Object
+		token, secret string
+	}{
+		"a new cluster":       {"federator-0", []runtime.Object{synced}, "synced", synced.Name},
+		"after a lost disk":   {"federator-0", []runtime.Object{synced, own}, "own", own.Name},
+		"another pod":         {"federator-1", []runtime.Object{synced}, "", ""},
+		"before it is synced": {"federator-0", nil, "", ""},
+	} {
+		a, missing, err := podOf(test.pod, test.secrets...).admission(t.Context())
+		if err != nil || a.Token != test.token || a.SecretName() != test.secret || (missing == "") != (test.token != "") {
+			t.Errorf("%s: got %+v, waiting for %q, error %v", name, a, missing, err)
+		}
+	}
+}
+
+func TestSyncedSecretIsNeverDeleted(t *testing.T) {
+	p := podOf("federator-0", tokenSecret("federator-join", "synced"))
+	a, err := p.Admit(t.Context(), func(string) {})
+	if err == nil {
+		err = p.Discard(t.Context(), a)
+	}
+	if err == nil {
+		err = p.Settled(t.Context())
+	}
+	if err == nil {
+		_, err = p.Core.CoreV1().Secrets(space).Get(t.Context(), "federator-join", metav1.GetOptions{})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
