@@ -117,7 +117,7 @@ func Examine(f *Facts) []*pb.Problem {
 	f.examineSidecars(l)
 	f.examineRoutes(l)
 	if !f.Disruptions {
-		l.note(warning, "no-disruption-budget", "PodDisruptionBudget federator", "none, so a node drain can break the region's quorum", "run "+f.federator("install", "")+" again")
+		l.note(warning, "no-disruption-budget", "PodDisruptionBudget federator", "none, so a node drain can break the region's quorum", f.viaChart("", "run "+f.federator("install", "")+" again"))
 	}
 	f.examineDNS(l)
 	return l.problems
@@ -136,6 +136,7 @@ func Obstacles(f *Facts) []*pb.Problem {
 	if f.Unreachable == "" && f.Elsewhere != "" {
 		f.misplaced(l)
 	}
+	f.refuseHelmInstall(l)
 	return l.problems
 }
 
@@ -196,7 +197,7 @@ func (f *Facts) examineMCSDefinitions(l *problemList) {
 		versions, ok := f.Definitions[plural]
 		switch name := plural + ".multicluster.x-k8s.io"; {
 		case !ok:
-			l.note(severe, "crds-missing", "the CustomResourceDefinition "+name, "none", f.federator("install", "")+" installs it, or "+f.kubectl("apply -k deploy/clusters/crds"))
+			l.note(severe, "crds-missing", "the CustomResourceDefinition "+name, "none", f.viaChart("crds.multiCluster=true", f.federator("install", "")+" installs it, or "+f.kubectl("apply -k deploy/clusters/crds")))
 		case !slices.Contains(versions, mcsVersion):
 			l.note(severe, "crds-version", name+" served as "+mcsVersion, strings.Join(versions, ", "), "upgrade the CRD from deploy/clusters/crds, after checking that the software that installed it supports the new version")
 		}
@@ -213,14 +214,14 @@ func (f *Facts) examineOwnDefinitions(l *problemList) {
 	}
 	if len(missing) > 0 {
 		l.note(info, "own-crds", "the CustomResourceDefinitions of "+v1alpha1.GroupVersion().String(), "no "+strings.Join(missing, " and no ")+", so users cannot create these objects",
-			f.federator("install", "")+" installs them, or "+f.kubectl("apply -k deploy/clusters/crds"))
+			f.viaChart("crds.federator=true", f.federator("install", "")+" installs them, or "+f.kubectl("apply -k deploy/clusters/crds")))
 	}
 }
 
 // examinePods reports the pods that are not ready, with the cause.
 func (f *Facts) examinePods(l *problemList) {
 	if f.Region == "" || f.Cluster == "" {
-		l.note(severe, "no-config", "ConfigMap federator with region and cluster", fmt.Sprintf("region %q, cluster %q", f.Region, f.Cluster), f.federator("install", "--region REGION"))
+		l.note(severe, "no-config", "ConfigMap federator with region and cluster", fmt.Sprintf("region %q, cluster %q", f.Region, f.Cluster), f.viaChart("", f.federator("install", "--region REGION")))
 	}
 	if f.Ready < f.Replicas {
 		severity := warning
@@ -234,7 +235,7 @@ func (f *Facts) examinePods(l *problemList) {
 		l.note(severity, "replicas", fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprintf("%d", f.Ready), action)
 	}
 	if f.Replicas == 0 {
-		l.note(warning, "paused", "at least one pod", "the StatefulSet is scaled to zero", f.kubectlInNamespace("scale statefulset federator --replicas=3"))
+		l.note(warning, "paused", "at least one pod", "the StatefulSet is scaled to zero", f.viaChart("paused=false", f.kubectlInNamespace("scale statefulset federator --replicas=3")))
 	}
 	for _, p := range f.Pods {
 		p.Says = cmp.Or(p.warning, p.Says)
@@ -267,7 +268,7 @@ func (f *Facts) examineAddresses(l *problemList) {
 		if len(f.NoBalancer) > 0 {
 			found = "no Service named " + strings.Join(f.NoBalancer, ", ")
 		}
-		l.note(severe, "no-balancer", fmt.Sprintf("Services of type LoadBalancer for each of %d pods", f.Replicas), found, "run "+f.federator("install", "")+" again")
+		l.note(severe, "no-balancer", fmt.Sprintf("Services of type LoadBalancer for each of %d pods", f.Replicas), found, f.viaChart("", "run "+f.federator("install", "")+" again"))
 	default:
 		for _, name := range sorted(f.Balancers) {
 			if f.Balancers[name] == "" {

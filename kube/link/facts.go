@@ -87,6 +87,10 @@ type Facts struct {
 	Agent  *pb.StatusResponse
 	Silent string
 
+	// helm is true if the StatefulSet comes from the Helm chart. helmRelease is the name of its
+	// release, or "" if a tool such as Argo CD applied the rendered chart.
+	helm        bool
+	helmRelease string
 	// unusedBalancers are the Services of type LoadBalancer that no pod uses.
 	unusedBalancers []string
 	sidecars        sidecarFacts

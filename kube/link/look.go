@@ -219,6 +219,7 @@ func (f *Facts) exists(err error) bool {
 // set finds what the StatefulSet says.
 func (f *Facts) set(set *appsv1.StatefulSet) {
 	f.Installed, f.Ready, f.Replicas = true, int(set.Status.ReadyReplicas), 1
+	f.helm, f.helmRelease = set.Labels[managedBy] == "Helm", set.Annotations["meta.helm.sh/release-name"]
 	if set.Spec.Replicas != nil {
 		f.Replicas = int(*set.Spec.Replicas)
 	}

@@ -59,6 +59,8 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 	switch {
 	case f.Elsewhere != "":
 		f.misplaced(out)
+	case f.helm:
+		f.refuseHelmUninstall(out)
 	case f.mayBeForeignNamespace() && !u.Force:
 		out.noteForeignNamespace(f)
 	case len(linked) > 0:

@@ -64,6 +64,11 @@ func (l *unlinkState) problems() []*pb.Problem {
 		if c.Unreachable != "" {
 			f.problems[len(f.problems)-1].Action += "; if the cluster no longer exists: federator unlink --region " + l.region + " --from " + l.from.Context
 		}
+		if l.uninstall {
+			c.refuseHelmUninstall(f)
+		} else {
+			c.warnOfHelmRestart(f)
+		}
 		switch {
 		case c.ID != "" && c.ID == l.from.ID:
 			f.note(severe, "same-cluster", "--from to name a cluster that stays in the federation", "it names the cluster that is being removed", "pass another cluster of the federation to --from")
