@@ -53,20 +53,19 @@ type federation struct {
 }
 
 // open finds or makes the clusters, in which there is nothing of ours yet.
-func open(ctx context.Context) (*federation, error) {
+func open(ctx context.Context, names ...string) (*federation, error) {
 	dir, err := os.MkdirTemp("", "federator-clusters-")
 	if err != nil {
 		return nil, err
 	}
-	f, err := openIn(ctx, dir)
+	f, err := openIn(ctx, dir, names)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return f, nil
 }
 
-func openIn(ctx context.Context, dir string) (*federation, error) {
-	names := []string{"us-west", "eu-central", "asia-east"}
+func openIn(ctx context.Context, dir string, names []string) (*federation, error) {
 	if path := os.Getenv(kubeconfigVariable); path != "" {
 		f, err := existing(path, names)
 		if err == nil {

@@ -26,13 +26,13 @@ var shared *federation
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) (code int) {
-	if !controlplane.Wanted() && os.Getenv(kubeconfigVariable) == "" {
+	if !controlplane.Wanted() && os.Getenv(kubeconfigVariable) == "" || os.Getenv(helmVariable) != "" {
 		return m.Run()
 	}
 	beside.Run(8)
 	ctx, cancel := context.WithTimeout(context.Background(), formTimeout)
 	defer cancel()
-	f, err := open(ctx)
+	f, err := open(ctx, "us-west", "eu-central", "asia-east")
 	if err == nil {
 		defer func() {
 			if err := f.close(); err != nil {

@@ -48,6 +48,9 @@ func (b *builder) build(ctx context.Context, platforms []string) error {
 			return fmt.Errorf("%s: %w", platform, err)
 		}
 	}
+	if err := b.writeChart(); err != nil {
+		return fmt.Errorf("the Helm chart: %w", err)
+	}
 	var sums bytes.Buffer
 	for _, name := range slices.Sorted(slices.Values(b.written)) {
 		content, err := os.ReadFile(filepath.Join(b.out, name))

@@ -1,5 +1,5 @@
 // Command packages builds the release archives and packages of federator, with their checksums:
-// tar archives for Linux and macOS, and deb and rpm packages for Linux.
+// tar archives for Linux and macOS, deb and rpm packages for Linux, and the Helm chart.
 //
 //	go run -C tools ./packages -out ../bin/packages
 //

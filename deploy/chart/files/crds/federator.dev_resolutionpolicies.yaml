@@ -1,0 +1,322 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: resolutionpolicies.federator.dev
+spec:
+  group: federator.dev
+  names:
+    categories:
+    - federator
+    kind: ResolutionPolicy
+    listKind: ResolutionPolicyList
+    plural: resolutionpolicies
+    shortNames:
+    - respol
+    singular: resolutionpolicy
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.service
+      name: Service
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          ResolutionPolicy says how one service of its namespace is resolved, in every
+          region of the federation. Of several about one service, of whichever clusters, the
+          oldest counts; an operator's policy for the service comes before all of them.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: Spec is what the policy says.
+            properties:
+              failoverRegions:
+                description: FailoverRegions are the only regions that may serve,
+                  ever; all if it is left out.
+                items:
+                  description: 'Label is a DNS label: the name of a region, a zone,
+                    a gate or a service.'
+                  maxLength: 63
+                  minLength: 1
+                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: expected each name once
+                  rule: self.all(x, self.exists_one(y, x == y))
+              overprovisioningPercent:
+                description: |-
+                  OverprovisioningPercent: a priority keeps all of its traffic while its healthy
+                  share times this covers it; 140 if it is left out.
+                format: int32
+                maximum: 1000
+                minimum: 100
+                type: integer
+              panicThresholdPercent:
+                description: |-
+                  PanicThresholdPercent: below this share of available endpoints health is
+                  ignored; 0 turns panic off, 50 if it is left out.
+                format: int32
+                maximum: 100
+                minimum: 0
+                type: integer
+              ramp:
+                description: |-
+                  Ramp is over how long returning capacity takes its share back, "0s" to "10m";
+                  "10s" if it is left out.
+                maxLength: 16
+                pattern: ^([0-9]{1,5}(h|m|s|ms))+$
+                type: string
+                x-kubernetes-validations:
+                - message: expected 0s to 10m
+                  rule: duration(self) <= duration('10m')
+              regionOrder:
+                description: |-
+                  RegionOrder is the order of the regions after the client's own. Regions that it
+                  does not name follow by measured round-trip time.
+                items:
+                  description: 'Label is a DNS label: the name of a region, a zone,
+                    a gate or a service.'
+                  maxLength: 63
+                  minLength: 1
+                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: expected each name once
+                  rule: self.all(x, self.exists_one(y, x == y))
+              regionOrderFrom:
+                description: RegionOrderFrom is the order for clients of one region,
+                  instead of RegionOrder.
+                items:
+                  description: RegionOrderFrom is an order of regions for clients
+                    of one region.
+                  properties:
+                    from:
+                      description: From is the region of the clients.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    order:
+                      description: Order is the order of the regions after that.
+                      items:
+                        description: 'Label is a DNS label: the name of a region,
+                          a zone, a gate or a service.'
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
+                      maxItems: 32
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      x-kubernetes-validations:
+                      - message: expected each name once
+                        rule: self.all(x, self.exists_one(y, x == y))
+                  required:
+                  - from
+                  - order
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - from
+                x-kubernetes-list-type: map
+              safety:
+                description: Safety is what must remain of the service during drills
+                  and evacuations.
+                properties:
+                  gates:
+                    description: Gates have to be open while a drill touches the service.
+                    items:
+                      description: 'Label is a DNS label: the name of a region, a
+                        zone, a gate or a service.'
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: expected each name once
+                      rule: self.all(x, self.exists_one(y, x == y))
+                  minEndpointsPercent:
+                    description: MinEndpointsPercent is how much of all endpoints
+                      has to be left serving.
+                    format: int32
+                    maximum: 100
+                    minimum: 0
+                    type: integer
+                  minRegions:
+                    description: MinRegions is how many regions have to be left serving.
+                    format: int32
+                    maximum: 256
+                    minimum: 0
+                    type: integer
+                type: object
+              service:
+                description: |-
+                  Service is the name of the service, in the namespace of the policy. It stays:
+                  the oldest policy of a service counts, and an old policy must not become that of
+                  another service.
+                maxLength: 63
+                minLength: 1
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
+                x-kubernetes-validations:
+                - message: 'a policy stays with its service: delete it and create
+                    another'
+                  rule: self == oldSelf
+              weights:
+                description: Weights are relative weights of regions and zones, one
+                  above 0 at least.
+                items:
+                  description: Weight is the weight of a region or a zone.
+                  properties:
+                    place:
+                      description: Place is a region ("us-west") or a zone ("us-west/a").
+                      maxLength: 127
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(/[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$
+                      type: string
+                    weight:
+                      description: Weight is relative to the others; 0 takes the place
+                        out.
+                      format: int32
+                      maximum: 1000000
+                      minimum: 0
+                      type: integer
+                  required:
+                  - place
+                  - weight
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - place
+                x-kubernetes-list-type: map
+                x-kubernetes-validations:
+                - message: expected one weight above 0 at least
+                  rule: self.size() == 0 || self.exists(w, w.weight > 0)
+            required:
+            - service
+            type: object
+            x-kubernetes-validations:
+            - message: 'regionOrder: expected only regions that failoverRegions lets
+                serve'
+              rule: '!has(self.failoverRegions) || self.failoverRegions.size() ==
+                0 || !has(self.regionOrder) || self.regionOrder.all(r, r in self.failoverRegions)'
+          status:
+            description: Status is what has become of it; federator writes it.
+            properties:
+              conditions:
+                description: Conditions are Ready, Conflict and Refused.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: 'metadata.name: expected at most 63 characters, for it is part
+            of a name in the federation'
+          rule: self.metadata.name.size() <= 63
+    served: true
+    storage: true
+    subresources:
+      status: {}

@@ -1,0 +1,171 @@
+# Recording and alerting rules for Prometheus. docs/alerts.md explains how to load them, and has
+# the runbook of each alert.
+groups:
+  - name: federator.rules
+    rules:
+      - record: replica_region:federator_leaders:sum
+        expr: >-
+          sum by (replica_region) (federator_state_leader
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info)
+      - record: replica_region:federator_dns_queries:rate5m
+        expr: >-
+          sum by (replica_region) (rate(federator_dns_queries_total[5m])
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info)
+      - record: destination_service:federator_load_requests:rate5m
+        expr: >-
+          sum by (destination_service) (rate(federator_load_requests_total[5m]))
+      - record: destination_service:federator_load_errors:ratio_rate5m
+        expr: >-
+          sum by (destination_service) (rate(federator_load_errors_total[5m]))
+          / destination_service:federator_load_requests:rate5m
+  - name: federator.alerts
+    rules:
+      - alert: FederatorRegionHasNoLeader
+        expr: >-
+          replica_region:federator_leaders:sum < 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Region {{ $labels.replica_region }} has no Raft leader"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionhasnoleader
+      - alert: FederatorReplicaDown
+        expr: >-
+          (up == 0)
+          + on (job, instance) group_left (replica_region, replica) topk by (job, instance) (1, last_over_time(federator_replica_info[1d]))
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} cannot be scraped"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicadown
+      - alert: FederatorReplicaNotReady
+        expr: >-
+          (federator_replica_ready == 0)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} is not ready"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicanotready
+      - alert: FederatorReplicaHalted
+        expr: >-
+          (federator_state_halted == 1)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        labels: {severity: critical}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} has halted at a Raft command that it does not know"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicahalted
+      - alert: FederatorDiskWritesFail
+        expr: >-
+          (federator_state_disk_troubles > 0)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        labels: {severity: critical}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} cannot write to its disk"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordiskwritesfail
+      - alert: FederatorRegionUnreachable
+        expr: >-
+          avg by (replica_region, region) (federator_gossip_region_silent
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info) > 0.5
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "Most replicas of {{ $labels.replica_region }} cannot reach region {{ $labels.region }}"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionunreachable
+      - alert: FederatorRegionIsolated
+        expr: >-
+          avg by (replica_region) (federator_gossip_isolated
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info) > 0.5
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "Region {{ $labels.replica_region }} cannot reach any other region"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionisolated
+      - alert: FederatorDataStale
+        expr: >-
+          (federator_peering_replication_link_freshness_seconds > 30
+          or federator_peering_replication_link_freshness_seconds < 0)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} receives no updates from region {{ $labels.region }}"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordatastale
+      - alert: FederatorKubernetesAPIUnavailable
+        expr: >-
+          (federator_kube_stale_seconds > 60)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} cannot watch its Kubernetes cluster"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorkubernetesapiunavailable
+      - alert: FederatorClockSkew
+        expr: >-
+          max by (replica_region, region) (abs(federator_gossip_clock_skew_seconds)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info) > 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Clocks in {{ $labels.replica_region }} and {{ $labels.region }} differ by more than 30 seconds"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorclockskew
+      - alert: FederatorCARotationOverdue
+        expr: >-
+          min by (replica_region) (federator_ca_seconds_left{level="intermediate"}
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info) < 20 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The CA of region {{ $labels.replica_region }} expires in less than 20 days"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcarotationoverdue
+      - alert: FederatorCertificateExpiresSoon
+        expr: >-
+          (federator_ca_seconds_left{level="leaf"} < 6 * 3600)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} has a certificate that expires in less than 6 hours"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcertificateexpiressoon
+      - alert: FederatorProcessPaused
+        expr: >-
+          (rate(federator_gossip_pauses_total[10m]) > 0.01)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} is often paused"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorprocesspaused
+      - alert: FederatorGossipUndecryptable
+        expr: >-
+          (rate(federator_gossip_dropped_total{reason="undecryptable"}[5m]) > 1)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} receives gossip that it cannot decrypt"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorgossipundecryptable
+      - alert: FederatorDNSRateLimited
+        expr: >-
+          (rate(federator_dns_limited_total[5m]) > 0)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} limits the rate of DNS queries"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordnsratelimited
+      - alert: FederatorXDSUpdatesRejected
+        expr: >-
+          (sum by (job, instance) (increase(federator_xds_refusals_total[10m])) > 0)
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} has xDS clients that reject updates"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorxdsupdatesrejected
+      - alert: FederatorServiceErrorRateHigh
+        expr: >-
+          destination_service:federator_load_errors:ratio_rate5m > 0.05
+          and destination_service:federator_load_requests:rate5m > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 5 % of the requests to {{ $labels.destination_service }} fail"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh

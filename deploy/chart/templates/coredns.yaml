@@ -1,0 +1,172 @@
+{{- /*
+Jobs that run "federator dns install" and "federator dns delete". Their service account and its
+permissions are hooks too, so that they exist only while a Job runs.
+*/}}
+{{- define "federator.corednsHook" }}
+  labels:
+    app.kubernetes.io/name: federator-coredns
+  annotations:
+    helm.sh/hook: {{ .events }}
+    helm.sh/hook-weight: {{ .weight | quote }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}
+
+{{- if .Values.dns.configureCoreDNS }}
+{{- $hook := include "federator.corednsHook" (dict "events" "post-install,post-upgrade,post-rollback,post-delete" "weight" 0) }}
+{{- $context := include "federator.cluster" . }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: federator-coredns
+  namespace: {{ .Release.Namespace | quote }}
+  {{- $hook }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: federator-coredns
+  namespace: kube-system
+  {{- $hook }}
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [coredns, coredns-custom]
+    verbs: [get, update]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [coredns-custom]
+    verbs: [delete]
+  # For coredns-custom. RBAC cannot restrict create to a name.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [create]
+  # Detects kube-dns and NodeLocal DNSCache, to explain what they need.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [kube-dns]
+    verbs: [get]
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    resourceNames: [node-local-dns]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: federator-coredns-target
+  namespace: {{ .Release.Namespace | quote }}
+  {{- $hook }}
+rules:
+  - apiGroups: [""]
+    resources: [services]
+    resourceNames: [federator-dns]
+    verbs: [get]
+{{- range $role, $namespace := dict "federator-coredns" "kube-system" "federator-coredns-target" .Release.Namespace }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $role }}
+  namespace: {{ $namespace | quote }}
+  {{- $hook }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $role }}
+subjects:
+  - kind: ServiceAccount
+    name: federator-coredns
+    namespace: {{ $.Release.Namespace | quote }}
+{{- end }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: federator-coredns
+  namespace: {{ .Release.Namespace | quote }}
+  {{- $hook }}
+data:
+  kubeconfig: |
+    apiVersion: v1
+    kind: Config
+    clusters:
+      - name: local
+        cluster:
+          server: https://kubernetes.default.svc
+          certificate-authority: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt
+    users:
+      - name: job
+        user:
+          tokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
+    contexts:
+      - name: {{ $context | quote }}
+        context: {cluster: local, user: job}
+{{- range $verb, $events := dict "install" "post-install,post-upgrade,post-rollback" "delete" "post-delete" }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: federator-coredns-{{ $verb }}
+  namespace: {{ $.Release.Namespace | quote }}
+  {{- include "federator.corednsHook" (dict "events" $events "weight" 1) }}
+spec:
+  backoffLimit: 3
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: federator-coredns
+        {{- with $.Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with $.Values.podAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      restartPolicy: Never
+      serviceAccountName: federator-coredns
+      {{- range $key, $value := pick $.Values "imagePullSecrets" "nodeSelector" "tolerations" }}
+      {{- with $value }}
+      {{ $key }}:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- end }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: federator
+          image: {{ include "federator.image" $ | quote }}
+          imagePullPolicy: {{ $.Values.image.pullPolicy | quote }}
+          args:
+            - dns
+            - {{ $verb }}
+            - --yes
+            - --kubeconfig=/etc/federator/kubeconfig
+            - {{ print "--context=" $context | quote }}
+            - {{ print "--federator-namespace=" $.Release.Namespace | quote }}
+            {{- if eq $verb "install" }}
+            - {{ print "--zone=" (get ($.Values.agentConfig | default dict) "zone" | default "clusterset.local" | trimSuffix ".") | quote }}
+            {{- end }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            requests: {cpu: 10m, memory: 64Mi}
+            limits: {memory: 256Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: kubeconfig
+              mountPath: /etc/federator
+              readOnly: true
+      volumes:
+        - name: kubeconfig
+          configMap:
+            name: federator-coredns
+{{- end }}
+{{- end }}

@@ -1,0 +1,18 @@
+{{- /* Generated from deploy/clusters by make chart. Do not edit. */}}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: federator
+    {{- with include "federator.labels" $ | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: federator
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: federator
+subjects:
+- kind: ServiceAccount
+  name: federator
+  namespace: {{ $.Release.Namespace | quote }}

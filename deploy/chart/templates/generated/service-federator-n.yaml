@@ -1,0 +1,33 @@
+{{- /* Generated from deploy/clusters by make chart. Do not edit. */}}
+{{- if eq $.Values.expose "loadbalancer" }}
+{{- range $n := until (int $.Values.replicas) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    lbipam.cilium.io/sharing-key: federator-{{ $n }}
+    metallb.io/allow-shared-ip: federator-{{ $n }}
+    {{- with $.Values.loadBalancerAnnotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  labels:
+    app.kubernetes.io/name: federator
+    {{- with include "federator.labels" $ | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: federator-{{ $n }}
+  namespace: {{ $.Release.Namespace | quote }}
+spec:
+  externalTrafficPolicy: Local
+  ports:
+  - name: peer
+    port: 7443
+    protocol: TCP
+    targetPort: peer
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: federator-{{ $n }}
+  type: LoadBalancer
+{{- end }}
+{{- end }}

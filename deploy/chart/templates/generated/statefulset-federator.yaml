@@ -1,0 +1,229 @@
+{{- /* Generated from deploy/clusters by make chart. Do not edit. */}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  labels:
+    app.kubernetes.io/name: federator
+    {{- with include "federator.labels" $ | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: federator
+  namespace: {{ $.Release.Namespace | quote }}
+spec:
+{{- if not ($.Values.ephemeral) }}
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+{{- end }}
+  podManagementPolicy: Parallel
+  replicas: {{ ternary 0 (int $.Values.replicas) $.Values.paused }}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: federator
+  serviceName: federator-peers
+  template:
+    metadata:
+      annotations:
+        checksum/config: {{ include "federator.agentConfig" $ | sha256sum | quote }}
+{{- if eq $.Values.expose "loadbalancer" }}
+        federator.dev/expose: loadbalancer
+{{- end }}
+        {{- with $.Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      labels:
+        app.kubernetes.io/name: federator
+        {{- with $.Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      {{- with $.Values.affinity }}
+      affinity:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      containers:
+      - args:
+        - pod
+        - --config
+        - /etc/federator/agent.yaml
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.podIP
+        - name: HOST_IP
+          valueFrom:
+            fieldRef:
+              fieldPath: status.hostIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: FEDERATOR_REGION
+          valueFrom:
+            configMapKeyRef:
+              key: region
+              name: federator
+        - name: FEDERATOR_CLUSTER
+          valueFrom:
+            configMapKeyRef:
+              key: cluster
+              name: federator
+        - name: FEDERATOR_EXPOSE
+          valueFrom:
+            configMapKeyRef:
+              key: expose
+              name: federator
+        - name: FEDERATOR_SOCKET
+          value: /run/federator/federator.sock
+        image: {{ include "federator.image" $ | quote }}
+        imagePullPolicy: {{ $.Values.image.pullPolicy | quote }}
+        lifecycle:
+          preStop:
+            sleep:
+              seconds: 5
+        livenessProbe:
+          failureThreshold: 6
+          httpGet:
+            path: /healthz
+            port: http
+          periodSeconds: 10
+          timeoutSeconds: 5
+        name: federator
+        ports:
+        - containerPort: 7443
+{{- if eq $.Values.expose "hostport" }}
+          hostPort: 7443
+{{- end }}
+          name: peer
+          protocol: TCP
+        - containerPort: 7946
+{{- if eq $.Values.expose "hostport" }}
+          hostPort: 7946
+{{- end }}
+          name: gossip
+          protocol: UDP
+        - containerPort: 7444
+          name: xds
+          protocol: TCP
+        - containerPort: 8053
+          name: dns
+          protocol: UDP
+        - containerPort: 8053
+          name: dns-tcp
+          protocol: TCP
+        - containerPort: 7480
+          name: http
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: http
+          periodSeconds: 5
+          timeoutSeconds: 3
+        {{- with $.Values.resources }}
+        resources:
+          {{- toYaml . | nindent 10 }}
+        {{- end }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 60
+          httpGet:
+            path: /healthz
+            port: http
+          periodSeconds: 2
+        volumeMounts:
+        - mountPath: /var/lib/federator
+          name: data
+        - mountPath: /run/federator
+          name: run
+        - mountPath: /etc/federator
+          name: config
+          readOnly: true
+      {{- with $.Values.imagePullSecrets }}
+      imagePullSecrets:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with $.Values.nodeSelector }}
+      nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with $.Values.priorityClassName }}
+      priorityClassName:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: federator
+      terminationGracePeriodSeconds: 75
+      {{- with $.Values.tolerations }}
+      tolerations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: federator
+        maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: federator
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+{{- if $.Values.ephemeral }}
+      - emptyDir: {}
+        name: data
+{{- end }}
+      - emptyDir:
+          medium: Memory
+          sizeLimit: 1Mi
+        name: run
+      - configMap:
+          items:
+          - key: agent.yaml
+            path: agent.yaml
+          name: federator
+        name: config
+{{- if not ($.Values.ephemeral) }}
+  volumeClaimTemplates:
+  - metadata:
+      name: data
+    spec:
+      accessModes:
+      - ReadWriteOnce
+      resources:
+        requests:
+          storage: {{ $.Values.storageSize | quote }}
+      {{- with $.Values.storageClass }}
+      storageClassName:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+{{- end }}

@@ -1,0 +1,87 @@
+# docs/helm.md describes these values, with examples for Argo CD and Flux.
+
+# Required: the region of this cluster, such as us-west. Each cluster is its own region.
+region: ""
+# The cluster's name, one or two DNS labels. The default is the region.
+cluster: ""
+
+# Set these two only in the first cluster, which creates the federation. Every other cluster
+# joins with the token in the Secret federator-join, or with "federator join".
+# The name of the federation, such as acme.example.
+trustDomain: ""
+# The public key (age1...) that "federator recovery-key FILE" prints. It is not a secret.
+recoveryRecipient: ""
+
+# How other clusters reach the replicas: pod, hostport or loadbalancer.
+expose: pod
+# Annotations for the Services of "expose: loadbalancer".
+loadBalancerAnnotations: {}
+
+# Stops all replicas, and keeps their volumes and load balancers.
+paused: false
+
+# The StorageClass of the replicas' volumes. The default is the cluster's default class.
+storageClass: ""
+# Uses no persistent volumes, for tests. The region is lost if all its pods are deleted.
+ephemeral: false
+
+# Fields of the agent's configuration (docs/configuration.md), merged into files/agent.yaml.
+agentConfig: {}
+
+dns:
+  # Runs a Job that makes CoreDNS forward the federation's zone to federator. The Job edits
+  # the Corefile in kube-system, and another Job reverts that when the release is uninstalled.
+  configureCoreDNS: false
+  # A fixed address for the Service federator-dns, if you manage the Corefile yourself.
+  clusterIP: ""
+
+# The CRDs are upgraded with the release, and are kept when it is uninstalled.
+crds:
+  # The CRDs of federator.dev.
+  federator: true
+  # The CRDs of the Multi-Cluster Services API. Helm and Flux skip those that have another
+  # owner. Argo CD cannot detect that, so set this to false if the cluster already has them.
+  multiCluster: true
+
+# Objects for the Prometheus Operator, with the labels by which your Prometheus selects them.
+serviceMonitor:
+  enabled: false
+  labels: {}
+prometheusRule:
+  enabled: false
+  labels: {}
+
+# Settings of the pods.
+imagePullSecrets: []
+podLabels: {}
+podAnnotations: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+
+# The defaults below come from deploy/clusters, and make chart updates them.
+
+# The container image. A digest (sha256:...) takes precedence over the tag.
+image:
+  digest: ""
+  pullPolicy: IfNotPresent
+  repository: federator.dev/federator
+  tag: dev
+
+# The number of replicas, 1 to 9.
+replicas: 3
+
+# The size of each replica's volume. It cannot be changed later.
+storageSize: 2Gi
+
+# The resources of each replica.
+resources:
+  limits:
+    memory: 2Gi
+  requests:
+    cpu: 100m
+    memory: 128Mi
+
+# The labels of the nodes that may run federator.
+nodeSelector:
+  kubernetes.io/os: linux

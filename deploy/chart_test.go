@@ -1,0 +1,242 @@
+package deploy
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/federator/federator/federation"
+)
+
+const recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
+
+// helmProgram returns FEDERATOR_HELM, or else the Helm of make helm, or else the one in PATH.
+func helmProgram(t *testing.T) string {
+	t.Helper()
+	if path := os.Getenv("FEDERATOR_HELM"); path != "" {
+		return path
+	}
+	cache, _ := os.UserCacheDir()
+	if found, _ := filepath.Glob(filepath.Join(cache, "federator", "helm-*", "bin", "helm")); len(found) > 0 {
+		return found[len(found)-1]
+	}
+	path, err := exec.LookPath("helm")
+	if err != nil {
+		t.Skip("Helm is not installed: run make helm")
+	}
+	return path
+}
+
+// helm runs a Helm command on the chart, with values in YAML. Neither template nor lint contacts
+// a cluster.
+func helm(t *testing.T, command, namespace, values string) ([]byte, error) {
+	t.Helper()
+	// go test caches results by the files that this process reads, and does not see those of Helm.
+	err := fs.WalkDir(os.DirFS("chart"), ".", func(name string, _ fs.DirEntry, _ error) error {
+		_, err := os.Stat(filepath.Join("chart", name))
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), helmProgram(t), append(strings.Fields(command), "./chart", "--kube-version", "1.30.0", "--namespace", namespace, "--values", "-")...)
+	var stderr bytes.Buffer
+	cmd.Stdin, cmd.Stderr, cmd.Env = strings.NewReader(values), &stderr, append(os.Environ(), "KUBECONFIG="+os.DevNull)
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("helm %s: %w\n%s%s", command, err, out, &stderr)
+	}
+	return out, nil
+}
+
+// chartObjects returns what the chart renders, by kind and name.
+func chartObjects(t *testing.T, namespace, values string) map[string]object {
+	t.Helper()
+	out, err := helm(t, "template", namespace, values)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parse(t, bytes.TrimPrefix(out, []byte("---\n")))
+}
+
+// remove deletes a key that must exist from a map of metadata, and the map if it becomes empty.
+func remove(t *testing.T, metadata object, field, key string) any {
+	t.Helper()
+	value, found := at(metadata, field)[key]
+	if !found {
+		t.Errorf("%v: %s lacks %s", metadata["name"], field, key)
+	}
+	if delete(at(metadata, field), key); len(at(metadata, field)) == 0 {
+		delete(metadata, field)
+	}
+	return value
+}
+
+// removeHelmMetadata checks and removes the labels and annotations that only the chart has.
+func removeHelmMetadata(t *testing.T, o object) {
+	t.Helper()
+	metadata := at(o, "metadata")
+	remove(t, metadata, "labels", "helm.sh/chart")
+	if by := remove(t, metadata, "labels", "app.kubernetes.io/managed-by"); by != "Helm" {
+		t.Errorf("%s %s is managed by %v", kindOf(o), nameOf(o), by)
+	}
+	switch kindOf(o) {
+	case "StatefulSet":
+		remove(t, at(o, "spec", "template", "metadata"), "annotations", "checksum/config")
+	case "CustomResourceDefinition":
+		remove(t, metadata, "annotations", "argocd.argoproj.io/sync-options")
+		if policy := remove(t, metadata, "annotations", "helm.sh/resource-policy"); policy != "keep" {
+			t.Errorf("helm uninstall would delete the CRD %s", nameOf(o))
+		}
+	}
+}
+
+func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
+	for values, v := range map[string]Values{
+		`{region: west}`: {Region: "west", Cluster: "west", Namespace: defaultNamespace},
+		`{region: "1e3", cluster: "no", storageClass: "007", trustDomain: "1.0", recoveryRecipient: ` + recipient + `}`: {
+			Region: "1e3", Cluster: "no", Namespace: "123", StorageClass: "007", TrustDomain: "1.0", RecoveryRecipient: recipient},
+		`{region: west, expose: hostport, ephemeral: true, replicas: 1, serviceMonitor: {enabled: true}, image: {repository: "r.example:5000/f", tag: "1.10"}}`: {
+			Region: "west", Cluster: "west", Namespace: "fed", Expose: "hostport", Ephemeral: true, Replicas: 1, ServiceMonitor: true, Image: "r.example:5000/f:1.10"},
+		`{region: west, cluster: a.b, expose: loadbalancer, replicas: 5, serviceMonitor: {enabled: true}, image: {digest: "sha256:` + strings.Repeat("a", 64) + `"}}`: {
+			Region: "west", Cluster: "a.b", Namespace: "fed", Expose: "loadbalancer", Replicas: 5, ServiceMonitor: true, Image: "federator.dev/federator@sha256:" + strings.Repeat("a", 64)},
+		`{region: west, paused: true}`: {Region: "west", Cluster: "west", Namespace: "fed", Paused: true},
+	} {
+		want := rendered(t, v)
+		delete(want, "Namespace/"+v.Namespace)
+		definitions, err := Definitions()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for part := range bytes.SplitSeq(definitions, []byte("\n---\n")) {
+			o := object{}
+			if err := yaml.Unmarshal(part, &o); err != nil {
+				t.Fatal(err)
+			}
+			if len(o) > 0 {
+				want[kindOf(o)+"/"+nameOf(o)] = o
+			}
+		}
+		got := chartObjects(t, v.Namespace, values)
+		for _, o := range got {
+			removeHelmMetadata(t, o)
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s: federator manifests (-) and the chart (+) differ:\n%s", values, diff)
+		}
+	}
+}
+
+// allValues sets the values that federator manifests lacks. Some look like YAML or a template.
+const allValues = `
+region: west
+expose: loadbalancer
+paused: true
+loadBalancerAnnotations: {scheme: "true"}
+storageSize: 5Gi
+agentConfig: {zone: global.example, log: {level: debug}}
+dns: {configureCoreDNS: true, clusterIP: 10.96.0.53}
+crds: {multiCluster: false}
+serviceMonitor: {enabled: true, labels: {release: "1"}}
+prometheusRule: {enabled: true, labels: {release: "2"}}
+image: {pullPolicy: Always}
+imagePullSecrets: [{name: registry}]
+podLabels: {team: "no"}
+podAnnotations: {note: "a: b\n---\n{{ .Release.Name }} # c"}
+nodeSelector: {pool: "1"}
+tolerations: [{key: dedicated, operator: Exists}]
+affinity: {nodeAffinity: {}}
+priorityClassName: "null"
+resources: {limits: {memory: 4Gi}}
+`
+
+func TestChartAppliesItsOwnValues(t *testing.T) {
+	got := chartObjects(t, "fed", allValues)
+	var set appsv1.StatefulSet
+	var job batchv1.Job
+	strictly(t, got["StatefulSet/federator"], &set)
+	strictly(t, got["Job/federator-coredns-install"], &job)
+	config, err := federation.ParseConfig("agent.yaml", []byte(at(got["ConfigMap/federator"], "data")["agent.yaml"].(string)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pod, jobPod := set.Spec.Template, job.Spec.Template
+	resources := pod.Spec.Containers[0].Resources
+	for want, value := range map[string]any{
+		"0 5Gi": []any{*set.Spec.Replicas, set.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests.Storage()},
+		"map[app.kubernetes.io/name:federator team:no]":         pod.Labels,
+		"map[app.kubernetes.io/name:federator-coredns team:no]": jobPod.Labels,
+		"a: b\n---\n{{ .Release.Name }} # c":                    pod.Annotations["note"],
+		"map[kubernetes.io/os:linux pool:1]":                    pod.Spec.NodeSelector,
+		"[{registry}] dedicated null true Always":               []any{pod.Spec.ImagePullSecrets, pod.Spec.Tolerations[0].Key, pod.Spec.PriorityClassName, pod.Spec.Affinity != nil, pod.Spec.Containers[0].ImagePullPolicy},
+		"[{registry}] dedicated 1 true":                         []any{jobPod.Spec.ImagePullSecrets, jobPod.Spec.Tolerations[0].Key, jobPod.Spec.NodeSelector["pool"], slices.Contains(jobPod.Spec.Containers[0].Args, "--zone=global.example")},
+		"4Gi 128Mi":                                             []any{resources.Limits.Memory(), resources.Requests.Memory()},
+		"global.example debug json":                             []any{config.Zone, config.Log.Level, config.Log.Format},
+		"10.96.0.53":                                            at(got["Service/federator-dns"], "spec")["clusterIP"],
+		"true true":                                             []any{at(got["Service/federator-0"], "metadata", "annotations")["scheme"], at(got["Service/federator-2-gossip"], "metadata", "annotations")["scheme"]},
+		"1 2":                                                   []any{at(got["ServiceMonitor/federator"], "metadata", "labels")["release"], at(got["PrometheusRule/federator"], "metadata", "labels")["release"]},
+		"true false":                                            []any{got["CustomResourceDefinition/drills.federator.dev"] != nil, got["CustomResourceDefinition/serviceexports.multicluster.x-k8s.io"] != nil},
+	} {
+		values, several := value.([]any)
+		if !several {
+			values = []any{value}
+		}
+		if text := strings.TrimSuffix(fmt.Sprintln(values...), "\n"); text != want {
+			t.Errorf("got %q, want %q", text, want)
+		}
+	}
+	text, err := os.ReadFile("monitoring/rules.yaml")
+	rules := object{}
+	if err == nil {
+		err = yaml.Unmarshal(text, &rules)
+	}
+	if diff := cmp.Diff(rules, at(got["PrometheusRule/federator"], "spec")); err != nil || diff != "" {
+		t.Errorf("rules.yaml (-) and the PrometheusRule (+) differ: %v\n%s", err, diff)
+	}
+	plain := chartObjects(t, "fed", "region: west")["StatefulSet/federator"]
+	if at(plain, "spec", "template", "metadata", "annotations")["checksum/config"] == pod.Annotations["checksum/config"] {
+		t.Error("a change of agentConfig does not restart the pods")
+	}
+}
+
+func TestChartRefusesInvalidValues(t *testing.T) {
+	for values, want := range map[string]string{
+		`{}`:                           "region is missing",
+		`{region: US_West}`:            "region",
+		`{region: a, replicaCount: 3}`: "replicaCount",
+		`{region: a, dns: {configureCoreDns: true}}`:             "configureCoreDns",
+		`{region: a, replicas: 10}`:                              "replicas",
+		`{region: a, expose: nodeport}`:                          "loadbalancer",
+		`{region: a, image: {repository: "f:1"}}`:                "repository",
+		`{region: a, trustDomain: a}`:                            "federator recovery-key FILE",
+		`{region: a, trustDomain: a, recoveryRecipient: key}`:    "recoveryRecipient",
+		`{region: a, recoveryRecipient: ` + recipient + `}`:      "requires trustDomain",
+		`{region: a, ephemeral: true, storageClass: fast}`:       "storageClass cannot be combined with ephemeral",
+		`{region: a, ephemeral: true, paused: true}`:             "paused cannot be combined with ephemeral",
+		`{region: a, loadBalancerAnnotations: {a: b}}`:           "requires expose=loadbalancer",
+		`{region: a, podLabels: {app.kubernetes.io/name: mine}}`: "podLabels cannot contain app.kubernetes.io/name",
+	} {
+		if _, err := helm(t, "template", "fed", values); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", values, err, want)
+		}
+	}
+}
+
+func TestChartPassesHelmLint(t *testing.T) {
+	for _, values := range []string{"region: west", allValues} {
+		if _, err := helm(t, "lint --strict", "fed", values); err != nil {
+			t.Error(err)
+		}
+	}
+}

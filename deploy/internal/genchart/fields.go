@@ -1,0 +1,124 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// object is a Kubernetes object decoded from JSON.
+type object = map[string]any
+
+// The forms in which a field appears in a template. KEY is its name, EXPR its expression, and
+// INDENT the indentation of the key.
+const (
+	scalar = "KEY: {{ EXPR }}"
+	text   = "KEY: |\n  {{- EXPR | trim | nindent INDENT+2 }}"
+	// optional omits the field if the expression is empty.
+	optional = "{{- with EXPR }}\nKEY:\n  {{- toYaml . | nindent INDENT+2 }}\n{{- end }}"
+	// entries adds to a map. The last element of the path is only a position.
+	entries = "{{- with EXPR }}\n{{- toYaml . | nindent INDENT }}\n{{- end }}"
+)
+
+// A field is a part of an object that comes from the chart's values.
+type field struct {
+	// object is a regular expression for "KIND NAME". path has keys and indexes, separated by
+	// spaces.
+	object, path, form, expression string
+}
+
+// Prefixes of paths in the StatefulSet.
+const (
+	podSpec   = "spec template spec "
+	container = podSpec + "containers 0 "
+	claim     = "spec volumeClaimTemplates 0 spec "
+)
+
+var fields = []field{
+	{".*", "metadata labels z1", entries, `include "federator.labels" $ | fromYaml`},
+	{"ConfigMap federator", "data region", scalar, "$.Values.region | quote"},
+	{"ConfigMap federator", "data cluster", scalar, `include "federator.cluster" $ | quote`},
+	{"ConfigMap federator", "data expose", scalar, "$.Values.expose | quote"},
+	{"ConfigMap federator", "data agent.yaml", text, `include "federator.agentConfig" $`},
+	{"ConfigMap federator-init", "data trustDomain", scalar, "$.Values.trustDomain | quote"},
+	{"ConfigMap federator-init", "data recoveryRecipient", scalar, "$.Values.recoveryRecipient | quote"},
+	{"Service federator-dns", "spec clusterIP", optional, "$.Values.dns.clusterIP"},
+	{"Service federator-0.*", "metadata annotations z1", entries, "$.Values.loadBalancerAnnotations"},
+	{"ServiceMonitor .*", "metadata labels z2", entries, "$.Values.serviceMonitor.labels"},
+	{"StatefulSet .*", "spec replicas", scalar, "ternary 0 (int $.Values.replicas) $.Values.paused"},
+	{"StatefulSet .*", "spec template metadata labels z1", entries, "$.Values.podLabels"},
+	{"StatefulSet .*", "spec template metadata annotations checksum/config", scalar, `include "federator.agentConfig" $ | sha256sum | quote`},
+	{"StatefulSet .*", "spec template metadata annotations z1", entries, "$.Values.podAnnotations"},
+	{"StatefulSet .*", podSpec + "affinity", optional, "$.Values.affinity"},
+	{"StatefulSet .*", podSpec + "imagePullSecrets", optional, "$.Values.imagePullSecrets"},
+	{"StatefulSet .*", podSpec + "nodeSelector", optional, "$.Values.nodeSelector"},
+	{"StatefulSet .*", podSpec + "priorityClassName", optional, "$.Values.priorityClassName"},
+	{"StatefulSet .*", podSpec + "tolerations", optional, "$.Values.tolerations"},
+	{"StatefulSet .*", container + "image", scalar, `include "federator.image" $ | quote`},
+	{"StatefulSet .*", container + "imagePullPolicy", scalar, "$.Values.image.pullPolicy | quote"},
+	{"StatefulSet .*", container + "resources", optional, "$.Values.resources"},
+	{"StatefulSet .*", claim + "storageClassName", optional, "$.Values.storageClass"},
+	{"StatefulSet .*", claim + "resources requests storage", scalar, "$.Values.storageSize | quote"},
+}
+
+// get returns the value at a path, or nil.
+func get(value any, path string) any {
+	for key := range strings.FieldsSeq(path) {
+		switch v := value.(type) {
+		case object:
+			value = v[key]
+		case []any:
+			value = v[index(key)]
+		}
+	}
+	return value
+}
+
+// index returns the list index that an element of a path stands for, or -1.
+func index(key string) int {
+	if n, err := strconv.Atoi(key); err == nil {
+		return n
+	}
+	return -1
+}
+
+// set stores a value at a path. It creates missing maps, and does nothing if a list is missing.
+func set(o object, path []string, value any) {
+	switch key := path[0]; {
+	case len(path) == 1:
+		o[key] = value
+	case index(path[1]) >= 0:
+		if o[key] != nil {
+			set(get(o[key], path[1]).(object), path[2:], value)
+		}
+	default:
+		if o[key] == nil {
+			o[key] = object{}
+		}
+		set(o[key].(object), path[1:], value)
+	}
+}
+
+// markFields puts a placeholder into each field of an object that comes from the values.
+func markFields(id string, o object) {
+	for i, f := range fields {
+		if regexp.MustCompile("^" + f.object + "$").MatchString(id) {
+			set(o, strings.Fields(f.path), fmt.Sprint("CHART_FIELD_", i))
+		}
+	}
+}
+
+var placeholder = regexp.MustCompile(`(?m)^( *)(\S+): CHART_FIELD_(\d+)$`)
+
+// expandFields replaces the placeholders in YAML with template actions.
+func expandFields(yaml string) string {
+	return placeholder.ReplaceAllStringFunc(yaml, func(line string) string {
+		match := placeholder.FindStringSubmatch(line)
+		indent, f := match[1], fields[index(match[3])]
+		return indent + strings.NewReplacer(
+			"KEY", match[2], "EXPR", f.expression, "\n", "\n"+indent,
+			"INDENT+2", strconv.Itoa(len(indent)+2), "INDENT", strconv.Itoa(len(indent)),
+		).Replace(f.form)
+	})
+}
