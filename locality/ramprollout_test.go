@@ -1,0 +1,19 @@
+package locality
+
+import (
+	"testing"
+	"time"
+)
+
+func TestTheEndpointsOfANewActiveBackendDoNotRamp(t *testing.T) {
+	for backend, ramping := range map[string]bool{"checkout": true, "checkout-v2": false} {
+		var ramps Ramps
+		now := time.Unix(0, 0)
+		ramps.Step(now, world("us-west/a hh"))
+		after := world("us-west/b hh")
+		after.Service.Backends[0].Set.Service.Name = backend
+		if factors, _ := ramps.Step(now.Add(time.Second), after); (len(factors) > 0) != ramping {
+			t.Errorf("endpoints of %s in another zone: found the factors %v", backend, factors)
+		}
+	}
+}
