@@ -103,6 +103,7 @@ func removeHelmMetadata(t *testing.T, o object) {
 }
 
 func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
+	t.Parallel()
 	for values, v := range map[string]Values{
 		`{region: west}`: {Region: "west", Cluster: "west", Namespace: defaultNamespace},
 		`{region: "1e3", cluster: "no", storageClass: "007", trustDomain: "1.0", recoveryRecipient: ` + recipient + `}`: {
@@ -162,6 +163,7 @@ resources: {limits: {memory: 4Gi}}
 `
 
 func TestChartAppliesItsOwnValues(t *testing.T) {
+	t.Parallel()
 	got := chartObjects(t, "fed", allValues)
 	var set appsv1.StatefulSet
 	var job batchv1.Job
@@ -211,6 +213,7 @@ func TestChartAppliesItsOwnValues(t *testing.T) {
 }
 
 func TestChartRefusesInvalidValues(t *testing.T) {
+	t.Parallel()
 	for values, want := range map[string]string{
 		`{}`:                           "region is missing",
 		`{region: US_West}`:            "region",
@@ -234,9 +237,31 @@ func TestChartRefusesInvalidValues(t *testing.T) {
 }
 
 func TestChartPassesHelmLint(t *testing.T) {
+	t.Parallel()
 	for _, values := range []string{"region: west", allValues} {
 		if _, err := helm(t, "lint --strict", "fed", values); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestEveryChartValueIsDocumented(t *testing.T) {
+	text, err := os.ReadFile("chart/values.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile("../docs/helm.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	values := object{}
+	if err := yaml.Unmarshal(text, &values); err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "\n## Values\n")
+	for key := range values {
+		if !strings.Contains(table, "`"+key+"`") && !strings.Contains(table, "`"+key+".") {
+			t.Errorf("the table of values in docs/helm.md lacks %s", key)
 		}
 	}
 }

@@ -58,8 +58,8 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 			said = "it has a token"
 		}
 		if strings.Contains(said, enroll.ErrUnreachable.Error()) {
-			said += fmt.Sprintf("; the replicas of %s use --expose %s; if %s cannot reach those addresses, run %s (or loadbalancer), and use the same mode in both clusters",
-				to.Context, cmp.Or(to.Expose, string(pod.ByPod)), joining.Context, to.federator("install", "--expose hostport"))
+			said += fmt.Sprintf("; the replicas of %s use --expose %s; if %s cannot reach those addresses, %s (or loadbalancer), and use the same mode in both clusters",
+				to.Context, cmp.Or(to.Expose, string(pod.ByPod)), joining.Context, to.viaChart("expose=hostport", "run "+to.federator("install", "--expose hostport")))
 		}
 		return stepWait, fmt.Sprintf("%s: pod %s to join: %s", joining.Context, firstPod, said)
 	}

@@ -180,8 +180,10 @@ func (r releases) remove() {
 	_, err := r.helm(c, "uninstall", "federator", "--wait")
 	ok(r.T, err)
 	r.says("needs no change", "dns", "delete", "--context", c.context)
-	if _, err := c.Core.RbacV1().RoleBindings("kube-system").Get(r.Context(), "federator-coredns", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-		r.Errorf("the hook's permissions in kube-system were not deleted: %v", err)
+	for _, name := range []string{"federator-coredns-install", "federator-coredns-delete"} {
+		if _, err := c.Core.RbacV1().RoleBindings("kube-system").Get(r.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+			r.Errorf("the RoleBinding kube-system/%s was not deleted: %v", name, err)
+		}
 	}
 	_, err = c.MCS.MulticlusterV1beta1().ServiceExports(r.namespace).Get(r.Context(), "checkout", metav1.GetOptions{})
 	ok(r.T, err)

@@ -1,6 +1,7 @@
 {{- /*
 Jobs that run "federator dns install" and "federator dns delete". Their service account and its
-permissions are hooks too, so that they exist only while a Job runs.
+permissions are hooks too, so that they exist only while a Job runs. Each Job has its own,
+because older versions of Argo CD recognize a post-delete hook only if it has no other event.
 */}}
 {{- define "federator.corednsHook" }}
   labels:
@@ -12,19 +13,22 @@ permissions are hooks too, so that they exist only while a Job runs.
 {{- end }}
 
 {{- if .Values.dns.configureCoreDNS }}
-{{- $hook := include "federator.corednsHook" (dict "events" "post-install,post-upgrade,post-rollback,post-delete" "weight" 0) }}
 {{- $context := include "federator.cluster" . }}
+{{- range $verb, $events := dict "install" "post-install,post-upgrade,post-rollback" "delete" "post-delete" }}
+{{- $name := print "federator-coredns-" $verb }}
+{{- $hook := include "federator.corednsHook" (dict "events" $events "weight" 0) }}
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: federator-coredns
-  namespace: {{ .Release.Namespace | quote }}
+  name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   {{- $hook }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: federator-coredns
+  name: {{ $name }}
   namespace: kube-system
   {{- $hook }}
 rules:
@@ -53,15 +57,15 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: federator-coredns-target
-  namespace: {{ .Release.Namespace | quote }}
+  name: {{ $name }}-target
+  namespace: {{ $.Release.Namespace | quote }}
   {{- $hook }}
 rules:
   - apiGroups: [""]
     resources: [services]
     resourceNames: [federator-dns]
     verbs: [get]
-{{- range $role, $namespace := dict "federator-coredns" "kube-system" "federator-coredns-target" .Release.Namespace }}
+{{- range $role, $namespace := dict $name "kube-system" (print $name "-target") $.Release.Namespace }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -75,15 +79,15 @@ roleRef:
   name: {{ $role }}
 subjects:
   - kind: ServiceAccount
-    name: federator-coredns
+    name: {{ $name }}
     namespace: {{ $.Release.Namespace | quote }}
 {{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: federator-coredns
-  namespace: {{ .Release.Namespace | quote }}
+  name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   {{- $hook }}
 data:
   kubeconfig: |
@@ -101,12 +105,11 @@ data:
     contexts:
       - name: {{ $context | quote }}
         context: {cluster: local, user: job}
-{{- range $verb, $events := dict "install" "post-install,post-upgrade,post-rollback" "delete" "post-delete" }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: federator-coredns-{{ $verb }}
+  name: {{ $name }}
   namespace: {{ $.Release.Namespace | quote }}
   {{- include "federator.corednsHook" (dict "events" $events "weight" 1) }}
 spec:
@@ -124,7 +127,7 @@ spec:
       {{- end }}
     spec:
       restartPolicy: Never
-      serviceAccountName: federator-coredns
+      serviceAccountName: {{ $name }}
       {{- range $key, $value := pick $.Values "imagePullSecrets" "nodeSelector" "tolerations" }}
       {{- with $value }}
       {{ $key }}:
@@ -167,6 +170,6 @@ spec:
       volumes:
         - name: kubeconfig
           configMap:
-            name: federator-coredns
+            name: {{ $name }}
 {{- end }}
 {{- end }}
