@@ -37,9 +37,11 @@ type Input struct {
 	// traffic policy prefers the local cluster.
 	Cluster string
 	// Backends, if set, are the backends of one rule of a route. They replace the split of the
-	// port, and the result never falls back to the service's own endpoints. Backends with a
-	// Problem are skipped. A single backend gets all traffic, whatever its weight.
+	// port. Backends with a Problem are skipped. A single backend gets all traffic, whatever its
+	// weight. Only backends that are limited to one cluster fail over to the service's other clusters.
 	Backends []traffic.Backend
+	// Mirror is true if Backends receive copies of requests, which must never reach the service itself.
+	Mirror bool
 	// Reporting is true for a client that sends load reports. Only such clients are sent to a
 	// locality whose breaker is half-open.
 	Reporting bool

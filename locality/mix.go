@@ -91,6 +91,10 @@ func (m *mixer) add(res *Resolution, from origin, part portion, skip func(*Endpo
 	for i := range res.Priorities {
 		for j := range res.Priorities[i].Localities {
 			l := &res.Priorities[i].Localities[j]
+			from := from
+			if l.Version != nil { // the resolution is itself the result of a split
+				from = origin{*l.Version, l.Version}
+			}
 			g, sum := m.group(l, from), sumWeights(l.Endpoints)
 			g.panic = g.panic || res.Priorities[i].Panic
 			for _, e := range l.Endpoints {

@@ -13,7 +13,7 @@ func resolveVersions(in Input) Resolution {
 	p := newPlan(in)
 	s := splitter{in: p.in, port: in.Port}
 	if len(in.Backends) > 0 {
-		return s.federationWide(&traffic.Split{Backends: in.Backends})
+		return s.rule()
 	}
 	unsplit := ""
 	if in.Port == 0 {
