@@ -68,7 +68,7 @@ type edges []netip.Addr
 func newClients(own localityID, cond *catalog.Conditions, cfg *Config, ids *localities) *clients {
 	local := cmp.Or(cfg.LocalCluster, cfg.Cluster)
 	c := &clients{own: clientLocation{at: own, cluster: ids.clusterID(local)}}
-	announcers := announcersOf(cond, local)
+	announcers := cond.NetworkClusters(local)
 	locations := make(map[netip.Prefix]clientLocation, len(cond.Prefixes))
 	for p, at := range cond.Prefixes {
 		locations[p.Masked()] = clientLocation{at: ids.id(at), cluster: ids.clusterID(announcers[p.Masked()])}
@@ -95,38 +95,6 @@ func newClients(own localityID, cond *catalog.Conditions, cfg *Config, ids *loca
 		*e = slices.Compact(*e)
 	}
 	return c
-}
-
-// announcersOf returns the cluster of each client network. It is empty for a network that several
-// clusters announce in the region where its clients are placed, unless the local cluster is one.
-func announcersOf(cond *catalog.Conditions, local string) map[netip.Prefix]string {
-	clusters := make(map[netip.Prefix]string, len(cond.Prefixes))
-	for cluster, networks := range cond.Networks {
-		for _, n := range networks {
-			if cond.Prefixes[n.Prefix].Region != cond.ClusterRegion[cluster] {
-				continue
-			}
-			if other, twice := clusters[n.Prefix.Masked()]; twice && other != cluster {
-				clusters[n.Prefix.Masked()] = ""
-			} else {
-				clusters[n.Prefix.Masked()] = cluster
-			}
-		}
-	}
-	for _, n := range cond.Networks[local] {
-		clusters[n.Prefix.Masked()] = local
-	}
-	return clusters
-}
-
-// ClusterOf returns the cluster in which a replica of cluster own places a client, or "" if that
-// is ambiguous.
-func ClusterOf(cond *catalog.Conditions, client netip.Addr, own string) string {
-	_, network, inside := cond.Place(client, own)
-	if inside || !network.IsValid() {
-		return own
-	}
-	return announcersOf(cond, own)[network.Masked()]
 }
 
 // lastOf returns the highest address of a prefix.

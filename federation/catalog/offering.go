@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/federator/federator/internal/traffic"
@@ -51,32 +52,9 @@ func (s *Service) without(drop func(Backend) bool) *Service {
 
 // backendPorts returns, for each version, the ports to which the routes of a service port send.
 func (s *Service) backendPorts(port uint16) map[traffic.Target][]uint16 {
-	if s.Traffic == nil {
-		return nil
-	}
 	ports := map[traffic.Target][]uint16{}
-	var add func(backends []traffic.Backend, mirrors []traffic.Mirror)
-	add = func(backends []traffic.Backend, mirrors []traffic.Mirror) {
-		for _, b := range backends {
-			if b.Port == 0 {
-				b.Port = port
-			}
-			ports[b.Target()] = append(ports[b.Target()], b.Port)
-			add(nil, b.Filters.Mirrors)
-		}
-		for _, m := range mirrors {
-			add([]traffic.Backend{m.Backend}, nil)
-		}
-	}
-	for i := range s.Traffic.Rules {
-		if r := &s.Traffic.Rules[i]; r.Port == port {
-			add(r.Backends, r.Filters.Mirrors)
-		}
-	}
-	for _, split := range s.Traffic.Splits {
-		if split.Port == port {
-			add(split.Backends, nil)
-		}
+	for _, b := range backendsOfPort(s.Traffic, port) {
+		ports[b.Target()] = append(ports[b.Target()], cmp.Or(b.Port, port))
 	}
 	return ports
 }

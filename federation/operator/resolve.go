@@ -167,7 +167,7 @@ func (s *Server) locateAddress(cond *catalog.Conditions, written string) (client
 		return clientLocation{}, invalid("client address %q: expected an IP address, for example 10.1.2.3", written)
 	}
 	addr = addr.Unmap().WithZone("")
-	cluster := dns.ClusterOf(cond, addr, s.Self.Cluster)
+	cluster := cond.ClusterOf(addr, s.Self.Cluster)
 	switch at, network, inside := cond.Place(addr, s.Self.Cluster); {
 	case inside:
 		return clientLocation{Locality: at, cluster: cluster, reason: fmt.Sprintf("(%s is in %s of this cluster)", addr, network), known: true, inside: true}, nil
