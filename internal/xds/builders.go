@@ -34,7 +34,7 @@ type clientContext struct {
 	identity string
 	address  netip.Addr
 	place    catalog.Locality
-	// homeCluster is the cluster whose networks contain the address, or else that of the replica.
+	// homeCluster is the result of [catalog.Conditions.ClusterOf].
 	homeCluster string
 	proxy       *Proxy // nil for gRPC
 	// nodeJS acknowledges callers in routes and ignores them (grpc-js-xds 1.14).

@@ -3,7 +3,6 @@ package xds
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -131,32 +130,12 @@ func (c *client) locate() {
 	default: // without the zone: it is chance which replica a client gets
 		c.place, c.placedBy = catalog.Locality{Region: c.server.Self.Region}, "replica"
 	}
-	if home := homeCluster(cond, c.address, c.server.Self.Cluster); home != c.homeCluster {
+	if home := cond.ClusterOf(c.address, c.server.Self.Cluster); home != c.homeCluster {
 		c.homeCluster = home
 		c.watchAgain(eds, lds, rds)
 	} else if c.place != before {
 		c.watchAgain(eds)
 	}
-}
-
-// homeCluster returns the cluster with the longest network that contains an address, or else the
-// replica's. Among equal networks it prefers the replica's cluster, and then the replica's region.
-func homeCluster(cond *catalog.Conditions, address netip.Addr, own string) string {
-	home, best := own, -1
-	for _, cluster := range slices.Sorted(maps.Keys(cond.Networks)) {
-		nearness := 0
-		if cluster == own {
-			nearness = 2
-		} else if cond.ClusterRegion[cluster] == cond.Region {
-			nearness = 1
-		}
-		for _, network := range cond.Networks[cluster] {
-			if score := 3*network.Prefix.Bits() + nearness; score > best && network.Prefix.Contains(address.WithZone("")) {
-				home, best = cluster, score
-			}
-		}
-	}
-	return home
 }
 
 // watchAgain replaces the client's cache entries after its sharing keys have changed.

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
@@ -27,6 +28,7 @@ type inbound struct {
 // serverGroup holds the servers in one cluster that receive the requests to one port of a service.
 // They belong to the service itself or to a backend of its routes.
 type serverGroup struct {
+	version catalog.ServiceName
 	cluster string
 	port    access.Port
 	mtls    bool
@@ -37,6 +39,8 @@ type serverGroup struct {
 	// mTLS, whose owner has been warned about services that share both.
 	identities  []string
 	listenPorts map[uint16]bool
+	// until is set if the version has left the routes; see [inbound.keepFormerGroups].
+	until time.Time
 }
 
 func (g *serverGroup) runsAs(id string, port uint16) bool {
@@ -51,7 +55,7 @@ func serverGroups(policy *catalog.MTLS, s *catalog.Service, trustDomain string) 
 				continue
 			}
 			g := serverGroup{
-				cluster: b.Set.Cluster, port: s.AccessPort(use.Port), mtls: policy.Covers(use.Port),
+				version: use.Version.Name, cluster: b.Set.Cluster, port: s.AccessPort(use.Port), mtls: policy.Covers(use.Port),
 				addresses: map[netip.AddrPort]bool{}, identities: b.Set.SPIFFEIDs(trustDomain), listenPorts: map[uint16]bool{},
 			}
 			if len(b.Set.Endpoints) == 0 {

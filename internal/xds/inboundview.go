@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/traffic"
@@ -36,13 +37,13 @@ func (v *view) addInboundNames(names map[catalog.ServiceName]bool) {
 }
 
 // updateInbound applies the current policy of a service, after the service itself was updated.
-// It adds the topics that this affects to changed.
-func (v *view) updateInbound(name catalog.ServiceName, in locality.Input, changed map[topic]bool) {
+// It adds the topics that this affects to changed, and returns when to call it again, or zero.
+func (v *view) updateInbound(name catalog.ServiceName, in locality.Input, now time.Time, changed map[topic]bool) (again time.Time) {
 	var guard *inbound
 	mtls, policies := in.Conditions.MTLS[name.String()], in.Conditions.Access.For(traffic.Name(name))
 	if mtls != nil || len(policies) > 0 && in.Service != nil {
 		guard = newInbound(mtls, in.Service, v.trustDomain)
-		guard.policies = policies
+		guard.policies, again = policies, guard.keepFormerGroups(v.inbounds[name], name, mtls, now)
 	}
 	if !reflect.DeepEqual(v.inbounds[name], guard) || in.Conditions.Access != nil && in.Conditions != v.conditions || guard != nil && changed[topic{configOf, name}] {
 		changed[topic{aspect: anyInbound}] = true
@@ -51,6 +52,7 @@ func (v *view) updateInbound(name catalog.ServiceName, in locality.Input, change
 	defer v.mu.Unlock()
 	put(v.inbounds, name, guard)
 	v.conditions = in.Conditions
+	return again
 }
 
 // serverPolicy is what one port of a server enforces.

@@ -51,6 +51,8 @@ type clusterSpec struct {
 	settings traffic.Settings
 	// clients are the kinds of clients that have routes to it.
 	clients traffic.Client
+	// mirror is true if it must not fail over to the service's other clusters.
+	mirror bool
 }
 
 // ruleCompiler adds the rules of a service, and the clusters that they need.
@@ -73,7 +75,7 @@ func (s *service) compileRules(config *traffic.Config, now time.Time) {
 	s.policy = c.active(config.ServicePolicy())
 	s.clusters = make(map[string]clusterSpec, len(s.ports))
 	for _, p := range s.ports {
-		s.clusters[s.cluster(p)] = clusterSpec{p, clusterSettings(s.policy), traffic.RequestLevel}
+		s.clusters[s.cluster(p)] = clusterSpec{port: p, settings: clusterSettings(s.policy), clients: traffic.RequestLevel}
 	}
 	if config == nil || len(config.Rules) == 0 {
 		return
@@ -132,7 +134,7 @@ func (c *ruleCompiler) compile(from *traffic.Rule) rule {
 	}
 	for _, m := range filters.Mirrors {
 		if m.Backend.Problem == "" && m.PerMillion > 0 {
-			r.mirrors = append(r.mirrors, mirror{c.clusterOf([]traffic.Backend{m.Backend}, 0), m.PerMillion})
+			r.mirrors = append(r.mirrors, mirror{c.mirrorCluster(m.Backend), m.PerMillion})
 		}
 	}
 	if len(r.branches) == 1 {
@@ -206,6 +208,19 @@ func (c *ruleCompiler) clusterOf(group []traffic.Backend, nth int) string {
 	return c.addCluster("/split-"+digest(append(names, c.identity, fmt.Sprint(nth))...), group)
 }
 
+// mirrorCluster returns the name of the cluster for a mirror. One that is limited to a cluster does not
+// share that of the same backend, which fails over to the service itself and would repeat requests there.
+func (c *ruleCompiler) mirrorCluster(b traffic.Backend) string {
+	if b.Cluster == "" {
+		return c.clusterOf([]traffic.Backend{b}, 0)
+	}
+	name := c.addCluster(backendSuffix(b)+"/mirror", []traffic.Backend{b})
+	spec := c.clusters[name]
+	spec.mirror = true
+	c.clusters[name] = spec
+	return name
+}
+
 // backendSuffix ends the name of the cluster that has only one backend.
 func backendSuffix(b traffic.Backend) string {
 	suffix := fmt.Sprintf("/to-%s.%s:%d", b.Service.Name, b.Service.Namespace, b.Port)
@@ -222,7 +237,7 @@ func (c *ruleCompiler) addCluster(suffix string, backends []traffic.Backend) str
 	if !reflect.DeepEqual(c.settings, clusterSettings(c.policy)) {
 		name += "/policy-" + digest(asJSON(c.settings))
 	}
-	c.clusters[name] = clusterSpec{c.port, c.settings, c.clusters[name].clients | c.client}
+	c.clusters[name] = clusterSpec{port: c.port, settings: c.settings, clients: c.clusters[name].clients | c.client}
 	c.backends[name] = backends
 	return name
 }

@@ -153,16 +153,12 @@ func TestARuleWithClusterSettingsGetsItsOwnCluster(t *testing.T) {
 
 func TestEndpointsOfANewIdentityWaitForItsCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newReplica(t, 3, 2)
-		for n, id := range []string{"n/parent", "n/stable", "n/canary"} {
-			set := r.set(n)
-			set.Identities = []string{id}
-			r.put(catalog.Record{Set: set})
-		}
-		r.require("n/s00000", "{}")
+		r := securedVersions(t)
 		r.writeRoute(ruleTo("", toService(1, 1)))
+		r.pass(serverLead)
 		grpc, envoy := r.bothClients()
 		r.writeRoute(ruleTo("", toService(2, 1)))
+		r.pass(serverLead)
 		for c, cluster := range map[*client]string{grpc: grpc.subscriptions[lds].held[plainCluster].resource.clusters[0], envoy: plainCluster} {
 			_, _ = c.due()
 			if tls := heldJSON(c, cds, cluster); !strings.Contains(tls, "sa/canary") || !strings.Contains(tls, "sa/stable") {
@@ -176,8 +172,7 @@ func TestEndpointsOfANewIdentityWaitForItsCluster(t *testing.T) {
 				t.Error("the canary was not sent after the acknowledgement")
 			}
 		}
-		time.Sleep(removalTimeout)
-		r.cache.invalidate(r.view.stepRamps(time.Now()))
+		r.pass(removalTimeout)
 		if r.settle(envoy); strings.Contains(heldJSON(envoy, cds, plainCluster), "sa/stable") {
 			t.Error("the identity of the removed version is still accepted")
 		}
@@ -222,21 +217,6 @@ func TestAClusterLocalRouteGovernsOnlyThatClustersClients(t *testing.T) {
 	r.put(catalog.Record{Cluster: &catalog.Cluster{Name: "other", Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("192.0.2.0/24")}}}})
 	if found := obey(); found != "false false" {
 		t.Errorf("clients in the network of another cluster obey the route: %s, want neither", found)
-	}
-}
-
-func TestHomeCluster(t *testing.T) {
-	networks := func(prefix string) []catalog.ClientPrefix {
-		return []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix(prefix)}}
-	}
-	cond := &catalog.Conditions{
-		Region: "west", ClusterRegion: map[string]string{"a-far": "east", "b-near": "west", "c-own": "west", "narrow": "east"},
-		Networks: map[string][]catalog.ClientPrefix{"a-far": networks("10.0.0.0/8"), "b-near": networks("10.0.0.0/8"), "c-own": networks("10.0.0.0/8"), "narrow": networks("10.1.0.0/16")},
-	}
-	for _, tt := range [][3]string{{"10.1.0.1", "c-own", "narrow"}, {"10.2.0.1", "c-own", "c-own"}, {"10.2.0.1", "d", "b-near"}, {"192.0.2.1", "d", "d"}} {
-		if found := homeCluster(cond, netip.MustParseAddr(tt[0]), tt[1]); found != tt[2] {
-			t.Errorf("%s at a replica of %s is in %s, want %s", tt[0], tt[1], found, tt[2])
-		}
 	}
 }
 

@@ -23,7 +23,9 @@ type service struct {
 	// formerServers has the identities of versions that have left the routes, and until when
 	// clients still accept each.
 	formerServers map[string]time.Time
-	// expires is when a part of a policy or a former server expires, or zero.
+	// joining is set while input has the previous routes; see [joiningVersions].
+	joining map[catalog.ServiceName]time.Time
+	// expires is when a part of a policy, a former server or the previous routes expire, or zero.
 	expires time.Time
 }
 
@@ -54,14 +56,19 @@ func newService(in locality.Input, trustDomain string, now time.Time) *service {
 	}
 	s.compileRules(in.Service.Traffic, now)
 	if s.mtls != nil {
-		s.limitsCallers = in.Conditions.Access.LimitsCallers(traffic.Name(s.name))
-		s.servers = identitiesOf(in.Service, trustDomain)
-		for _, version := range in.Service.Versions {
-			s.servers = append(s.servers, identitiesOf(version, trustDomain)...)
-		}
-		s.servers = sortedOrDenyAll(s.servers, trustDomain)
+		s.limitsCallers = limitsCallers(in.Conditions.Access, in.Service)
+		s.servers = sortedOrDenyAll(serverIdentities(in.Service, trustDomain), trustDomain)
 	}
 	return s
+}
+
+// serverIdentities returns the identities of a service and of its versions.
+func serverIdentities(s *catalog.Service, trustDomain string) []string {
+	ids := identitiesOf(s, trustDomain)
+	for _, version := range s.Versions {
+		ids = append(ids, identitiesOf(version, trustDomain)...)
+	}
+	return ids
 }
 
 func identitiesOf(s *catalog.Service, trustDomain string) (ids []string) {

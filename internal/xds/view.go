@@ -86,11 +86,9 @@ func (v *view) update(names []catalog.ServiceName, now time.Time) map[topic]bool
 		var next *service
 		old := v.services[name]
 		if in.Service != nil {
-			next = newService(in, v.trustDomain, now)
-			next.keepFormerServers(old, v.trustDomain, now)
+			next = nextService(in, old, v.trustDomain, now)
 			again = earliest(again, next.expires)
 		}
-		put(v.rebuildAt, name, again)
 		changed[topic{endpointsOf, name}] = true
 		switch {
 		case old != nil && next != nil && reflect.DeepEqual(&old.serviceConfig, &next.serviceConfig):
@@ -104,7 +102,7 @@ func (v *view) update(names []catalog.ServiceName, now time.Time) map[topic]bool
 		v.mu.Lock()
 		put(v.services, name, next)
 		v.mu.Unlock()
-		v.updateInbound(name, in, changed)
+		put(v.rebuildAt, name, earliest(again, v.updateInbound(name, in, now, changed)))
 	}
 	return changed
 }

@@ -147,10 +147,11 @@ func (s *Set) layers(scope Scope, withDryRun bool) (layers []layer) {
 	return layers
 }
 
-// LimitsCallers reports whether an enforced AccessPolicy treats the callers of a service differently.
-func (s *Set) LimitsCallers(service traffic.Name) bool {
+// LimitsCallers reports whether an enforced AccessPolicy treats the callers of a service's servers in a
+// cluster differently.
+func (s *Set) LimitsCallers(service traffic.Name, cluster string) bool {
 	return slices.ContainsFunc(s.For(service), func(o *Object) bool {
-		return o.Kind == AccessPolicy && !o.Policy.DryRun && slices.ContainsFunc(slices.Concat(o.Policy.Allow, o.Policy.Deny), func(r Rule) bool {
+		return o.Kind == AccessPolicy && (o.Cluster == "" || o.Cluster == cluster) && !o.Policy.DryRun && slices.ContainsFunc(slices.Concat(o.Policy.Allow, o.Policy.Deny), func(r Rule) bool {
 			return r.ExceptCallers != nil || r.Callers != nil && !slices.Contains(r.Callers, "*")
 		})
 	})
