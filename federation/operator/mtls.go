@@ -44,6 +44,9 @@ func (s *Server) RequireMTLS(ctx context.Context, r *pb.RequireMTLSRequest) (*pb
 	policy.Servers = policy.ServersOf(service, s.TrustDomain)
 	policy.Subsumed = subsumed(before, policy, s.TrustDomain)
 	if !r.GetForce() {
+		if err := s.refuseBrokenRoutes(service, policy); err != nil {
+			return nil, err
+		}
 		if err := s.refuseSharedServers(service.Name.String(), before, policy); err != nil {
 			return nil, err
 		}

@@ -48,7 +48,7 @@ func (s *Server) refuseSharedServers(name string, before, next *catalog.MTLS) er
 		affected = append(affected, fmt.Sprintf("port %d of %s, whose servers have %s too (%s)", f.Port, f.Service, f.Because, f.Effect()))
 	}
 	return unmet("SHARED_SERVERS", "the policy of %s would also apply to %s. Servers that listen on 0.0.0.0 cannot be told apart, "+
-		"so they accept only the callers that every policy allows. Give each service its own identity or port. "+
+		"so they accept only the callers that every policy allows. Give each service its own identity or port. If one is a version of the other, apply its route first. "+
 		"To change these services together, run federator mtls require NAMESPACE/NAME --force for each of them, with the same --allow list",
 		name, strings.Join(most(affected, maxSuggested), ", and to "))
 }

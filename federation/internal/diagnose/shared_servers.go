@@ -98,6 +98,23 @@ func policiesByServer(policies map[string]*catalog.MTLS, services []*catalog.Ser
 	return index
 }
 
+// governedBackends returns the ports of the backends to which a policy is meant to apply, because its
+// service routes requests to them.
+func governedBackends(policies map[string]*catalog.MTLS, services []*catalog.Service) map[SharedServers]bool {
+	governed := map[SharedServers]bool{}
+	for _, s := range services {
+		if len(s.Versions) == 0 {
+			continue
+		}
+		for _, use := range s.PortUses() {
+			if use.Version.Name != s.Name && policies[s.Name.String()].Covers(use.Port) {
+				governed[SharedServers{policy: s.Name.String(), Service: use.Version.Name.String(), Port: use.VersionPort.Number}] = true
+			}
+		}
+	}
+	return governed
+}
+
 // FindSharedServers returns the service ports whose clients are rejected because of one of the
 // examined policies. current holds the policies that those clients follow.
 func FindSharedServers(examined, current map[string]*catalog.MTLS, services []*catalog.Service, trustDomain string) (found []SharedServers) {
@@ -105,6 +122,7 @@ func FindSharedServers(examined, current map[string]*catalog.MTLS, services []*c
 		return nil
 	}
 	index, seen := policiesByServer(examined, services, trustDomain), map[SharedServers]bool{}
+	intended := governedBackends(examined, services)
 	for _, s := range services {
 		own := current[s.Name.String()]
 		for _, b := range s.Backends {
@@ -115,7 +133,7 @@ func FindSharedServers(examined, current map[string]*catalog.MTLS, services []*c
 				for _, key := range serverKeys(b.Set, p, trustDomain) {
 					for _, name := range index[key] {
 						one := SharedServers{policy: name, Service: s.Name.String(), Port: p.Number, Plaintext: !own.Covers(p)}
-						if seen[one] {
+						if seen[one] || intended[SharedServers{policy: name, Service: one.Service, Port: one.Port}] {
 							continue
 						}
 						seen[one], one.Because = true, key.String()
