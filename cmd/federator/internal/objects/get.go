@@ -3,6 +3,7 @@ package objects
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -17,15 +18,16 @@ import (
 
 func (c commands) getCmd() *cobra.Command {
 	var s selection
-	var consistent bool
+	var consistent, fromClusters bool
 	cmd := &cobra.Command{
 		Use:   "get KIND [NAME...]",
 		Short: "List policies, export rules and other objects, or print them as YAML",
 		Long: `List the objects of a kind, or of all kinds with "federator get all". With -o yaml or
 -o json, print documents that "federator apply -f FILE" accepts.
 
-The tables of routes and policies show whether each is accepted. They also list the objects that
-were read from Kubernetes clusters, which only kubectl can print and change.
+For routes and policies, tables and JSON show whether each is accepted. Tables also list the objects
+that were read from Kubernetes clusters. Only kubectl can change those, so YAML and JSON have them
+only with --from-clusters.
 
 ` + c.kindsHelp(),
 		Example: "  federator get policies\n  federator get policy shop/checkout -o yaml\n  federator get all -o yaml > objects.yaml",
@@ -36,7 +38,7 @@ were read from Kubernetes clusters, which only kubectl can print and change.
 			}
 			var found []fetched
 			if err := c.call(cmd.Context(), func(ctx context.Context, agent kindspb.ObjectsClient) (err error) {
-				found, err = fetch(ctx, agent, wanted, s.namespace, consistent, !c.MachineReadable())
+				found, err = fetch(ctx, agent, wanted, s.namespace, consistent, fromClusters || !c.MachineReadable())
 				return err
 			}); err != nil {
 				return err
@@ -48,6 +50,7 @@ were read from Kubernetes clusters, which only kubectl can print and change.
 	flags.StringVarP(&s.namespace, "namespace", "n", "", "list only this namespace, and use it for names that have none")
 	flags.StringVar(&s.cluster, "cluster", "", "list only the static services of this cluster (default: every cluster of the region)")
 	flags.BoolVar(&consistent, "consistent", false, "include every change that the region has acknowledged, or fail")
+	flags.BoolVar(&fromClusters, "from-clusters", false, "with -o yaml or -o json, also print the routes and policies that were read from Kubernetes clusters")
 	return cmd
 }
 
@@ -79,6 +82,18 @@ type fetched struct {
 	kinds.Object
 	revision *kindspb.Revision
 	status   *kindspb.Status
+}
+
+// MarshalJSON adds the status to the object's document. apply ignores that field.
+func (f fetched) MarshalJSON() ([]byte, error) {
+	document, err := f.Object.MarshalJSON()
+	if err != nil || f.status == nil {
+		return document, err
+	}
+	status, err := json.Marshal(map[string]any{
+		"accepted": f.status.GetAccepted(), "reason": f.status.GetReason(), "problems": append([]string{}, f.status.GetProblems()...),
+	})
+	return fmt.Appendf(bytes.TrimSuffix(document, []byte("}")), `,"status":%s}`, status), err
 }
 
 func fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted []kinds.Object, namespace string, consistent, fromClusters bool) (found []fetched, err error) {
