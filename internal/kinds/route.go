@@ -70,6 +70,9 @@ func (d *Document) reportRoute(r *gatewayapi.Result) {
 	for _, refused := range r.Refused {
 		d.report(refused.Err)
 	}
+	for _, err := range r.InvalidKinds { // a file can be corrected before any request fails
+		d.report(err)
+	}
 	if len(r.Route.Parents)+len(r.Refused) == 0 {
 		d.report(traffic.FieldErrorf("parentRefs", `expected a parent with kind: Service and group: "", or a ServiceImport; use kubectl apply for the routes of Gateways`))
 	}

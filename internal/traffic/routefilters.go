@@ -20,7 +20,7 @@ func (c *routeChecker) filters(at string, f *Filters, matches []Match) {
 	}
 	for i := range f.Mirrors {
 		m := &f.Mirrors[i]
-		c.service(at+".requestMirror.backendRef", m.Backend.Service)
+		c.backendName(at+".requestMirror.backendRef", &m.Backend)
 		c.number(at+".requestMirror.fraction", &m.PerMillion, 0, 1_000_000)
 		if m.Backend.Weight != 0 || !m.Backend.Filters.IsZero() {
 			c.add(at+".requestMirror.backendRef", "a mirror has no weight and no filters")

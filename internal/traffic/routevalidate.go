@@ -141,9 +141,21 @@ func (c *routeChecker) rule(at string, rule *RouteRule) {
 }
 
 func (c *routeChecker) backend(at string, b *Backend, matches []Match) {
-	c.service(at, b.Service)
+	c.backendName(at, b)
 	c.number(at+".weight", &b.Weight, 0, MaxWeight)
 	c.filters(at+".filters", &b.Filters, matches)
+}
+
+func (c *routeChecker) backendName(at string, b *Backend) {
+	if b.OtherKind == "" {
+		c.service(at, b.Service)
+		return
+	}
+	c.length(at+".kind", b.OtherKind, maxRoutePath)
+	c.text(at+".namespace", b.Service.Namespace, routeLabel, "the name of a namespace")
+	if !IsSubdomain(b.Service.Name) {
+		c.add(at+".name", "expected the name of an object, found %.100q", b.Service.Name)
+	}
 }
 
 func (c *routeChecker) match(at string, m *Match) {

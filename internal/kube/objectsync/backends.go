@@ -40,7 +40,7 @@ func backendsOf(o *traffic.Object) (all []*traffic.Backend) {
 			addMirrors(&rule.Backends[j].Filters)
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(b *traffic.Backend) bool { return b.OtherKind != "" })
 }
 
 // findReferences examines the routes that are stored, and those that are about to be.

@@ -180,6 +180,15 @@ func TestABackendInAnotherNamespaceNeedsAGrant(t *testing.T) {
 	})
 }
 
+func TestABackendOfAnotherKindFailsOnlyItsShare(t *testing.T) {
+	scenario(t, conditions{}, func(h *harness) {
+		h.apply("HTTPRoute", "shop/r", `{parentRefs: [`+onService+`], rules: [{backendRefs: [{name: checkout, port: 80}, {group: example.com, kind: Bucket, name: my.files}]}]}`)
+		h.settle()
+		h.expectEvents("put httproute shop/r")
+		h.expectStatus("HTTPRoute", "shop/r", "Accepted=True", "ResolvedRefs=False InvalidKind")
+	})
+}
+
 func TestAPolicyFindsARouteWithTheLongestName(t *testing.T) {
 	scenario(t, conditions{}, func(h *harness) {
 		name := strings.Repeat("a", 252)

@@ -143,6 +143,9 @@ func (p *Percent) UnmarshalJSON(data []byte) (err error) {
 	return err
 }
 
+// ExpectedNumber describes the valid values to the reader of a file.
+func (*Percent) ExpectedNumber() string { return "a percentage from 0.01 to 100" }
+
 // Alarm converts to and from catalog.Alarm, which documents and validates it.
 type Alarm struct {
 	Name       string   `json:"name"`

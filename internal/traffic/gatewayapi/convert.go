@@ -43,6 +43,9 @@ type Result struct {
 	Refused []RefusedParent
 	// Foreign are the indexes of the parents that belong to other controllers, such as Gateways.
 	Foreign []int
+	// InvalidKinds describes the backends that are not services. The route is valid, but their share
+	// of the requests fails.
+	InvalidKinds []error
 	Problems
 }
 
@@ -142,11 +145,14 @@ func (c *converter) number(at string, n, lowest, highest int) uint32 {
 func (c *converter) backendObject(at string, ref gateway.BackendObjectReference) traffic.Backend {
 	group, kind := valueOr(ref.Group, ""), valueOr(ref.Kind, serviceKind)
 	isImport, ok := serviceType(group, kind)
-	if !ok {
-		c.fail(at+".kind", `expected a Service of group "" or a ServiceImport of group %s, found kind %.100q of group %.100q`, importGroup, kind, group)
-	}
 	name := traffic.Name{Namespace: string(valueOr(ref.Namespace, gateway.Namespace(c.namespace))), Name: string(ref.Name)}
-	return traffic.Backend{Service: name, Import: isImport, Port: c.port(at+".port", ref.Port)}
+	b := traffic.Backend{Service: name, Import: isImport, Port: c.port(at+".port", ref.Port)}
+	if !ok {
+		b.OtherKind = string(group) + "/" + string(kind)
+		c.InvalidKinds = append(c.InvalidKinds, traffic.FieldErrorf(at+".kind",
+			`expected a Service of group "" or a ServiceImport of group %s, found kind %.100q of group %.100q`, importGroup, kind, group))
+	}
+	return b
 }
 
 func (c *converter) backend(at string, ref gateway.BackendRef, filters []gateway.HTTPRouteFilter) traffic.Backend {

@@ -3,6 +3,7 @@ package gatewayapi
 import (
 	"cmp"
 	"strconv"
+	"strings"
 	"time"
 
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
@@ -109,6 +110,9 @@ func (p printer) backendObject(b traffic.Backend) gateway.BackendObjectReference
 	ref := gateway.BackendObjectReference{Name: gateway.ObjectName(b.Service.Name), Namespace: p.otherNamespace(b.Service), Port: optional(gateway.PortNumber(b.Port))}
 	if group, kind := groupAndKind(b.Import); b.Import {
 		ref.Group, ref.Kind = &group, &kind
+	}
+	if group, kind, other := strings.Cut(b.OtherKind, "/"); other {
+		ref.Group, ref.Kind = new(gateway.Group(group)), new(gateway.Kind(kind))
 	}
 	return ref
 }
