@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/traffic"
 )
 
 // dirty collects what a write touched, so that each is rebuilt once.
@@ -22,6 +24,17 @@ type dirty struct {
 
 func newDirty() *dirty {
 	return &dirty{services: map[ServiceName]struct{}{}, objects: map[ObjectKey]struct{}{}}
+}
+
+// affectsConditions reports whether the conditions must be rebuilt, which visits every object. Routes,
+// grants and traffic policies affect only services. A signature marks the objects that depend on it.
+func (d *dirty) affectsConditions() bool {
+	for k := range d.objects {
+		if _, isTraffic := traffic.KindOf(string(k.Kind)); !isTraffic && k.Kind != KindSignature {
+			return true
+		}
+	}
+	return d.conditions || d.everyObject
 }
 
 // replace replaces a region's record and marks what it affects as dirty. A nil old is an
@@ -51,7 +64,6 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 		o := cmp.Or(next, old).Object
 		d.everyObject = d.everyObject || region == c.region && o.ObjectKey == ObjectKey{KindRegionTrust, region}
 		d.objects[o.ObjectKey] = struct{}{}
-		d.conditions = true
 	default:
 		d.conditions = true
 	}
@@ -155,9 +167,10 @@ func (c *Catalog) settle(d *dirty) {
 		}
 	}
 	before := c.cond
-	if d.conditions {
+	if d.affectsConditions() {
 		c.cond = c.buildConditions()
 	}
+	d.conditions = d.conditions || len(d.objects) > 0 // watches report objects as conditions
 	c.serve(d, before)
 	if d.conditions || len(d.services) > 0 {
 		for w := range c.watches {

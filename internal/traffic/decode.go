@@ -98,7 +98,9 @@ func (o *Object) BackendNames() (names []Name) {
 	if o.Route != nil {
 		for i := range o.Route.Rules {
 			for b := range o.Route.Rules[i].everyBackend {
-				names = append(names, b.Service)
+				if b.OtherKind == "" {
+					names = append(names, b.Service)
+				}
 			}
 		}
 	}

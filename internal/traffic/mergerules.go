@@ -89,6 +89,9 @@ func (m *merger) resolve(a *attachment, action Action, port Port) Action {
 }
 
 func (m *merger) judgeBackend(a *attachment, b *Backend, parentPort Port) Condition {
+	if b.OtherKind != "" {
+		return Condition{InvalidKind, fmt.Sprintf("backend %s is of kind %q; only a Service or a ServiceImport can be a backend", b.Service, b.OtherKind)}
+	}
 	if b.Service.Namespace != a.Namespace && !m.granted(a.Object, b) {
 		return Condition{RefNotPermitted, fmt.Sprintf("backend %s is in another namespace, and no ReferenceGrant there admits this route", b.Service)}
 	}

@@ -78,6 +78,9 @@ type Backend struct {
 	Service Name `json:"service"`
 	// Import is true if it was written as a ServiceImport.
 	Import bool `json:"import,omitempty"`
+	// OtherKind is GROUP/KIND if it was written as neither a Service nor a ServiceImport. Such a
+	// backend cannot be used.
+	OtherKind string `json:"otherKind,omitempty"`
 	// Port is the backend's service port. Zero means the port that the client asked for.
 	Port uint16 `json:"port,omitempty"`
 	// Weight is relative to the other backends of the rule. It is not used for a mirror.

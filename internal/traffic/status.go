@@ -24,6 +24,7 @@ const (
 	ResolvedRefs    Reason = "ResolvedRefs"
 	BackendNotFound Reason = "BackendNotFound"
 	RefNotPermitted Reason = "RefNotPermitted"
+	InvalidKind     Reason = "InvalidKind"
 )
 
 // Condition is one verdict on an object.
