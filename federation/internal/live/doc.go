@@ -1,0 +1,7 @@
+// Package live serves the streams behind the web page.
+//
+// One goroutine follows the catalog's watch. It keeps a sorted index of the services with their
+// endpoint counts, and the recent health changes. All streams share that index. Each builds its
+// view again when the index changes and once a second, and pauses in proportion to the time that
+// this took, so that a busy federation cannot make an open page expensive.
+package live

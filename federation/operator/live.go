@@ -1,0 +1,55 @@
+package operator
+
+import (
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/peering/pb"
+)
+
+// maxJudgedServices is the number of services up to which the brief answers below say which of
+// them ignore a drill or an evacuation. Finding that out resolves every service.
+const maxJudgedServices = 200
+
+// BriefStatus is the part of [Server.Status] that is cheap enough to compute several times a
+// second. The caller passes all services, so that they need not be sorted again.
+func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
+	v := s.briefSnapshot()
+	v.Services, v.Stats, v.RaftErrors, v.Renewal, v.WaitingFor = services, s.Raft.Stats(), s.Raft.Health(), s.Renewal(), s.WaitingFor()
+	if len(v.Conditions.Evacuations) > 0 {
+		v.Objects = s.Catalog.Objects()
+	}
+	s.Raft.Read(func(st *state.State) { v.About = st.About() })
+	v.Members = s.members(v.Stats)
+	s.addRegions(v)
+	v.CountServices()
+	if len(services) > maxJudgedServices {
+		v.Services = nil
+	}
+	out := v.Status()
+	out.Services = uint32(len(services))
+	return out
+}
+
+// BriefDrills returns up to limit drills, the newest first. The caller passes all services.
+func (s *Server) BriefDrills(services []*catalog.Service, limit int) (drills []*pb.DrillInfo) {
+	v := s.briefSnapshot()
+	if len(services) <= maxJudgedServices {
+		v.Services = services
+	}
+	for i := range slices.Backward(v.Drills) {
+		if len(drills) < limit {
+			drills = append(drills, v.DrillInfo(&v.Drills[i]))
+		}
+	}
+	return drills
+}
+
+func (s *Server) briefSnapshot() *diagnose.View {
+	return &diagnose.View{
+		Now: s.Now(), Self: s.Self, TrustDomain: s.TrustDomain, Zone: s.Zone, Started: s.Started,
+		Conditions: s.Catalog.Conditions(), Drills: s.Catalog.Drills(), KnownRegions: s.Known.Regions(),
+	}
+}
