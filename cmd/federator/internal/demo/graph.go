@@ -1,0 +1,108 @@
+package demo
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/xds"
+
+	"github.com/federator/federator/internal/wait"
+)
+
+// The services that exist to be called by others. eu-central has no paymentsService, so that some
+// calls cross regions.
+const (
+	paymentsService  = "pay/payments"
+	inventoryService = "stock/inventory"
+)
+
+// dependency is a steady trickle of calls to a service.
+type dependency struct {
+	service string
+	pause   time.Duration
+	// failEvery makes every nth call fail, unless it is zero.
+	failEvery int
+}
+
+// dependencies lists what each identity calls, besides the frontend's calls to shop/checkout.
+func dependencies() map[string][]dependency {
+	return map[string][]dependency{
+		"shop/frontend": {{"shop/catalog", 150 * time.Millisecond, 0}},
+		"shop/checkout": {{paymentsService, 300 * time.Millisecond, 30}, {inventoryService, 500 * time.Millisecond, 0}},
+		"shop/catalog":  {{inventoryService, 400 * time.Millisecond, 0}},
+	}
+}
+
+// callDependencies plays these callers in every region until ctx ends. They give "federator top"
+// and the web page's graph something to show.
+func (l *Lab) callDependencies(ctx context.Context) {
+	var calling sync.WaitGroup
+	defer calling.Wait()
+	for _, s := range sites() {
+		for identity, called := range dependencies() {
+			calling.Go(func() { l.playCaller(ctx, s.region, identity, called) })
+		}
+	}
+}
+
+func (l *Lab) playCaller(ctx context.Context, region, identity string, called []dependency) {
+	node := identity[strings.Index(identity, "/")+1:]
+	svid := filepath.Join(l.dir, region, "svid-"+node)
+	inRegion := func(args ...string) (out []byte, ok bool) {
+		for {
+			for _, r := range l.in(region) {
+				if out, err := l.runUnrecorded(ctx, append(args, "--socket", r.Socket)...); err == nil {
+					return out, true
+				}
+			}
+			if !wait.For(ctx, 5*time.Second) { // the region has been killed
+				return nil, false
+			}
+		}
+	}
+	inRegion("svid", "issue", identity, "--out", svid)
+	bootstrap, ok := inRegion("xds", "bootstrap", "--svid", svid, "--node", "demo-"+node)
+	if !ok {
+		return
+	}
+	var calling sync.WaitGroup
+	defer calling.Wait()
+	for _, d := range called {
+		calling.Go(func() {
+			if err := d.call(ctx, bootstrap); err != nil {
+				l.Say("%s in %s cannot call %s: %v", identity, region, d.service, err)
+			}
+		})
+	}
+	for wait.For(ctx, time.Hour) {
+		inRegion("svid", "issue", identity, "--out", svid)
+	}
+}
+
+func (d dependency) call(ctx context.Context, bootstrap []byte) error {
+	resolver, err := xds.NewXDSResolverWithConfigForTesting(bootstrap) // see startCallers
+	if err != nil {
+		return err
+	}
+	namespace, name, _ := strings.Cut(d.service, "/")
+	conn, err := grpc.NewClient("xds:///"+name+"."+namespace, grpc.WithResolvers(resolver), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
+	if err != nil {
+		return err
+	}
+	for n := 1; wait.For(ctx, d.pause); n++ {
+		var request healthpb.HealthCheckRequest
+		if d.failEvery > 0 && n%d.failEvery == 0 {
+			request.Service = "unknown" // answered with NOT_FOUND
+		}
+		ctx, cancel := context.WithTimeout(ctx, extraWait)
+		_, _ = healthpb.NewHealthClient(conn).Check(ctx, &request) // the client's load reports count the result
+		cancel()
+	}
+	return conn.Close()
+}

@@ -1,0 +1,95 @@
+// Chooses the view for the URL, subscribes to its topics, and renders it whenever something changes.
+
+import {Connection, takeToken} from './connection.js';
+import {render} from './dom.js';
+import {applyTheme, shell} from './shell.js';
+import drill from './views/drill.js';
+import graph from './views/graph.js';
+import identity from './views/identity.js';
+import operations from './views/operations.js';
+import overview from './views/overview.js';
+import problems from './views/problems.js';
+import rollout from './views/rollout.js';
+import service from './views/service.js';
+import services from './views/services.js';
+
+// A view has a section of the navigation, a title, the topics that it needs, and a render function.
+// The server has the same list of paths.
+const routes = [
+  [/^\/$/, overview], [/^\/services$/, services], [/^\/services\/(.+)$/, service], [/^\/graph$/, graph],
+  [/^\/operations$/, operations], [/^\/drills\/(.+)$/, drill], [/^\/rollouts\/(.+)$/, rollout],
+  [/^\/identity$/, identity], [/^\/problems$/, problems],
+];
+
+const connection = new Connection(update);
+let path, state, scheduled;
+
+// page is what a view gets: the URL, the data, and its own state, which lasts until the path changes.
+function currentPage() {
+  const [pattern, view] = routes.find(([p]) => p.test(location.pathname)) ?? routes[0];
+  const overview = connection.topics.overview?.data;
+  return {
+    view, state, connection, overview, update, go, setQuery,
+    id: decodeURIComponent(pattern.exec(location.pathname)?.[1] ?? ''),
+    query: Object.fromEntries(new URLSearchParams(location.search)),
+    topics: connection.topics,
+    now: overview ? Date.parse(overview.status.time) : Date.now(),
+    regions: overview?.status.regions.filter(r => !r.removed) ?? [],
+  };
+}
+
+function draw() {
+  scheduled = false;
+  const samePath = path === location.pathname;
+  if (!samePath) [path, state] = [location.pathname, {}];
+  const page = currentPage();
+  connection.watch({overview: {}, ...page.view.topics(page)}, samePath);
+  document.title = `${connection.problem ? '(not live) ' : ''}${page.view.title(page)} · federator`;
+  render(document.getElementById('app'), shell(page));
+}
+
+function update() {
+  if (!scheduled) queueMicrotask(draw);
+  scheduled = true;
+}
+
+function go(url) {
+  const before = location.pathname;
+  history.pushState(null, '', url);
+  draw();
+  if (location.pathname === before) return;
+  scrollTo(0, 0);
+  document.querySelector('main').focus({preventScroll: true});
+}
+
+// setQuery changes parameters of the URL without a new entry in the browser's history.
+function setQuery(changes) {
+  const url = new URL(location);
+  for (const [name, value] of Object.entries(changes)) {
+    if (value) url.searchParams.set(name, value);
+    else url.searchParams.delete(name);
+  }
+  history.replaceState(null, '', url);
+  update();
+}
+
+document.addEventListener('click', event => {
+  const link = event.target.closest('a[href^="/"]:not([target])');
+  if (!link || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+  event.preventDefault();
+  go(link.getAttribute('href'));
+});
+
+document.addEventListener('keydown', event => {
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, select, dialog')) return;
+  event.preventDefault();
+  if (location.pathname !== '/services') go('/services');
+  document.querySelector('input[type=search]')?.focus();
+});
+
+addEventListener('popstate', update);
+addEventListener('resize', update);
+addEventListener('hashchange', () => takeToken() && connection.restart());
+takeToken();
+applyTheme();
+draw();

@@ -1,0 +1,77 @@
+// Draws where each region's clients are sent, as ribbons whose width is the share.
+
+import {h, sized} from '../dom.js';
+import {percent, shorten, sum} from '../format.js';
+import {regionColour, regionState} from '../health.js';
+import {icon} from '../icons.js';
+
+const BAR = 10;
+const TOP = 30;
+
+export const flowChart = (page, flows, height = 200) => sized(width => draw(page, flows, width, height));
+
+// stack places one bar for each amount. Every bar gets enough room for its label.
+function stack(amounts, unit, room, gap) {
+  let y = TOP + (room ? 0 : gap - 8);
+  const bars = amounts.map(amount => {
+    const height = amount * unit;
+    const slot = Math.max(height, room);
+    const bar = {y: y + (slot - height) / 2, height, used: 0};
+    y += slot + gap;
+    return bar;
+  });
+  return {bars, bottom: y - gap};
+}
+
+function draw(page, flows, width, height) {
+  const names = page.regions.map(r => r.name);
+  const wide = width > 520; // otherwise the labels are above the bars
+  const margin = wide ? Math.min(190, Math.max(118, 26 + 8.2 * Math.max(...names.map(n => n.length)))) : 0;
+  const [unit, room, gap] = [Math.max(20, height / Math.max(3, names.length)), wide ? 36 : 0, wide ? 22 : 48];
+  const received = names.map(name => sum(flows.filter(f => f.to === name), f => f.share));
+  const [left, right] = [stack(names.map(() => 1), unit, room, gap), stack(received, unit, room, gap)];
+  const [x0, x1] = [margin + BAR, width - margin - BAR];
+  const ribbons = flows.filter(f => names.includes(f.from) && names.includes(f.to)).map(flow => {
+    const thickness = flow.share * unit;
+    const [from, to] = [left.bars[names.indexOf(flow.from)], right.bars[names.indexOf(flow.to)]];
+    const [y0, y1] = [from.y + from.used, to.y + to.used];
+    from.used += thickness;
+    to.used += thickness;
+    return {...flow, x0, x1, y0, y1, thickness};
+  });
+  const total = sum(received, n => n) || 1;
+  const summary = flows.map(f => `${f.from} sends ${percent(f.share)} to ${f.to}`).join('. ');
+  return h('svg.chart.flows', {viewBox: `0 0 ${width} ${Math.max(left.bottom, right.bottom) + 6}`, role: 'img', 'aria-label': summary},
+    h('text.axis-title', {x: wide ? x0 : 0, y: 12, 'text-anchor': wide ? 'end' : 'start'}, 'Clients in'),
+    h('text.axis-title', {x: wide ? x1 : width, y: 12, 'text-anchor': wide ? 'start' : 'end'}, 'Endpoints in'),
+    h('g', ribbons.map(r => ribbon(page, r))),
+    h('g', ribbons.filter(r => r.thickness >= 11).map(r => h('text.share', {x: x0 + 8, y: r.y0 + r.thickness / 2 + 4}, percent(r.share)))),
+    page.regions.map((region, i) => {
+      const local = flows.find(f => f.from === region.name && f.to === region.name)?.share ?? 0;
+      const [tone, word] = regionState(page.overview, region);
+      const absent = received[i] === 0 && tone !== 'good';
+      return h('g', {class: regionColour(page, region.name)},
+        node(left.bars[i], margin, wide ? -1 : 0, region.name, `${percent(local)} local`),
+        node(right.bars[i], x1, wide ? 1 : 0, region.name, absent ? word : `${percent(received[i] / total)} of all`, absent && tone));
+    }));
+}
+
+function ribbon(page, {from, to, share, x0, x1, y0, y1, thickness}) {
+  const [mid, t] = [(x0 + x1) / 2, Math.max(thickness, 1)];
+  const d = `M${x0},${y0}C${mid},${y0} ${mid},${y1} ${x1},${y1}v${t}C${mid},${y1 + t} ${mid},${y0 + t} ${x0},${y0 + t}z`;
+  return h('path.ribbon', {key: `${from} ${to}`, d, class: `${regionColour(page, from)} ${from === to ? '' : 'remote'}`, 'data-from': from, 'data-to': to},
+    h('title', `${percent(share)} of the traffic from ${from} goes to ${to}`));
+}
+
+// node draws a bar with its label to the left (side -1), to the right (1) or above (0).
+function node(bar, x, side, name, detail, tone) {
+  const atEnd = side < 0 || (side === 0 && x > 0);
+  const textX = side === 0 ? (x > 0 ? x + BAR : 0) : x + (side < 0 ? -10 : BAR + 10);
+  const y = side === 0 ? bar.y - 23 : bar.y + bar.height / 2 - 3;
+  const anchor = atEnd ? 'end' : 'start';
+  return h('g', h('title', name),
+    tone ? h('g', {class: tone}, icon(tone, {x: x - 4 - (side === 0 ? 4 : 0), y: bar.y - (side === 0 ? 2 : 9), width: 18, height: 18}))
+      : h('rect.bar', {x, y: bar.y, width: BAR, height: Math.max(bar.height, 2), rx: 2}),
+    h('text.name', {x: textX, y, 'text-anchor': anchor}, shorten(name, 20)),
+    h('text.detail', {x: textX, y: y + 16, 'text-anchor': anchor, class: tone}, detail));
+}

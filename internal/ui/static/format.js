@@ -1,0 +1,62 @@
+// Formats numbers, times and names for people.
+
+const grouped = new Intl.NumberFormat('en-US');
+
+export const count = n => grouped.format(n);
+export const plural = (n, noun) => `${count(n)} ${noun}${Number(n) === 1 ? '' : 's'}`;
+export const sum = (list, of) => list.reduce((total, item) => total + of(item), 0);
+export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1);
+export const list = items => new Intl.ListFormat('en-GB').format(items);
+export const shorten = (text, length) => text.length > length ? text.slice(0, length - 1) + '…' : text;
+
+// percent formats a fraction. It never rounds to 0% or 100%, which would hide a few errors.
+export function percent(fraction) {
+  const value = fraction * 100;
+  if (value > 1e-9 && value < 0.1) return '<0.1%';
+  if (value > 99.9 && value < 100 - 1e-9) return '>99.9%';
+  return (value < 10 || value > 99 ? +value.toFixed(1) : Math.round(value)) + '%';
+}
+
+export function rate(perSecond) {
+  if (perSecond >= 1e4) return count(Math.round(perSecond / 1e3)) + 'k';
+  return perSecond >= 10 ? count(Math.round(perSecond)) : String(+perSecond.toFixed(perSecond < 0.1 ? 2 : 1));
+}
+
+export function latency(seconds) {
+  if (!seconds) return '–';
+  if (seconds >= 1) return +seconds.toFixed(2) + ' s';
+  return +(seconds * 1e3).toFixed(seconds < 0.01 ? 1 : 0) + ' ms';
+}
+
+// seconds reads a protobuf duration such as "1.5s".
+export const seconds = duration => parseFloat(duration ?? 0);
+
+export function span(total) {
+  const s = Math.round(Math.abs(total));
+  if (s >= 730 * 86400) return +(s / 86400 / 365).toFixed(1) + ' years';
+  if (s >= 2 * 86400) return Math.round(s / 86400) + ' days';
+  if (s >= 3600) return Math.floor(s / 3600) + ' h' + (s % 3600 >= 60 ? ` ${Math.floor(s % 3600 / 60)} min` : '');
+  if (s >= 60) return Math.floor(s / 60) + ' min' + (s < 600 && s % 60 ? ` ${s % 60} s` : '');
+  return s + ' s';
+}
+
+export const clock = time => new Date(time).toLocaleTimeString('en-GB');
+
+// nameOf joins a service's name as JSON has it.
+export const nameOf = service => `${service.namespace}/${service.name}`;
+
+// callerName shortens a workload's SPIFFE ID to NAMESPACE/ACCOUNT.
+export function callerName(id, trustDomain) {
+  const parts = /^spiffe:\/\/([^/]+)\/ns\/([^/]+)\/sa\/([^/]+)$/.exec(id);
+  return parts?.[1] === trustDomain ? `${parts[2]}/${parts[3]}` : id;
+}
+
+// shellCommand joins words, and quotes those that a shell would interpret.
+export function shellCommand(words) {
+  const quote = word => /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return words.flat().filter(Boolean).map(quote).join(' ');
+}
+
+// Protobuf's JSON has bytes in base64. The API uses them for embedded JSON.
+export const decodeJSON = base64 => JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(base64), c => c.charCodeAt(0))));
+export const encodeJSON = value => btoa(Array.from(new TextEncoder().encode(JSON.stringify(value)), b => String.fromCharCode(b)).join(''));

@@ -1,0 +1,76 @@
+// Draws what surrounds every view: the navigation, and the state of the connection.
+
+import {h} from './dom.js';
+import {clock, sentence} from './format.js';
+import {icon} from './icons.js';
+import {demoControls} from './views/demo.js';
+import {empty, notice, status} from './widgets.js';
+
+const sections = [
+  ['overview', '/', 'Overview'], ['services', '/services', 'Services'], ['graph', '/graph', 'Graph'],
+  ['operations', '/operations', 'Drills and rollouts'], ['identity', '/identity', 'Identity'], ['problems', '/problems', 'Problems'],
+];
+
+const problemTitles = {
+  lost: 'The agent does not answer', stopped: 'The connection is lost', token: 'This page needs its token',
+  'too-old': 'The agent is too old', denied: 'The agent denies access',
+};
+
+const theme = () => localStorage.getItem('theme') ?? 'auto';
+
+export function applyTheme() {
+  document.documentElement.dataset.theme = theme();
+}
+
+function nextTheme(page) {
+  localStorage.setItem('theme', {auto: 'light', light: 'dark'}[theme()] ?? 'auto');
+  applyTheme();
+  page.update();
+}
+
+export function shell(page) {
+  const {problem, resuming} = page.connection;
+  const outdated = Boolean(problem || resuming);
+  return [
+    h('button.skip', {onclick: () => document.querySelector('main').focus()}, 'Skip to the content'),
+    h('header.sidebar',
+      h('a.brand', {href: '/'}, h('img', {src: '/static/logo.svg', alt: ''}), 'federator'),
+      h('nav', {'aria-label': 'Views'}, sections.map(([name, href, label]) =>
+        h('a', {href, 'aria-current': page.view.section === name && 'page'}, icon(name), h('span', label)))),
+      connectionState(page, outdated)),
+    h('main', {tabindex: -1},
+      h('div.alerts', {role: 'alert'}, problem && problemNotice(page, problem), !problem && replicaNotice(page.overview)),
+      h('div.view', {key: location.pathname, class: outdated && 'outdated', inert: outdated},
+        page.overview ? page.view.render(page) : !problem && empty('Connecting to the agent…')),
+      page.view.section === 'overview' && demoControls(page)),
+  ];
+}
+
+function connectionState(page, outdated) {
+  const {overview, connection} = page;
+  const self = overview?.status.self;
+  return h('div.connection',
+    h('div', {id: 'connection'}, connection.problem ? status('bad', 'Not live') : outdated || !overview ? status('busy', 'Connecting') : status('good', 'Live')),
+    self && h('dl',
+      h('dt', 'Trust domain'), h('dd', overview.status.trustDomain),
+      h('dt', 'Replica'), h('dd', {id: 'replica'}, self.name),
+      h('dt', 'Access'), h('dd', connection.session.allowChanges && overview.mayOperate ? 'Changes allowed' : 'Read-only')),
+    h('button.quiet', {id: 'theme', onclick: () => nextTheme(page)}, icon('theme'), h('span', `Theme: ${theme()}`)));
+}
+
+function problemNotice(page, problem) {
+  if (page.connection.session.demo && !page.overview && problem.code === 'lost') {
+    return notice('busy', 'Waiting for the demo', sentence(problem.message) + '. This page continues by itself.');
+  }
+  const retrying = ['lost', 'stopped'].includes(problem.code) ? ' Reconnecting…' : '';
+  const age = page.overview ? ` The data below is from ${clock(page.connection.updated)}.` : '';
+  return notice('bad', `${problemTitles[problem.code] ?? 'The page cannot be updated'}.${age}${retrying}`, sentence(problem.message));
+}
+
+// replicaNotice warns of a replica that answers, but may not know the truth.
+function replicaNotice(overview) {
+  const name = overview?.status.self.name;
+  if (overview?.stale) return notice('warn', 'This data may be incomplete or out of date', `Replica ${name} ${overview.stale}.`);
+  if (overview?.status.isolated) return notice('warn', 'This replica reaches no other region', `The fault is probably near ${name}. Other regions are shown as it last knew them.`);
+  return null;
+}

@@ -1,0 +1,71 @@
+// One drill: its progress while it runs, and its report afterwards.
+
+import {flowChart} from '../charts/flows.js';
+import {call} from '../connection.js';
+import {h} from '../dom.js';
+import {seconds, sentence, span} from '../format.js';
+import {regionName} from '../health.js';
+import {ago, attempt, badge, card, confirm, empty, facts, failure, heading, loaded, meter, note, notice, readOnlyReason, status, table} from '../widgets.js';
+
+const outcomes = {succeeded: 'good', stopped: 'idle', interrupted: 'warn'};
+const votes = {granted: 'good', refused: 'bad'};
+
+export const drillState = d => d.outcome ? [outcomes[d.outcome] ?? 'bad', sentence(d.outcome)] : ['busy', d.state === 'pending' ? 'Voting' : `Running: ${d.phase}`];
+
+const find = page => page.topics.operations?.data?.drills.find(d => d.id === page.id);
+
+export default {
+  section: 'operations',
+  title: page => 'Drill ' + page.id,
+  topics: page => ({operations: {}, ...find(page)?.state === 'ended' && {report: {id: page.id}}}),
+  render: page => [h('a.back', {href: '/operations'}, '← Drills and rollouts'), loaded(page.topics.operations, () => details(page, find(page)))],
+};
+
+function details(page, d) {
+  if (!d) return [heading(page.id), h('section.card', empty('This replica does not know this drill', h('p', 'Only the most recent drills are kept.')))];
+  const ended = d.state === 'ended';
+  return [
+    heading([`${sentence(d.kind)} ${d.scope}`, badge(...drillState(d))], [`Drill ${d.id}, created `, ago(d.created, page.now)], !ended && stopButton(page, d)),
+    failure(page.state),
+    h('div.stack', d.detail && notice(drillState(d)[0], sentence(d.detail)), d.ignored && notice('warn', 'Some services ignore this drill', d.ignored)),
+    ended ? loaded(page.topics.report, report) : progress(page, d),
+  ];
+}
+
+function stopButton(page, d) {
+  const onclick = async () => await confirm('Stop the drill?', 'It ends in every region, and the traffic returns.', 'Stop the drill') &&
+    attempt(page, page.state, () => call('stop-drill', {id: d.id, reason: 'stopped from the web page'}));
+  const readOnly = readOnlyReason(page);
+  return [readOnly && note(readOnly), h('button.danger', {id: 'stop', disabled: Boolean(readOnly), onclick}, 'Stop the drill…')];
+}
+
+function progress(page, d) {
+  let before = 0;
+  const phases = ['ramp', 'hold', 'return'].filter(phase => seconds(d[phase]) > 0).map(phase => {
+    const length = seconds(d[phase]);
+    const done = (seconds(d.elapsed) - before) / length;
+    before += length;
+    return h('li', {'--length': length, 'aria-current': d.phase === phase && 'step'}, meter(done, 'busy'), h('strong', sentence(phase)), ' ', h('span.soft', span(length)));
+  });
+  return [
+    card({title: 'Progress', hint: 'The report opens here when the drill ends'}, h('ol.phases', phases), facts([
+      ['Effect', `${d.sharePercent}%`], ['Remaining', d.remaining && span(seconds(d.remaining))], ['Started by', d.actor],
+      ['Reason', d.reason], ['Safety rules', d.forced ? status('warn', 'Ignored by force') : 'In effect'],
+    ])),
+    h('div.columns',
+      card({title: 'Where clients are sent', hint: 'Averaged over all services'}, flowChart(page, page.overview.flows)),
+      card({title: 'Votes'}, table(['Region', 'Vote', 'In effect'], d.ballots.map(b => [
+        regionName(page, b.region), [status(votes[b.vote] ?? 'idle', b.vote), (b.end || b.reason) && h('div.soft', b.end || b.reason)], b.acks.at(-1)?.phase ?? '–',
+      ])))),
+  ];
+}
+
+// report shows the same document as "federator drill report -o html". Its frame runs no scripts.
+function report({url}) {
+  const onload = ({target: frame}) => {
+    const body = frame.contentDocument?.body;
+    if (body) new ResizeObserver(() => frame.style.setProperty('height', body.scrollHeight + 'px')).observe(body);
+  };
+  return card({title: 'Report', controls: h('a.button', {href: url, download: 'report.html', target: '_blank'}, 'Download')},
+    h('iframe.report', {key: url, title: 'The report of the drill', sandbox: 'allow-same-origin', src: url, onload}));
+}

@@ -1,0 +1,86 @@
+// Plans and starts a drill. The agent applies the safety rules, as it does for the command line.
+
+import {call} from '../connection.js';
+import {h} from '../dom.js';
+import {count, decodeJSON, encodeJSON, percent, plural, sentence, shellCommand} from '../format.js';
+import {regionColour, regionName} from '../health.js';
+import {checkbox, meter, note, notice, table} from '../widgets.js';
+import {Form} from './form.js';
+
+const kinds = [['evacuate', 'Evacuate: move traffic away'], ['isolate', 'Isolate: cut off the replicas'], ['fault', 'Fault: delay or fail requests']];
+
+export function drillForm(page) {
+  const times = page.connection.session.demo ? {ramp: '10s', hold: '15s', return: '10s'} : {ramp: '2m', hold: '5m', return: '1m'};
+  const form = page.state.drill ??= new Form(page, {kind: 'evacuate', region: page.regions.at(-1).name, ...times, objective: '5s', abort: '503', percent: '10'});
+  const {kind} = form.values;
+  return form.draw(page, {
+    title: 'Plan a drill', hint: 'Planning changes nothing',
+    fields: [
+      form.choice('Kind', 'kind', kinds), form.choice('Region', 'region', page.regions.map(r => [r.name, r.name])),
+      kind === 'evacuate' && form.text('Zone', 'zone', {placeholder: 'all zones'}),
+      kind !== 'isolate' && form.service('Service', 'service', kind === 'fault' ? {required: true} : {placeholder: 'all services'}),
+      kind === 'fault' && form.text('Fail with status', 'abort', {placeholder: 'no failures'}),
+      kind === 'fault' && form.text('Delay by', 'delay', {placeholder: 'no delay'}),
+      kind === 'fault' && form.text('Percent of requests', 'percent', {type: 'number', min: 0, max: 100, step: 'any', required: true}),
+      kind !== 'isolate' && form.duration('Ramp', 'ramp'), form.duration('Hold', 'hold'), kind !== 'isolate' && form.duration('Return', 'return'),
+      kind === 'evacuate' && form.duration('Objective', 'objective'),
+      form.text('Abort if this URL fails', 'alarm', {type: 'url', placeholder: 'no alarm'}), form.text('Reason', 'reason', {placeholder: 'for the audit log'}),
+    ],
+    makePlan: async () => {
+      const spec = specOf(form.values);
+      const {plan, unsafe} = await call('plan-drill', {spec: encodeJSON(spec)});
+      return {...decodeJSON(plan), spec, unsafe, forced: false};
+    },
+    showPlan: plan => showPlan(page, form, plan),
+  });
+}
+
+// specOf leaves out the fields that the form hides for the kind.
+function specOf(v) {
+  const spec = {kind: v.kind, scope: {region: v.region}, shape: {hold: v.hold}, reason: v.reason};
+  if (v.alarm) spec.alarms = [{name: 'alarm', url: v.alarm}];
+  if (v.kind === 'isolate') return spec;
+  Object.assign(spec.shape, {ramp: v.ramp, return: v.return});
+  if (v.service) spec.scope.service = {namespace: v.service.split('/')[0], name: v.service.split('/')[1]};
+  if (v.kind === 'evacuate') return {...spec, objective: v.objective, scope: {...spec.scope, zone: v.zone}};
+  const percentage = Number(v.percent);
+  spec.fault = {};
+  if (v.delay) spec.fault.delay = {fixedDelay: v.delay, percentage};
+  if (v.abort) spec.fault.abort = /^\d+$/.test(v.abort) ? {httpStatus: Number(v.abort), percentage} : {grpcStatus: v.abort.toUpperCase(), percentage};
+  return spec;
+}
+
+function commandOf({spec: {kind, scope, shape, objective, fault, alarms, reason}, forced}, values) {
+  const flag = (name, value) => value && ['--' + name, value];
+  return shellCommand([
+    'federator', 'drill', 'start', flag(kind, scope.region + (scope.zone ? '/' + scope.zone : '')), flag('service', scope.service && values.service),
+    ...['abort', 'delay', 'percent'].map(name => fault && flag(name, values[name])), ...['ramp', 'hold', 'return'].map(name => flag(name, shape[name])),
+    flag('objective', objective), flag('alarm-url', alarms && 'alarm=' + alarms[0].url), flag('reason', reason), forced && '--force',
+  ]);
+}
+
+function showPlan(page, form, plan) {
+  const {spec, unsafe} = plan;
+  const affected = `${count(plan.concerned)} of ${plural(plan.services, 'service')}`;
+  const force = on => {
+    plan.forced = on;
+    page.update();
+  };
+  return [
+    unsafe.length ? notice('bad', 'This drill is unsafe', `It affects ${affected}.`) : notice('good', 'This drill is safe to start', `It affects ${affected}. ${sentence(plan.fault ?? '')}`),
+    (plan.findings ?? []).map(f => notice(f.severity === 'blocks' ? 'bad' : 'warn', `${f.subject}: ${f.found}`, sentence(f.do))),
+    plan.load && table(['Region', 'Traffic now', 'During the drill', '#Load'], plan.load.map(l => {
+      const share = ppm => h('span.share', {class: regionColour(page, l.place)}, meter(ppm / 1e6), percent(ppm / 1e6));
+      return [[regionName(page, l.place), l.drilled && h('span.soft', ' drilled')], share(l.before), share(l.after), l.before ? `× ${+(l.after / l.before).toFixed(2)}` : '–'];
+    })),
+    note('Assumptions: ', plan.assumptions.join('; '), '.'),
+    unsafe.length > 0 && checkbox('Start anyway and ignore the safety rules. This is recorded in the audit log.', 'force', plan.forced, force),
+    form.startControls(page, {
+      label: plan.forced ? 'Force the drill' : 'Start the drill', blocked: unsafe.length > 0 && !plan.forced, commandLine: commandOf(plan, form.values),
+      question: `Start the drill in ${spec.scope.region}?`,
+      consequence: `This acts on the real traffic of ${affected}, and holds for ${spec.shape.hold}. ` +
+        (plan.forced ? 'The plan is unsafe, and the safety rules will not stop the drill.' : 'The regions vote first, and abort the drill if a safety rule is violated.'),
+      start: async () => '/drills/' + encodeURIComponent((await call('start-drill', {spec: encodeJSON({...spec, forced: plan.forced})})).id),
+    }),
+  ];
+}

@@ -1,0 +1,64 @@
+// A form that is planned first and started afterwards. Editing it discards the plan, so what is
+// started is always what was shown.
+
+import {h} from '../dom.js';
+import {attempt, card, command, confirm, failure, note, readOnlyReason} from '../widgets.js';
+
+export class Form {
+  plan = null;
+  edits = 0;
+
+  constructor(page, values) {
+    this.update = page.update;
+    this.values = values;
+  }
+
+  #set(name, value) {
+    this.values[name] = value;
+    this.edits++;
+    this.plan = this.error = null;
+    this.update();
+  }
+
+  text(label, name, props = {}) {
+    return h('label.field', label, h('input', {name, autocomplete: 'off', spellcheck: 'false', maxlength: 256, ...props, value: this.values[name] ?? '', oninput: e => this.#set(name, e.target.value)}));
+  }
+
+  duration(label, name) {
+    return this.text(label, name, {required: true, pattern: '0|([0-9.]+(ms|s|m|h))+', title: 'A duration such as 30s, 5m or 1h'});
+  }
+
+  service(label, name, props) {
+    return this.text(label, name, {pattern: '[^\\/]+\\/[^\\/]+', title: 'NAMESPACE/NAME', placeholder: 'namespace/name', ...props});
+  }
+
+  choice(label, name, options) {
+    return h('label.field', label, h('select', {name, value: this.values[name], onchange: e => this.#set(name, e.target.value)},
+      options.map(([value, text]) => h('option', {value}, text))));
+  }
+
+  // draw takes makePlan, which resolves to the plan, and showPlan, which draws it.
+  draw(page, {title, hint, fields, makePlan, showPlan}) {
+    const onsubmit = event => {
+      event.preventDefault();
+      attempt(page, this, async () => {
+        const edits = this.edits;
+        const plan = await makePlan();
+        if (edits === this.edits) this.plan = plan;
+      });
+    };
+    return card({title, hint, key: title, controls: h('a.button.quiet', {href: '/operations'}, 'Close')},
+      h('form', {onsubmit}, h('div.fields', fields), h('button', {id: 'plan', class: !this.plan && 'primary'}, this.busy ? 'Working…' : 'Show the plan')),
+      h('div', {'aria-live': 'polite'}, this.plan && h('div.plan.stack', showPlan(this.plan))), failure(this));
+  }
+
+  // startControls asks for confirmation, and then calls start, which resolves to the URL to show.
+  startControls(page, {label, question, consequence, blocked, start, commandLine}) {
+    const readOnly = readOnlyReason(page);
+    const onclick = async () => await confirm(question, consequence, label) && attempt(page, this, async () => page.go(await start()));
+    return [
+      command(commandLine),
+      h('div.toolbar.start', h('button.primary', {id: 'start', disabled: Boolean(readOnly || blocked || this.busy), onclick}, label + '…'), readOnly && note(readOnly)),
+    ];
+  }
+}

@@ -1,0 +1,36 @@
+// Draws "federator resolve": the priorities of one client, and the reasons for them.
+
+import {h} from '../dom.js';
+import {percent, sentence, shellCommand} from '../format.js';
+import {regionColour} from '../health.js';
+import {card, command, meter, note, notice, select, status} from '../widgets.js';
+
+export function resolutionCard(page, service) {
+  const {from = '', port = ''} = page.query;
+  const zones = service.endpoints.filter(e => e.zone).map(e => `${e.region}/${e.zone}`);
+  const places = [...new Set([...page.regions.map(r => r.name), ...zones, from].filter(Boolean))].sort();
+  const ports = service.summary.ports.filter(p => p.protocol === 'TCP').map(p => [String(p.number), `xDS, port ${p.number}`]);
+  const controls = [
+    select('Client in', 'from', from, [['', 'this replica’s zone'], ...places.map(p => [p, p])], value => page.setQuery({from: value})),
+    select('using', 'port', port, [['', 'DNS'], ...ports], value => page.setQuery({port: value})),
+  ];
+  return card({title: 'Why they are sent there', id: 'resolution'}, h('div.toolbar.start', controls),
+    service.resolution ? ladder(page, service.resolution) : notice('warn', sentence(service.resolveError)),
+    command(shellCommand(['federator', 'resolve', page.id, from && ['--from', from], port && ['--port', port]])));
+}
+
+function ladder(page, r) {
+  const versions = r.split?.versions ?? [];
+  return h('div.stack',
+    r.panic && notice('bad', 'Panic mode', 'Too few endpoints are healthy, so health is ignored.'),
+    r.drill && notice('busy', 'Drill ' + r.drill),
+    h('ol.ladder', r.priorities.map(p => h('li', {class: p.loadPercent === 0 && 'standby'},
+      h('span.rank', p.priority + 1),
+      h('div', h('div.spread', h('strong', sentence(p.reason)), h('span.soft', `health ${p.healthPercent}%`)),
+        p.localities.map(l => h('div.locality', {class: regionColour(page, l.region)},
+          h('span', h('span.region', l.region + (l.zone ? '/' + l.zone : '')), h('span.soft', ' ' + l.reason)),
+          meter(l.shareBp / 1e4), h('strong.number', percent(l.shareBp / 1e4)))))))),
+    r.omissions.length > 0 && h('ul.reasons', r.omissions.map(o => h('li', status('idle', sentence(o.reason))))),
+    versions.map(v => note(`${v.service} gets ${percent(v.shareBp / 1e4)}${v.reason ? ': ' + v.reason : ''}`)),
+    r.remarks.map(remark => note(sentence(remark))));
+}

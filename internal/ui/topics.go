@@ -1,0 +1,147 @@
+package ui
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/internal/api/livepb"
+	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/peering/pb"
+)
+
+const (
+	// overviewSilence is how long the overview may stay silent before the agent counts as lost. The
+	// agent sends it every second.
+	overviewSilence = 5 * time.Second
+	// A poll that is slow pauses for pollPauseFactor times its duration, but at most for
+	// maxPollSlowdown times its usual pause, because the duration includes the network.
+	pollPauseFactor = 100
+	maxPollSlowdown = 4
+)
+
+// sourceOf lists everything that the page can read. The parameters are the JSON of the request.
+func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
+	a := s.agent
+	switch topic {
+	case "overview":
+		return streamed(a, livepb.Live_WatchOverview_FullMethodName, &livepb.OverviewRequest{}, &livepb.Overview{}, parameters, overviewSilence)
+	case "services":
+		return streamed(a, livepb.Live_WatchServices_FullMethodName, &livepb.ServicesRequest{}, &livepb.ServiceList{}, parameters, 0)
+	case "service":
+		return streamed(a, livepb.Live_WatchService_FullMethodName, &livepb.ServiceRequest{}, &livepb.Service{}, parameters, 0)
+	case "operations":
+		return streamed(a, livepb.Live_WatchOperations_FullMethodName, &livepb.OperationsRequest{}, &livepb.Operations{}, parameters, 0)
+	case "top":
+		return polled(a, loadpb.Load_Top_FullMethodName, &loadpb.TopRequest{}, &loadpb.TopResponse{}, parameters, time.Second)
+	case "history":
+		return polled(a, loadpb.Load_History_FullMethodName, &loadpb.HistoryRequest{}, &loadpb.HistoryResponse{}, parameters, 5*time.Second)
+	case "mtls":
+		return polled(a, pb.Operator_ListMTLS_FullMethodName, &pb.ListMTLSRequest{}, &pb.ListMTLSResponse{}, parameters, 2*time.Second)
+	case "ca":
+		return polled(a, pb.Operator_CAStatus_FullMethodName, &pb.CAStatusRequest{}, &pb.CAStatusResponse{}, parameters, time.Second)
+	case "check":
+		return polled(a, pb.Operator_Check_FullMethodName, &pb.CheckRequest{}, &pb.CheckResponse{}, parameters, 5*time.Second)
+	case "audit":
+		return polled(a, pb.Operator_ListAudit_FullMethodName, &pb.ListAuditRequest{}, &pb.ListAuditResponse{}, parameters, time.Second)
+	case "report":
+		return s.reportSource(parameters)
+	case "demo":
+		return s.demoSource, nil
+	}
+	return nil, errors.New("no such topic")
+}
+
+func encode(m proto.Message) ([]byte, error) {
+	return protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
+}
+
+// streamed returns the source of a streaming method. Unless silence is zero, the agent counts as
+// lost when it has sent nothing for that long.
+func streamed(a *agent, method string, request, response proto.Message, parameters []byte, silence time.Duration) (source, error) {
+	return func(ctx context.Context, publish func([]byte)) error {
+		return a.use(ctx, func(conn Conn) error {
+			ctx, cancel := context.WithCancelCause(ctx)
+			defer cancel(nil)
+			silent := status.Errorf(codes.Unavailable, "the agent has sent nothing for %s", silence)
+			heard := func() {}
+			if silence > 0 {
+				watchdog := time.AfterFunc(silence, func() { cancel(silent) })
+				defer watchdog.Stop()
+				heard = func() { watchdog.Reset(silence) }
+			}
+			err := receive(ctx, conn, method, request, response, func(data []byte) {
+				heard()
+				publish(data)
+			})
+			if errors.Is(context.Cause(ctx), silent) {
+				return silent
+			}
+			return err
+		})
+	}, protojson.Unmarshal(parameters, request)
+}
+
+func receive(ctx context.Context, conn Conn, method string, request, response proto.Message, publish func([]byte)) error {
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method)
+	if err != nil {
+		return err
+	}
+	// After io.EOF, RecvMsg returns the reason.
+	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	for {
+		if err := stream.RecvMsg(response); err != nil {
+			return err
+		}
+		data, err := encode(response)
+		if err != nil {
+			return err
+		}
+		publish(data)
+	}
+}
+
+// polled returns the source of a method whose answer the catalog's watch does not cover.
+func polled(a *agent, method string, request, response proto.Message, parameters []byte, every time.Duration) (source, error) {
+	return repeat(every, func(ctx context.Context) ([]byte, error) {
+		if err := a.invoke(ctx, method, request, response); err != nil {
+			return nil, err
+		}
+		return encode(response)
+	}), protojson.Unmarshal(parameters, request)
+}
+
+func repeat(every time.Duration, get func(context.Context) ([]byte, error)) source {
+	return func(ctx context.Context, publish func([]byte)) error {
+		// The faster of two polls sets the pause, so that one delayed answer does not freeze a view.
+		for before := time.Duration(0); ; {
+			began := time.Now()
+			data, err := get(ctx)
+			if err != nil {
+				return err
+			}
+			publish(data)
+			took := time.Since(began)
+			if !wait.For(ctx, min(max(every, pollPauseFactor*min(took, before)), maxPollSlowdown*every)) {
+				return ctx.Err()
+			}
+			before = took
+		}
+	}
+}
+
+func (a *agent) invoke(ctx context.Context, method string, request, response proto.Message) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return a.use(ctx, func(conn Conn) error { return conn.Invoke(ctx, method, request, response) })
+}
