@@ -5,9 +5,11 @@ const grouped = new Intl.NumberFormat('en-US');
 export const count = n => grouped.format(n);
 export const plural = (n, noun) => `${count(n)} ${noun}${Number(n) === 1 ? '' : 's'}`;
 export const sum = (list, of) => list.reduce((total, item) => total + of(item), 0);
-export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1);
 export const list = items => new Intl.ListFormat('en-GB').format(items);
 export const shorten = (text, length) => text.length > length ? text.slice(0, length - 1) + '…' : text;
+
+// sentence capitalizes the first word, unless it is a command or looks like a name.
+export const sentence = text => text.replace(/^(?!federator|kubectl)[a-z](?=[a-z]*([ ,:]|$))/, first => first.toUpperCase());
 
 // percent formats a fraction. It never rounds to 0% or 100%, which would hide a few errors.
 export function percent(fraction) {

@@ -45,7 +45,7 @@ function draw(page, flows, width, height) {
     h('text.axis-title', {x: wide ? x0 : 0, y: 12, 'text-anchor': wide ? 'end' : 'start'}, 'Clients in'),
     h('text.axis-title', {x: wide ? x1 : width, y: 12, 'text-anchor': wide ? 'start' : 'end'}, 'Endpoints in'),
     h('g', ribbons.map(r => ribbon(page, r))),
-    h('g', ribbons.filter(r => r.thickness >= 11).map(r => h('text.share', {x: x0 + 8, y: r.y0 + r.thickness / 2 + 4}, percent(r.share)))),
+    h('g', ribbons.filter(r => r.thickness >= 9).map(r => h('text.share', {x: x0 + 6, y: r.y0 + r.thickness / 2 + 4}, percent(r.share)))),
     page.regions.map((region, i) => {
       const local = flows.find(f => f.from === region.name && f.to === region.name)?.share ?? 0;
       const [tone, word] = regionState(page.overview, region);
@@ -57,8 +57,9 @@ function draw(page, flows, width, height) {
 }
 
 function ribbon(page, {from, to, share, x0, x1, y0, y1, thickness}) {
-  const [mid, t] = [(x0 + x1) / 2, Math.max(thickness, 1)];
-  const d = `M${x0},${y0}C${mid},${y0} ${mid},${y1} ${x1},${y1}v${t}C${mid},${y1 + t} ${mid},${y0 + t} ${x0},${y0 + t}z`;
+  const straight = 36; // room for the label
+  const [mid, t] = [(x0 + straight + x1) / 2, Math.max(thickness, 1)];
+  const d = `M${x0},${y0}h${straight}C${mid},${y0} ${mid},${y1} ${x1},${y1}v${t}C${mid},${y1 + t} ${mid},${y0 + t} ${x0 + straight},${y0 + t}H${x0}z`;
   return h('path.ribbon', {key: `${from} ${to}`, d, class: `${regionColour(page, from)} ${from === to ? '' : 'remote'}`, 'data-from': from, 'data-to': to},
     h('title', `${percent(share)} of the traffic from ${from} goes to ${to}`));
 }

@@ -14,9 +14,9 @@ export default {
   topics: () => ({ca: {}}),
   render: page => loaded(page.topics.ca, ca => [
     heading('Identity', `Trust domain ${ca.trustDomain}. The authority region is ${ca.authorityRegion}.`),
-    h('div.stack', ca.paused && notice('warn', 'Rotations are paused', `To continue, run federator ca resume in ${ca.authorityRegion}.`), ca.notes.map(text => notice('info', sentence(text)))),
+    ca.paused && notice('warn', 'Rotations are paused', `To continue, run federator ca resume in ${ca.authorityRegion}.`),
     h('div.columns',
-      card({title: 'Certificate authorities', hint: 'Each key is signed by the one above it'}, tree(page, ca.keys, ca.keys.filter(k => !ca.keys.some(issuer => issued(issuer, k))))),
+      card({title: 'Certificate authorities', hint: 'An indented key is signed by its parent'}, tree(page, ca.keys, ca.keys.filter(k => !ca.keys.some(issuer => issued(issuer, k))))),
       h('div.stack.loose', rotation(page, ca), expiries(page, ca), lifetimes(ca))),
   ]),
 };
@@ -42,7 +42,7 @@ function tree(page, all, keys) {
   }));
 }
 
-function rotation(page, {keys, progress}) {
+function rotation(page, {keys, progress, notes}) {
   const moving = keys.filter(key => key.phase !== 'active');
   const waits = [...progress?.waits ?? [], ...progress?.affected ?? []];
   const position = key => h('span.row', phases.includes(key.phase) ? phases.map(phase => phase === key.phase ? badge('busy', phase) : tag(phase)) : badge('bad', key.phase));
@@ -51,12 +51,13 @@ function rotation(page, {keys, progress}) {
       moving.length + waits.length === 0 && status('good', 'No rotation is in progress'),
       moving.map(key => h('div', h('h3', keyName(key), ' ', h('code.soft', key.id.slice(0, 12))), position(key))),
       waits.length > 0 && [h('h3', 'Waiting for'), h('ul.reasons', waits.map(wait => h('li', status('busy', sentence(wait.text)))))],
+      notes.map(text => note(sentence(text))),
       command('federator ca status')));
 }
 
 function expiries(page, {keys}) {
   const ends = keys.flatMap(key => [
-    key.notAfter && {name: keyName(key), time: key.notAfter, replaced: key.replaceAt || key.phase !== 'active'},
+    key.notAfter && {name: keyName(key), time: key.notAfter, replaced: key.replaceAt || key.phase !== 'active' || key.level === 'leaf'},
     key.upstreamNotAfter && {name: `Certificate from ${key.upstream}`, time: key.upstreamNotAfter},
   ]).filter(Boolean).sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
   return card({title: 'Expires next'}, h('ul.list', ends.slice(0, 5).map(({name, time, replaced}) => {

@@ -28,7 +28,7 @@ function ladder(page, r) {
       h('span.rank', p.priority + 1),
       h('div', h('div.spread', h('strong', sentence(p.reason)), h('span.soft', `health ${p.healthPercent}%`)),
         p.localities.map(l => h('div.locality', {class: regionColour(page, l.region)},
-          h('span', h('span.region', l.region + (l.zone ? '/' + l.zone : '')), h('span.soft', ' ' + l.reason)),
+          h('span.region', l.region + (l.zone ? '/' + l.zone : '')), h('span.soft', l.reason),
           meter(l.shareBp / 1e4), h('strong.number', percent(l.shareBp / 1e4)))))))),
     r.omissions.length > 0 && h('ul.reasons', r.omissions.map(o => h('li', status('idle', sentence(o.reason))))),
     versions.map(v => note(`${v.service} gets ${percent(v.shareBp / 1e4)}${v.reason ? ': ' + v.reason : ''}`)),

@@ -29,12 +29,11 @@ function details(page, service) {
     h('div.stack', service.problems.map(problem => notice('warn', problem))),
     card({title: 'Requests', hint: `As the xDS clients of ${page.overview.status.self.region} report them`}, loaded(page.topics.history, history => rates(page, history))),
     h('div.columns.even',
-      card({title: 'Where clients are sent', hint: 'The share of each region’s traffic'}, flowChart(page, service.flows, 170)),
+      card({title: 'Where clients are sent', hint: 'The share of each region’s traffic', class: 'centred'}, flowChart(page, service.flows, 240)),
       resolutionCard(page, service)),
     card({title: 'Endpoints', hint: summary.endpoints > service.endpoints.length && `The first ${service.endpoints.length} of ${count(summary.endpoints)}`}, endpoints(page, service.endpoints)),
-    h('div.columns.even',
-      card({title: 'Routes and policies'}, configuration(service)),
-      card({title: 'Recent health changes'}, changeList(page, service.changes, 10))),
+    card({title: 'Routes and policies'}, configuration(service)),
+    card({title: 'Recent health changes'}, changeList(page, service.changes, 10)),
   ];
 }
 
@@ -43,8 +42,8 @@ function rates(page, history) {
   const complete = history.points.filter(p => Date.parse(p.time) + step * 1e3 <= page.now)
     .map(({time, counts = {}}) => ({time, requests: +(counts.requests ?? 0), errors: +(counts.errors ?? 0), timed: +(counts.timed ?? 0), seconds: counts.seconds ?? 0}));
   const began = complete.findIndex(p => p.requests > 0);
-  if (began < 0) return empty('No requests in the last 10 minutes', h('p', 'Proxyless gRPC clients and Envoy report their requests. DNS and kube-proxy clients do not.'));
-  const points = complete.slice(Math.max(0, Math.min(began - 1, complete.length - 7)));
+  if (began < 0) return empty('No requests reported in the last 10 minutes', h('p', 'Proxyless gRPC clients and Envoy report their requests, which appear here in steps of 10 seconds. DNS and kube-proxy clients do not.'));
+  const points = complete.slice(began);
   const series = of => points.map(p => ({time: p.time, value: of(p) || 0}));
   return h('div.series-row',
     seriesChart('Requests per second', series(p => p.requests / step), {format: rate, floor: 1, tone: 'busy'}),

@@ -1,0 +1,117 @@
+//go:build !race
+
+package ui
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// servicesFile has n services with two endpoints each in the network 10.region.0.0/16.
+func servicesFile(n, region int) string {
+	var file strings.Builder
+	file.WriteString("services:\n")
+	for i := range n {
+		address := fmt.Sprintf("10.%d.%d.", region, i/100)
+		fmt.Fprintf(&file, "  - {name: team-%02d/app-%05d, ports: [{name: http, port: 80}], endpoints: [{address: %s%d}, {address: %s%d}]}\n", i/100, i, address, 1+i%100, address, 101+i%100)
+	}
+	return file.String()
+}
+
+func TestThePageOfOneAgent(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	f.Serve("solo", "services: []\n")
+	agent := f.Init("solo")
+	url, stop := serve(f, "ui", "--socket", agent.Sock)
+	b := newTab(t)
+
+	t.Log("an empty federation")
+	b.open(url)
+	b.sees("no services yet", "federator export", "One region", "Read-only")
+	b.lacks(".demo")
+	b.visit("/services", "No cluster exports a service yet")
+	b.visit("/services/shop/cart", "No cluster exports this service")
+	b.visit("/graph", "No client reports requests yet")
+	b.visit("/rollouts/none", "does not know this rollout")
+	b.visit("/identity", "CA of solo")
+	b.visit("/problems")
+	b.until("[...document.querySelectorAll('#problems code')].some(c => c.innerText === 'federator token create')")
+
+	t.Log("services appear without a reload, in pages")
+	b.visit("/services", "No cluster exports a service yet")
+	f.Serve("solo", servicesFile(120, 1))
+	b.sees("1 to 50 of 120")
+	b.click(".pager button:last-child")
+	b.sees("51 to 100 of 120", "app-00050")
+
+	t.Log("a read-only page plans a drill, but cannot start it")
+	b.visit("/operations?plan=drill")
+	b.click("#plan")
+	b.sees("This drill is unsafe", "--allow-changes")
+	b.click("[name=force]")
+	b.sees("--force")
+	b.has("#start:disabled")
+
+	t.Log("a lost agent")
+	agent.Kill()
+	b.sees("The agent does not answer. The data below is from", "Not live")
+	b.has(".view[inert]")
+	agent.Start()
+	b.lacks(".view[inert]")
+
+	t.Log("a hidden tab closes its stream, and says so until it has new data")
+	b.until("(Object.defineProperty(document, 'hidden', {value: true, configurable: true}), document.dispatchEvent(new Event('visibilitychange')))")
+	b.has(".view[inert]")
+	b.until("(delete document.hidden, document.dispatchEvent(new Event('visibilitychange')))")
+	b.lacks(".view[inert]")
+	if logged := b.takeConsole(); len(logged) > 0 {
+		t.Errorf("the console shows %q", logged)
+	}
+
+	t.Log("a stopped command")
+	stop()
+	b.sees("The connection is lost")
+	b.do(chromedp.Navigate("about:blank"))
+	b.takeConsole() // the browser logs each connection that fails
+
+	t.Log("a viewer's page over mTLS stays read-only despite the flag, and needs its own token")
+	identity := filepath.Join(f.Dir, "viewer")
+	agent.Ready()
+	agent.CLI("operator", "create", "vera", "--role", "viewer", "--out", identity).OK(t)
+	url, _ = serve(f, "ui", "--allow-changes", "--address", agent.Peer, "--identity", identity)
+	withoutToken, _, _ := strings.Cut(url, "#")
+	b.do(chromedp.Navigate(withoutToken))
+	b.sees("This page needs its token")
+	b.open(url)
+	b.sees("Read-only")
+	b.visit("/operations?plan=drill")
+	b.click("#plan")
+	b.sees("Your role can only view")
+	b.until("(import('/static/connection.js').then(c => c.call('stop-drill', {})).catch(e => window.refusal = e.message), true)")
+	b.until("/role/.test(window.refusal)")
+}
+
+func TestAnUnsafeDrillStartsOnlyByForce(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	f.Serve("solo", servicesFile(1, 1))
+	url, _ := serve(f, "ui", "--allow-changes", "--socket", f.Init("solo").Sock)
+	b := newTab(t)
+	b.open(url)
+	b.sees("All services are healthy")
+	b.visit("/operations?plan=drill")
+	b.fill("ramp", "1s", "hold", "1s", "return", "1s")
+	b.click("#plan")
+	b.sees("This drill is unsafe")
+	b.has("#start:disabled")
+	b.click("[name=force]")
+	b.click("#start")
+	b.sees("the safety rules will not stop the drill")
+	b.click("#confirm")
+	b.until("document.querySelector('iframe')?.contentDocument?.body?.innerText.includes('solo')") // it has ended by itself
+}

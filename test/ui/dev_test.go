@@ -1,0 +1,213 @@
+//go:build !race
+
+package ui
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/federator/federator/test/e2e/fleet"
+)
+
+// hostile would create an element, and log an error, if the page treated it as markup.
+const hostile = `"><img id=injected src=x onerror=alert(1)></script>`
+
+func openDev(t *testing.T) (*fleet.Fleet, *tab) {
+	f := newFleet(t)
+	url, _ := serve(f, "dev", "--dir", filepath.Join(f.Dir, "dev"))
+	b := newTab(t)
+	b.open(url)
+	b.sees("All services are healthy")
+	return f, b
+}
+
+// The steps share one demo, because it has fixed ports. The last one leaves it recovering.
+func TestThePageOfDev(t *testing.T) {
+	f, b := openDev(t)
+	run := func(args ...string) {
+		f.Run(append(args, "--socket", filepath.Join(f.Dir, "dev/eu-central/eu-central-0/federator.sock"))...).OK(b)
+	}
+	for _, step := range []struct {
+		name string
+		run  func()
+	}{
+		{"views", b.checkViews},
+		{"keyboard and theme", b.checkKeyboardAndTheme},
+		{"drill", b.checkDrill},
+		{"hostile text", func() { b.checkHostileText(f, run) }},
+		{"rollout", b.checkRollout},
+		{"rates and rotation", func() { b.checkRatesAndRotation(run) }},
+		{"failed endpoint", b.checkFailedEndpoint},
+		{"killed region", b.checkKilledRegion},
+	} {
+		passed := t.Run(step.name, func(t *testing.T) {
+			b.TB = t
+			step.run()
+		})
+		if !passed {
+			return
+		}
+	}
+}
+
+func (b *tab) checkViews() {
+	b.until("!location.href.includes('token') && document.cookie === ''")
+	b.has(".ribbon[data-from=asia-east]:not([data-to=asia-east])") // it has no shop/catalog
+	b.until(`/us-west: [\d.]+ m?s/.test(document.querySelector('.links').ariaLabel)`)
+	b.fits()
+	for path, texts := range map[string][]string{
+		"/services":                             {"shop/ledger", "headless"},
+		"/services/shop/catalog?from=asia-east": {"First choice", "127.10.1.11", "federator resolve shop/catalog --from asia-east"},
+		"/operations?plan=drill":                {"No drills yet", "No rollouts yet", "Show the plan"},
+		"/identity":                             {"Root CA", "CA of asia-east", "Expires next"},
+		"/problems":                             {"What was checked", "uid:"},
+		"/graph":                                {"shop/frontend", "pay/payments"},
+	} {
+		b.visit(path, texts...)
+		b.fits()
+	}
+	b.visit("/graph")
+	b.has(`.edge.remote[data-from="shop/checkout"][data-to="pay/payments"]`)
+	b.click(`.node[aria-label="Centre on pay/payments"]`)
+	b.until("location.search.includes('centre=pay') && document.querySelectorAll('.edge').length === 1")
+	b.visit("/graph?namespace=stock")
+	b.until("document.querySelectorAll('.edge').length === 2")
+}
+
+func (b *tab) checkKeyboardAndTheme() {
+	b.visit("/identity", "Root CA")
+	b.do(chromedp.KeyEvent("/"))
+	b.has("input[type=search]:focus")
+	b.do(chromedp.KeyEvent("ledg"))
+	b.until("location.search === '?q=ledg' && document.querySelectorAll('tbody tr').length === 1")
+	b.do(chromedp.KeyEvent("\t\t\r"))
+	b.until("location.pathname === '/services/shop/ledger'")
+	b.click("#theme")
+	b.click("#theme")
+	b.visit("/")
+	b.until("getComputedStyle(document.body).backgroundColor === 'rgb(14, 17, 22)'")
+}
+
+func (b *tab) startDrill(fields ...string) {
+	b.visit("/operations")
+	b.click("#new-drill")
+	b.fill(fields...)
+	b.click("#plan")
+	b.sees("This drill is safe to start")
+	b.click("#start")
+	b.click("#confirm")
+	b.until("location.pathname.startsWith('/drills/')")
+}
+
+func (b *tab) checkDrill() {
+	b.startDrill("region", "us-west", "ramp", "1s", "hold", "10m", "return", "1s", "reason", hostile)
+	b.sees("Running: hold", hostile)
+	b.lacks(".ribbon[data-to=us-west]")
+	b.fits()
+	b.click("#stop")
+	b.click("#confirm")
+	b.until("(d => d?.body?.innerText.includes(%q) && !d.getElementById('injected'))(document.querySelector('iframe')?.contentDocument)", hostile)
+	b.lacks("#injected")
+}
+
+func (b *tab) checkHostileText(f *fleet.Fleet, run func(...string)) {
+	route, err := os.ReadFile(filepath.Join(f.Dir, "dev/canary.yaml"))
+	b.must(err)
+	run("apply", "-f", f.Write("route.yaml", strings.Replace(string(route), `"yes"`, fmt.Sprintf("%q", hostile), 1)))
+	run("evacuate", "asia-east", "--for", "10m", "--reason", hostile)
+	for _, path := range []string{"/", "/services/shop/checkout", "/operations", "/problems", "/drills/%22%3E%3Cimg%20id=injected%20src=x%20onerror=alert(1)%3E%3C%2Fscript%3E"} {
+		b.visit(path, hostile)
+		b.lacks("#injected")
+		b.fits()
+	}
+	run("evacuate", "asia-east", "--stop")
+	run("delete", "httproute", "shop/checkout")
+}
+
+func (b *tab) checkRollout() {
+	b.visit("/operations")
+	b.click("#new-rollout")
+	b.fill("to", "missing")
+	b.click("#plan")
+	b.sees("This rollout cannot start")
+	b.has("#start:disabled")
+	b.fill("to", "checkout-bad", "steps", "50, 100", "interval", "10m", "minRequests", "20", "reason", hostile)
+	b.lacks("#start") // the plan is gone
+	b.click("#plan")
+	b.click("#start")
+	b.click("#confirm")
+	b.sees("Rolled back", "shop/checkout serves all traffic", hostile)
+	b.has("#report .status.bad")
+	b.fits()
+
+	b.visit("/operations?plan=rollout")
+	b.fill("interval", "10m")
+	b.click("#plan")
+	b.click("#start")
+	b.click("#confirm")
+	b.click("#pause")
+	b.click("#resume")
+	b.has("#pause")
+	b.click("#abort")
+	b.click("#confirm")
+	b.sees("Aborted")
+}
+
+func (b *tab) checkRatesAndRotation(run func(...string)) {
+	b.visit("/services/pay/payments", "Requests per second", "Error rate", "Mean latency")
+	b.visit("/graph?centre=pay/payments", "not required")
+	b.visit("/identity", "Rotation")
+	run("ca", "rotate", "root")
+	b.has("#rotation .badge")
+}
+
+func (b *tab) checkFailedEndpoint() {
+	b.visit("/")
+	b.click("[data-endpoint=us-west-0]")
+	b.sees("127.10.1.1 in us-west")
+	b.has("section.edge-warn[data-region=us-west]")
+	b.visit("/services?unhealthy=1", "shop/checkout", "Degraded")
+	b.visit("/")
+	b.click("[data-endpoint=us-west-0][title^=Recover]")
+	b.sees("All services are healthy")
+}
+
+// checkKilledRegion kills the region of the replica that the page is connected to.
+func (b *tab) checkKilledRegion() {
+	replica := b.text("#replica")
+	region := replica[:strings.LastIndex(replica, "-")]
+	b.click("button.danger[data-region=" + region + "]")
+	b.sees(region + " is out")
+	b.has(".ribbon[data-from=" + region + "]")
+	b.lacks(".ribbon[data-to=" + region + "]")
+	b.visit("/problems", "region "+region)
+	b.has("#problems .edge-bad, #problems .edge-warn")
+	b.visit("/")
+	b.click("button.primary[data-region=" + region + "]")
+	b.has(".ribbon[data-to=" + region + "]")
+	b.sees("All services are healthy")
+}
+
+// TestScreenshot shows a failover, which is what the product is for.
+func TestScreenshot(t *testing.T) {
+	path := os.Getenv("FEDERATOR_SCREENSHOT")
+	if path == "" {
+		t.Skip("run make screenshot")
+	}
+	_, b := openDev(t)
+	b.do(chromedp.EmulateViewport(1440, 900, chromedp.EmulateScale(1.5)))
+	b.click("button[data-region=us-west]")
+	b.sees("us-west is out", "cross regions", "mean latency")
+	b.until("!document.querySelector('.outdated, .alerts .notice') && document.getAnimations().length === 0")
+	image, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
+	b.must(err)
+	if len(image) > 300_000 {
+		t.Fatalf("the screenshot has %d bytes, want at most 300,000", len(image))
+	}
+	b.must(os.WriteFile(path, image, 0o644))
+}
