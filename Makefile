@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build pkcs11 image chart helm e2e-helm packages e2e-packages e2e-monitoring dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-rollouts lab-controls lab-table soak verdicts race lint generate fuzz bench ci
+.PHONY: help build pkcs11 image chart helm e2e-helm packages e2e-packages e2e-monitoring e2e-ui bench-ui screenshot dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-rollouts lab-controls lab-table soak verdicts race lint generate fuzz bench ci
 
 COMMIT = $(shell test -e .git && git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null)
 
@@ -66,6 +66,15 @@ e2e-dependencies: ## the agent with each of its dependencies missing, slow and b
 
 e2e-servers: ## nginx, HAProxy, Prometheus, PostgreSQL, Java and Envoy from the samples of the manual; root on Linux, with those installed
 	FEDERATOR_SERVERS=1 go test -count=1 -v -parallel 3 ./test/servers
+
+e2e-ui: ## the web page in a headless browser; needs Chromium, and the ports of dev
+	FEDERATOR_UI=1 go test -count=1 -timeout 20m -v ./test/ui
+
+bench-ui: ## the web page's first view and its cost for the agent, with 10,000 services; needs Chromium on Linux
+	FEDERATOR_UI=1 go test -run '^$$' -bench . -benchtime 1x -timeout 20m ./test/ui
+
+screenshot: ## docs/overview.png, from federator dev; needs Chromium, the ports of dev, and the font Inter to look the same
+	FEDERATOR_UI=1 FEDERATOR_SCREENSHOT=$(CURDIR)/docs/overview.png go test -count=1 -run Screenshot ./test/ui
 
 e2e-monitoring: ## every dashboard query against a Prometheus that scrapes federator dev; needs prometheus, and the ports of dev
 	FEDERATOR_MONITORING=1 go test -count=1 -v ./test/monitoring

@@ -229,6 +229,7 @@ func (r *Replica) openServers() (err error) {
 	config, _ := json.Marshal(r.cfg) // it has only plain values
 	supportpb.RegisterSupportServer(r.servers.Main, &support.Server{Config: config, Metrics: r.metrics})
 	routespb.RegisterRoutesServer(r.servers.Main, operators.RoutesServer())
+	r.openLive(operators, access)
 	strangers := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
 	strangers.Reports, strangers.Workloads = r.rotator.Reported, r.workloads
 	pb.RegisterEnrollmentServer(r.servers.Enroll, strangers)

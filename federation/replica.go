@@ -30,6 +30,7 @@ import (
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/kubecluster"
+	"github.com/federator/federator/federation/internal/live"
 	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/internal/publisher"
@@ -106,6 +107,7 @@ type Replica struct {
 
 	probeFault   probeFault
 	loadExchange *loadreport.Exchange
+	live         *live.Server
 
 	drills   *drillrun.Runner
 	rollouts *rolloutrun.Runner

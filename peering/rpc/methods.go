@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/rolloutpb"
 	"github.com/federator/federator/internal/api/routespb"
@@ -73,6 +74,11 @@ var methods = map[string]need{
 	loadpb.LoadExchange_Summary_FullMethodName: replica,
 	loadpb.Load_Top_FullMethodName:             viewer,
 	loadpb.Load_History_FullMethodName:         viewer,
+
+	livepb.Live_WatchOverview_FullMethodName:   viewer,
+	livepb.Live_WatchServices_FullMethodName:   viewer,
+	livepb.Live_WatchService_FullMethodName:    viewer,
+	livepb.Live_WatchOperations_FullMethodName: viewer,
 
 	rolloutpb.Rollouts_Plan_FullMethodName:    viewer,
 	rolloutpb.Rollouts_Get_FullMethodName:     viewer,

@@ -29,7 +29,7 @@ source/file: source
 source/probe:
 
 peering/port:
-peering/rpc: internal/api/routespb internal/api/supportpb internal/api/loadpb internal/kinds/kindspb peering/port internal/api/rolloutpb
+peering/rpc: internal/api/livepb internal/api/routespb internal/api/supportpb internal/api/loadpb internal/kinds/kindspb peering/port internal/api/rolloutpb
 peering/token: internal/pemfile
 peering/enroll: peering/port peering/rpc peering/token
 peering/svid: internal/host/files internal/retry
@@ -56,6 +56,7 @@ federation/drill: locality internal/reportpage
 federation/drill/schedulefile:
 federation/operator: internal/api/routespb internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb federation/internal/rollout federation/internal/rolloutrun
 
+federation/internal/live: internal/api/livepb locality
 federation/internal/support: internal/api/supportpb
 federation/internal/clock:
 federation/internal/ca/keystore: federation/gossip federation/state internal/spiffe/jwtsvid
@@ -83,7 +84,7 @@ federation/internal/rolloutrun: federation/internal/consensus federation/interna
 federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync internal/traffic/canary federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
-federation: internal/api/routespb federation/internal/errorfailover internal/api/loadpb federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe internal/api/rolloutpb
+federation: federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover internal/api/loadpb federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe internal/api/rolloutpb
 federation/inpod: federation kube kube/pod peering/enroll peering/token
 
 internal/api/loadpb:
@@ -92,6 +93,8 @@ internal/follow: locality
 internal/kube/mesh: internal/kube/podsigner internal/xds kube/exports kube/laptop
 internal/traffic/gatewayapi:
 internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file
+internal/api/livepb:
+internal/ui: internal/api/livepb internal/api/loadpb internal/api/rolloutpb
 internal/api/routespb:
 internal/kinds/kindspb:
 internal/api/supportpb:
