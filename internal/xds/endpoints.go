@@ -23,6 +23,7 @@ import (
 func (s *service) endpoints(cluster string, in locality.Input, trustDomain string) []*endpointv3.LocalityLbEndpoints {
 	spec := s.clusters[cluster]
 	in.Service, in.Port, in.Backends = in.Service.Offering(spec.port, s.mtls, trustDomain), spec.port.Number, s.backends[cluster]
+	in.Mirror = spec.mirror
 	if config := in.Service.Traffic; config != nil { // a rule may have its own preference for the local cluster
 		in.Service.Traffic = new(*config)
 		in.Service.Traffic.Policy.LoadBalancer = spec.settings.LoadBalancer
