@@ -11,8 +11,14 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/canary"
 )
+
+// number is a type that is written as a number, and checks its range itself.
+type number interface {
+	UnmarshalJSON([]byte) error
+	// ExpectedNumber describes the valid values.
+	ExpectedNumber() string
+}
 
 // decode reads a node into a settable value, structs by the JSON names of their
 // fields.
@@ -35,9 +41,9 @@ func (r *Reader) decode(n *yaml.Node, to reflect.Value, at string) {
 	case *traffic.Duration:
 		r.decode(n, reflect.ValueOf((*catalog.Duration)(v)).Elem(), at)
 		return
-	case *canary.Percent:
+	case number:
 		if n.Kind != yaml.ScalarNode || v.UnmarshalJSON([]byte(n.Value)) != nil {
-			r.Fail(n, "%s: expected a percentage from 0.01 to 100, found %s", at, Describe(n))
+			r.Fail(n, "%s: expected %s, found %s", at, v.ExpectedNumber(), Describe(n))
 		}
 		return
 	case *time.Time:
