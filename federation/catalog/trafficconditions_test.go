@@ -1,0 +1,18 @@
+package catalog
+
+import "testing"
+
+func TestARouteChangeIsReportedWithoutRebuildingTheConditions(t *testing.T) {
+	c := New("west", "west")
+	_ = west(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false))
+	w, before := c.Watch(), c.Conditions()
+	defer w.Close()
+	w.Take()
+	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{routeRecord("", checkout, canaryName)}}, t0)
+	if c.Conditions() != before {
+		t.Error("the conditions were rebuilt, which visits every object")
+	}
+	if !w.Take().Conditions {
+		t.Error("the watch did not report that an object has changed")
+	}
+}
