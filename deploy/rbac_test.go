@@ -103,7 +103,7 @@ func used(t *testing.T) map[need]string {
 		}
 	}
 	const synced = "the dynamic client of internal/kube/objectsync"
-	for group, resources := range map[string]string{"gateway.networking.k8s.io": "httproutes grpcroutes referencegrants", "federator.dev": "trafficpolicies accesspolicies mtlspolicies rollouts"} {
+	for group, resources := range map[string]string{"gateway.networking.k8s.io": "httproutes grpcroutes referencegrants", "federator.dev": "trafficpolicies telemetrypolicies accesspolicies mtlspolicies rollouts"} {
 		for resource := range strings.FieldsSeq(resources) {
 			out[need{group, resource, "list"}], out[need{group, resource, "watch"}] = synced, synced
 			if resource != "referencegrants" {
@@ -186,7 +186,7 @@ func TestNothingIsGrantedThatNobodyNeeds(t *testing.T) {
 	for kind, allowed := range map[string][]string{
 		"ClusterRole": {"namespaces", "nodes", "services", "endpointslices", "serviceexports", "serviceexports/status", "serviceimports", "serviceimports/status", "resolutionpolicies", "resolutionpolicies/status", "drills", "drills/status", "events", "tokenreviews",
 			"pods", "podcertificaterequests", "podcertificaterequests/status", "clustertrustbundles", "signers",
-			"httproutes", "httproutes/status", "grpcroutes", "grpcroutes/status", "referencegrants", "trafficpolicies", "trafficpolicies/status",
+			"httproutes", "httproutes/status", "grpcroutes", "grpcroutes/status", "referencegrants", "trafficpolicies", "trafficpolicies/status", "telemetrypolicies", "telemetrypolicies/status",
 			"accesspolicies", "accesspolicies/status", "mtlspolicies", "mtlspolicies/status", "rollouts", "rollouts/status", "customresourcedefinitions"},
 		"Role": {"secrets", "configmaps", "statefulsets", "leases"},
 	} {
@@ -209,7 +209,7 @@ func TestNothingIsGrantedThatNobodyNeeds(t *testing.T) {
 		}
 	}
 	for _, read := range []string{"pods", "nodes", "namespaces", "serviceexports", "resolutionpolicies", "drills",
-		"httproutes", "grpcroutes", "referencegrants", "trafficpolicies", "accesspolicies", "mtlspolicies", "rollouts", "customresourcedefinitions"} {
+		"httproutes", "grpcroutes", "referencegrants", "trafficpolicies", "telemetrypolicies", "accesspolicies", "mtlspolicies", "rollouts", "customresourcedefinitions"} {
 		for _, verb := range []string{"create", "update", "patch", "delete"} {
 			for _, group := range []string{"", "multicluster.x-k8s.io", "federator.dev", "gateway.networking.k8s.io", "apiextensions.k8s.io"} {
 				if grants(rules(t, "ClusterRole"), need{group, read, verb}) {

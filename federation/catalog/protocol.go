@@ -14,6 +14,7 @@ func (k ObjectKind) Protocol() int {
 		"trafficpolicy", "clustertrafficpolicy",
 		"accesspolicy", "clusteraccesspolicy",
 		"clustermtls",
+		"telemetrypolicy", "clustertelemetrypolicy",
 		KindBreaker,
 		"rollout", KindRolloutRun, KindRolloutBallot, KindActiveBackend:
 		return TrafficProtocol

@@ -82,7 +82,7 @@ func (c *Catalog) withRollout(name ServiceName, s *Service) *Service {
 	stable, out := *s, *s
 	stable.Name, stable.Traffic, stable.Versions = ServiceName(v.From), nil, nil
 	out.Versions = map[traffic.Target]*Service{{Service: v.From}: &stable, {Service: v.To()}: next}
-	out.Traffic = &traffic.Config{Policy: s.Traffic.ServicePolicy()}
+	out.Traffic = &traffic.Config{Policy: s.Traffic.ServicePolicy(), Telemetry: s.Traffic.ServiceTelemetry()}
 	var numbers []uint16
 	for _, p := range s.Ports {
 		if !slices.Contains(numbers, p.Number) {

@@ -279,7 +279,7 @@ func (e *explanation) addPolicy() error {
 		}
 		e.out.Policy = append(e.out.Policy, section)
 	}
-	return nil
+	return e.addTelemetry()
 }
 
 // addWarnings names the settings that the client ignores, and the objects that do not apply.
@@ -293,6 +293,9 @@ func (e *explanation) addWarnings() {
 	if e.rule != nil {
 		action := traffic.Action{Filters: e.rule.Filters, Backends: e.rule.Backends}
 		limitations = append(limitations, (&traffic.Route{Rules: []traffic.RouteRule{{Action: action}}}).Limitations()...)
+	}
+	if t := e.service.Traffic.ServiceTelemetry(); t != nil {
+		limitations = append(limitations, t.Limitations()...)
 	}
 	for _, l := range limitations.For(e.client) {
 		warn("%s clients do not support %s", l.Clients, l.Feature)

@@ -104,6 +104,12 @@ const (
 	FeatureAccessDryRun Feature = "dry runs of access rules"
 )
 
+// The features of telemetry policies.
+const (
+	FeatureAccessLog Feature = "access logs"
+	FeatureTracing   Feature = "tracing by policy"
+)
+
 // Capability is a row of the table of capabilities.
 type Capability struct {
 	Feature Feature
@@ -147,6 +153,8 @@ var capabilities = [...]Capability{
 	{Feature: FeatureErrorFailover, Clients: AllClients},
 	{Feature: FeatureAccessRules, Clients: RequestLevel},
 	{Feature: FeatureAccessDryRun, Clients: Envoy},
+	{Feature: FeatureAccessLog, Clients: Envoy},
+	{Feature: FeatureTracing, Clients: Envoy, Otherwise: "the program sets up OpenTelemetry itself"},
 }
 
 // Capabilities returns the table of capabilities.

@@ -132,10 +132,14 @@ func (b *Bootstrap) Envoy(p Proxy, admin netip.AddrPort) Document {
 			"ads_config": Document{"api_type": "DELTA_GRPC", "set_node_on_first_message_only": true, "grpc_services": toReplicas},
 			"cds_config": envoyJSON(overADS()), "lds_config": envoyJSON(overADS()),
 		},
-		"cluster_manager":  Document{"load_stats_config": Document{"api_type": "GRPC", "grpc_services": toReplicas}},
-		"static_resources": Document{"clusters": clusters},
-		"layered_runtime":  envoyRuntime(),
+		"cluster_manager": Document{"load_stats_config": Document{"api_type": "GRPC", "grpc_services": toReplicas}},
+		"layered_runtime": envoyRuntime(),
 	}
+	static := Document{}
+	if p.Metrics.Listen.IsValid() {
+		clusters = append(clusters, envoyJSON(p.Metrics.addTo(out, static, admin)))
+	}
+	static["clusters"], out["static_resources"] = clusters, static
 	if p.InternalListeners {
 		out["bootstrap_extensions"] = []Document{internalListenerExtension()}
 	}

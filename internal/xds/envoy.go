@@ -50,6 +50,9 @@ func (o *serviceConfig) envoyCluster(name string, spec clusterSpec, secrets stri
 		c.TransportSocket = envoyClientTLS(secrets, o.servers)
 	}
 	applyEnvoyClusterPolicy(c, traffic.Effective{Settings: spec.settings})
+	if o.telemetry != nil {
+		limitConnectionAge(c)
+	}
 	return c
 }
 
@@ -91,8 +94,12 @@ func envoyListener(name string, at netip.AddrPort, chains []*listenerv3.FilterCh
 }
 
 func envoyHTTPListener(at netip.AddrPort) *resource {
-	return envoyListener(httpName, at, chain(&hcmv3.HttpConnectionManager{
-		StatPrefix: httpName, RouteSpecifier: routesByName(httpName), HttpFilters: append(envoyClientFilters(), router()),
+	return envoyListener(httpName, at, chain(clientHTTPManager(httpName), nil))
+}
+
+func clientHTTPManager(routes string) *hcmv3.HttpConnectionManager {
+	return &hcmv3.HttpConnectionManager{
+		StatPrefix: httpName, RouteSpecifier: routesByName(routes), HttpFilters: append(envoyClientFilters(), router()),
 		StripTrailingHostDot:  true,
 		StreamIdleTimeout:     durationpb.New(0),
 		StreamFlushTimeout:    durationpb.New(streamFlushTimeout),
@@ -100,7 +107,7 @@ func envoyHTTPListener(at netip.AddrPort) *resource {
 		HttpProtocolOptions:   &corev3.Http1ProtocolOptions{AcceptHttp_10: true},
 		Http2ProtocolOptions:  &corev3.Http2ProtocolOptions{MaxConcurrentStreams: wrapperspb.UInt32(maxConcurrentStreams)},
 		UpgradeConfigs:        []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: "websocket"}},
-	}, nil))
+	}
 }
 
 // tcpProxy keeps idle connections open. When its filter chain is replaced, it closes a connection

@@ -40,8 +40,12 @@ func (a clientContext) envoyClusters() resourceBuilder {
 		}
 		return out
 	}}
-	return resourceBuilder{fmt.Sprintf("%q %q", a.proxy.Secrets, patterns), configTopics(patterns), func() []*resource {
-		return slices.Concat(clusters.of(a.view.matching(patterns))...)
+	sharingKey := fmt.Sprintf("%q %q %q %t", a.proxy.Secrets, patterns, a.proxy.routed(), a.proxy.InternalListeners && a.proxy.Listen.IsValid())
+	if len(a.proxy.Serve) > 0 { // the collectors depend on the services that it serves
+		sharingKey += fmt.Sprintln(a.identity, a.address, inOrder(a.proxy.Serve))
+	}
+	return resourceBuilder{sharingKey, append(configTopics(patterns), topic{aspect: anyTelemetry}), func() []*resource {
+		return append(slices.Concat(clusters.of(a.view.matching(patterns))...), a.telemetryClusters()...)
 	}}
 }
 
@@ -52,9 +56,12 @@ func (a clientContext) envoyRoutes() resourceBuilder {
 		if shared && s.limitsCallers {
 			s.refuseSharedPort(all)
 		}
+		if a.proxy.observes(s) {
+			s.viaObservedListener(all)
+		}
 		return encodeRoutes(&routev3.RouteConfiguration{VirtualHosts: all})
 	}}
-	return resourceBuilder{fmt.Sprintln(patterns, a.homeCluster, shared), configTopics(patterns), func() []*resource {
+	return resourceBuilder{fmt.Sprintln(patterns, a.homeCluster, shared, a.proxy.InternalListeners && a.proxy.Listen.IsValid()), configTopics(patterns), func() []*resource {
 		return []*resource{joinRoutes(encodeRoutes(otherHosts()), hosts.of(a.view.matching(patterns)))}
 	}}
 }

@@ -78,12 +78,15 @@ func (s servedPort) listeners(p *Proxy, policy serverPolicy, trustDomain string)
 		public.FilterChains = terminatingTLS(proxy, p.Secrets, admitted(policy.table))
 		public.FilterChains[0].Filters = s.tableFilters(policy, proxy)
 	}
+	if inner == nil {
+		s.observePublic(public, policy)
+	}
 	return append([]*resource{encode(s.name(), public)}, inner...)
 }
 
 // withCapabilities records in a proxy what its bootstrap and the replicas support.
 func (b *Bootstrap) withCapabilities(p Proxy) Proxy {
-	p.InternalListeners = len(p.Serve) > 0
+	p.InternalListeners = len(p.Serve) > 0 || p.Listen.IsValid()
 	p.ListenerKeepalive = len(p.Serve) > 0 && !slices.ContainsFunc(b.Servers, func(s *pb.XDSServer) bool { return !s.GetListenerKeepalive() })
 	return p
 }
@@ -118,17 +121,20 @@ func (s servedPort) tlsListener(secrets, trustDomain string) *resource {
 	})
 }
 
-// recordCaller passes the caller's SPIFFE ID to the next listener. The value must be hashable:
+// recordCaller passes the caller's SPIFFE ID and issuer to the next listener. They must be hashable:
 // otherwise all callers share one connection pool, which keeps the first caller's value.
 func recordCaller() *listenerv3.Filter {
-	id := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: peerCaller}}
-	config := &setstatev3.Config{OnDownstreamTlsHandshake: []*statev3.FilterStateValue{{
-		Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: callerKey}, FactoryKey: "envoy.hashable_string",
-		Value: &statev3.FilterStateValue_FormatString{FormatString: &corev3.SubstitutionFormatString{
-			Format: &corev3.SubstitutionFormatString_TextFormatSource{TextFormatSource: id},
-		}},
-		SharedWithUpstream: statev3.FilterStateValue_ONCE,
-	}}}
+	record := func(key, format string) *statev3.FilterStateValue {
+		text := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: format}}
+		return &statev3.FilterStateValue{
+			Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: key}, FactoryKey: "envoy.hashable_string",
+			Value: &statev3.FilterStateValue_FormatString{FormatString: &corev3.SubstitutionFormatString{
+				Format: &corev3.SubstitutionFormatString_TextFormatSource{TextFormatSource: text},
+			}},
+			SharedWithUpstream: statev3.FilterStateValue_ONCE,
+		}
+	}
+	config := &setstatev3.Config{OnDownstreamTlsHandshake: []*statev3.FilterStateValue{record(callerKey, peerCaller), record(issuerKey, peerIssuer)}}
 	return &listenerv3.Filter{Name: callerKey, ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: pack(config)}}
 }
 
@@ -150,6 +156,11 @@ func (s servedPort) callersListener(policy serverPolicy) *resource {
 		if class.DryRun != nil {
 			name += " (dry run)"
 			l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{Name: name, Filters: s.classFilters(class, policy, tcpProxy(s.name()))})
+		}
+		// So does the chain without telemetry.
+		if filters := s.observeClass(policy.telemetry, l.FilterChains[len(l.FilterChains)-1].GetFilters(), class); filters != nil {
+			name += " (observed)"
+			l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{Name: name, Filters: filters})
 		}
 		matchers.Matchers = append(matchers.Matchers, selectChain(class.Caller, name))
 	}

@@ -56,7 +56,7 @@ func (q *sequencer) stage(k kind, name string, latest *resource) *resource {
 		}
 	case k == eds && q.awaitsIdentities(held, latest):
 		interim = held
-	case k == cds || k == eds:
+	case k == cds || k == eds || k == lds && latest == nil && isObserved(name):
 		interim, timeout = q.beforeRemoval(held, latest), removalTimeout
 	case latest != nil:
 		latest = q.revocations.apply(latest)
@@ -169,6 +169,9 @@ func (q *sequencer) beforeRouting(s *subscription, latest *resource) *resource {
 // ask for the endpoints of a cluster that it rejected.
 func (q *sequencer) usable(cluster string) bool {
 	clusters, endpoints := &q.subscriptions[cds], &q.subscriptions[eds]
+	if isObserved(cluster) { // its listener starts when it has its routes
+		return clusters.repliedTo(cluster) && q.subscriptions[rds].repliedTo(cluster)
+	}
 	return clusters.repliedTo(cluster) && (clusters.refused[cluster] != "" || endpoints.repliedTo(baseName(cluster)))
 }
 

@@ -36,6 +36,8 @@ type Proxy struct {
 	// LoadReports says that the bootstrap has load_stats_config. [Bootstrap.Envoy] sets it;
 	// bootstraps of release 0.2.0 lack it.
 	LoadReports bool `json:"loadReports,omitempty"`
+	// Metrics is entirely in the bootstrap, and unknown to the replicas.
+	Metrics Metrics `json:"-"`
 }
 
 const (
@@ -68,6 +70,9 @@ func (p *Proxy) Validate() error {
 			return fmt.Errorf("%s would forward to itself at %s: expected the program on another port or address", at, program)
 		}
 	}
+	if err := p.Metrics.validate(); err != nil {
+		return err
+	}
 	return p.validatePorts()
 }
 
@@ -75,6 +80,9 @@ func (p *Proxy) validatePorts() error {
 	all := append(inOrder(p.Forward), inOrder(p.Serve)...)
 	if p.Listen.IsValid() {
 		all = append(all, p.Listen)
+	}
+	if p.Metrics.Listen.IsValid() {
+		all = append(all, p.Metrics.Listen)
 	}
 	for i, at := range all {
 		if at.Port() == 0 || at.Addr().Zone() != "" {

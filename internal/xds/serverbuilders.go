@@ -84,6 +84,7 @@ func (a clientContext) ownIdentity(at netip.AddrPort) []string {
 func (a clientContext) serveListeners(at netip.AddrPort) []*resource {
 	policy := a.policy(at)
 	policy.limited = policy.callers != nil && len(a.view.callerLimits(a.identity, a.endpointAt(at))) > 0
+	policy.telemetry = a.serverTelemetry(at)
 	listeners := servedPort{at}.listeners(a.proxy, policy, a.view.trustDomain)
 	public := drainOnRevocation(listeners[0], a.ownIdentity(at))
 	public.serves, public.mtls = at.String(), policy.callers != nil

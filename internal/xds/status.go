@@ -80,6 +80,9 @@ func (c *client) describeTargets(out *pb.XDSClient) {
 	}
 	if c.proxy != nil {
 		for name, have := range c.subscriptions[cds].held {
+			if isObserved(name) { // a hop inside Envoy
+				continue
+			}
 			add(name, "client", have.resource)
 		}
 	}

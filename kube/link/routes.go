@@ -37,7 +37,7 @@ func gatewayResource(name string) schema.GroupVersionResource {
 func routingStatuses(ctx context.Context, c *laptop.Cluster) (found []writtenStatus) {
 	own := v1alpha1.GroupVersion().WithResource
 	for _, resource := range []schema.GroupVersionResource{
-		gatewayResource("httproutes"), gatewayResource("grpcroutes"), own("trafficpolicies"), own("accesspolicies"), own("mtlspolicies"),
+		gatewayResource("httproutes"), gatewayResource("grpcroutes"), own("trafficpolicies"), own("telemetrypolicies"), own("accesspolicies"), own("mtlspolicies"),
 	} {
 		list, err := c.Dynamic.Resource(resource).List(ctx, metav1.ListOptions{})
 		if err != nil {

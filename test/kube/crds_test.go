@@ -30,7 +30,7 @@ import (
 func ownResources() map[string]string {
 	return map[string]string{
 		v1alpha1.KindResolutionPolicy: v1alpha1.ResourceResolutionPolicies, v1alpha1.KindDrill: v1alpha1.ResourceDrills,
-		"TrafficPolicy": "trafficpolicies", "AccessPolicy": "accesspolicies", "MTLSPolicy": "mtlspolicies", "Rollout": "rollouts",
+		"TrafficPolicy": "trafficpolicies", "TelemetryPolicy": "telemetrypolicies", "AccessPolicy": "accesspolicies", "MTLSPolicy": "mtlspolicies", "Rollout": "rollouts",
 	}
 }
 

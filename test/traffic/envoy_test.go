@@ -45,7 +45,7 @@ func (s *scenario) startEnvoy(region, account, address string, flags ...string) 
 	var config string
 	config, e.node = s.bootstrap(region, account, append([]string{"--envoy", "--admin", e.adminAddress}, flags...)...)
 	e.log = filepath.Join(s.local.Dir, e.node+".log")
-	args := slices.Concat([]string{"-c", s.local.Write(e.node+".yaml", config), "--concurrency", "1", "-l", "warning"}, xds.EnvoyFlags())
+	args := slices.Concat([]string{"-c", s.local.Write(e.node+".yaml", config), "--concurrency", "1", "-l", "warning", "--file-flush-interval-msec", "100"}, xds.EnvoyFlags())
 	process, err := child.Launch(s.local.Start, e.log, exec.Command(xdsserver.Envoy(), args...))
 	s.must(err)
 	s.Cleanup(func() {

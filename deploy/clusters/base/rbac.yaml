@@ -55,10 +55,10 @@ rules:
     resources: [httproutes/status, grpcroutes/status]
     verbs: [update]
   - apiGroups: [federator.dev]
-    resources: [trafficpolicies, accesspolicies, mtlspolicies, rollouts]
+    resources: [trafficpolicies, telemetrypolicies, accesspolicies, mtlspolicies, rollouts]
     verbs: [list, watch]
   - apiGroups: [federator.dev]
-    resources: [trafficpolicies/status, accesspolicies/status, mtlspolicies/status, rollouts/status]
+    resources: [trafficpolicies/status, telemetrypolicies/status, accesspolicies/status, mtlspolicies/status, rollouts/status]
     verbs: [update]
   # Tells the deletion of an AccessPolicy from that of its CRD, which must not lift the policy.
   - apiGroups: [apiextensions.k8s.io]

@@ -15,4 +15,5 @@ resources:
   - federator.dev_mtlspolicies.yaml
   - federator.dev_resolutionpolicies.yaml
   - federator.dev_rollouts.yaml
+  - federator.dev_telemetrypolicies.yaml
   - federator.dev_trafficpolicies.yaml

@@ -69,7 +69,7 @@ func trafficProblems(s *traffic.Status, failure string) (out []problem) {
 		base.subject += " for " + s.Service.String()
 	}
 	rejected, shadowed := problem{code: "route-rejected"}, problem{code: "route-shadowed"}
-	if s.Origin.Kind == traffic.TrafficPolicy {
+	if s.Origin.Kind == traffic.TrafficPolicy || s.Origin.Kind == traffic.TelemetryPolicy {
 		rejected, shadowed = problem{code: "traffic-policy-rejected"}, problem{code: "traffic-policy-shadowed"}
 	}
 	add := func(kind problem, expected, found, action string) {

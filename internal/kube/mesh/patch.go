@@ -50,6 +50,8 @@ type Addition struct {
 	Resources corev1.ResourceList
 	// Serve maps the addresses at which an Envoy terminates mTLS to those of the program.
 	Serve map[netip.AddrPort]netip.AddrPort
+	// Metrics is the address of an Envoy's metrics port, or zero.
+	Metrics netip.AddrPort
 }
 
 func (w *Workload) configMap(a *Addition) Object {
@@ -91,9 +93,12 @@ func (w *Workload) patch(a *Addition) (Object, error) {
 		for _, c := range withoutSidecar(w.template.Spec.InitContainers) {
 			ordered = append(ordered, Object{"name": c.Name})
 		}
-		metadata := Object{"labels": Object{sidecarLabel: "true"}}
+		metadata, annotations := Object{"labels": Object{sidecarLabel: "true"}}, Object{}
 		if served := a.servedPorts(); len(served) > 0 {
-			metadata["annotations"] = Object{serveAnnotation: numbers(served)}
+			annotations[serveAnnotation] = numbers(served)
+		}
+		if w.exposeMetrics(a, pod, ordered[0], annotations); len(annotations) > 0 {
+			metadata["annotations"] = annotations
 		}
 		pod["initContainers"], template["metadata"] = ordered, metadata
 	}
@@ -132,7 +137,7 @@ func (w *Workload) checkConflicts(a *Addition) error {
 			}
 		}
 	}
-	return nil
+	return w.checkMetricsPort(a)
 }
 
 // Notes returns warnings for the workload's owner to read before requiring mTLS.
@@ -148,5 +153,5 @@ func (w *Workload) Notes(a *Addition) (notes []string) {
 			notes = append(notes, "container "+c.Name+" has a gRPC probe, which presents no client certificate and fails on a port with mTLS: use tcpSocket, or another port")
 		}
 	}
-	return notes
+	return append(notes, w.metricsNotes(a)...)
 }

@@ -263,7 +263,7 @@ func (h *harness) Served(context.Context, schema.GroupVersion) ([]string, error)
 	if h.injected().uninstalled {
 		return nil, nil
 	}
-	return strings.Fields("httproutes grpcroutes referencegrants trafficpolicies accesspolicies mtlspolicies rollouts"), nil
+	return strings.Fields("httproutes grpcroutes referencegrants trafficpolicies telemetrypolicies accesspolicies mtlspolicies rollouts"), nil
 }
 
 func (h *harness) MayList(context.Context, schema.GroupVersionResource) (bool, error) {

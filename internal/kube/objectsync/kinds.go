@@ -52,6 +52,10 @@ func storedKinds() []*kind {
 			storedAs: catalog.ObjectKind(traffic.TrafficPolicy.StoredFromClusterAs()), convert: (*converter).trafficPolicy,
 		},
 		{
+			name: traffic.TelemetryPolicy, group: v1alpha1.Group, resource: "telemetrypolicies", versions: own,
+			storedAs: catalog.ObjectKind(traffic.TelemetryPolicy.StoredFromClusterAs()), convert: (*converter).telemetryPolicy,
+		},
+		{
 			name: access.AccessPolicy, group: v1alpha1.Group, resource: "accesspolicies", versions: own,
 			storedAs: catalog.KindClusterAccessPolicy, convert: (*converter).accessPolicy, survivesCRD: true,
 		},

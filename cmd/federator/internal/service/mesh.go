@@ -91,6 +91,7 @@ func (f *meshFlags) register(cmd *cobra.Command) {
 	set.StringVar(&f.cpu, "sidecar-cpu", "", "the sidecar's CPU request and limit (default: by the pod's QoS class)")
 	set.StringVar(&f.memory, "sidecar-memory", "", "the sidecar's memory request and limit (default: by the pod's QoS class)")
 	set.DurationVar(&f.within, "within", 10*time.Minute, "how long --apply may take, including the wait for the new pods with --serve")
+	f.envoy.metrics, f.envoy.adminSocket = "0.0.0.0:15090", mesh.AdminSocket
 	f.kindFlags(cmd)
 	usage.Required(cmd, "namespace")
 	usage.Exclusive(cmd, "envoy", "container")
@@ -178,7 +179,7 @@ func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *xd
 		if err != nil {
 			return nil, usage.Wrap(err)
 		}
-		out.Serve = proxy.Serve
+		out.Serve, out.Metrics = proxy.Serve, proxy.Metrics.Listen
 		for name, text := range b.EnvoySecrets() {
 			out.Files[name] = string(text)
 		}

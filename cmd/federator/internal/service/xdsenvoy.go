@@ -18,8 +18,10 @@ import (
 
 // envoyFlags are those of "xds bootstrap --envoy".
 type envoyFlags struct {
-	wanted                   bool
-	listen, admin, secrets   string
+	wanted                 bool
+	listen, admin, secrets string
+	// metrics holds its default before the flags are registered. adminSocket is empty outside pods.
+	metrics, adminSocket     string
 	services, forward, serve []string
 }
 
@@ -31,8 +33,9 @@ func (e *envoyFlags) flags(cmd *cobra.Command) {
 	f.StringSliceVar(&e.forward, "forward", nil, "a TCP port of Envoy for one service: [IP:]PORT=NAME.NAMESPACE[:PORT], repeatable")
 	f.StringSliceVar(&e.serve, "serve", nil, "terminate mTLS for a local program: IP:PORT of Envoy=[IP:]PORT of the program, repeatable")
 	f.StringVar(&e.admin, "admin", "off", "[IP:]PORT of Envoy's admin pages")
+	f.StringVar(&e.metrics, "metrics", output.Or(e.metrics, "off"), "[IP:]PORT at which Envoy serves only "+xds.MetricsPath+", or off")
 	usage.Before(cmd, func() error {
-		for _, name := range []string{"listen", "service", "forward", "serve", "admin", "sds-dir"} {
+		for _, name := range []string{"listen", "service", "forward", "serve", "admin", "metrics", "sds-dir"} {
 			if f.Changed(name) && !e.wanted {
 				return fmt.Errorf("--%s is for Envoy: also pass --envoy", name)
 			}
@@ -70,6 +73,12 @@ func (e *envoyFlags) proxy(svid string) (p xds.Proxy, admin netip.AddrPort, err 
 		p.Serve[address("--serve", at)] = address("--serve", program)
 	}
 	p.Secrets, err = filepath.Abs(output.Or(e.secrets, svid))
+	if e.metrics != "off" {
+		p.Metrics.Listen = address("--metrics", e.metrics)
+	}
+	if e.metrics != "off" && e.admin == "off" {
+		p.Metrics.AdminSocket = output.Or(e.adminSocket, filepath.Join(p.Secrets, fmt.Sprintf("envoy-admin-%d.sock", p.Metrics.Listen.Port())))
+	}
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return p, admin, err
 	}
@@ -97,6 +106,9 @@ func (a *app) printEnvoy(b *xds.Bootstrap, flags *envoyFlags) error {
 		_ = files.MakePublicDir(b.SVID) // Envoy watches it, and exits with a clear error if it is missing
 	}
 	a.Progress("Wrote envoy-svid.json and envoy-bundle.json to " + proxy.Secrets + "; Envoy needs them there.")
+	if socket := proxy.Metrics.AdminSocket; socket != "" {
+		a.Progress("For its metrics, Envoy creates the socket " + socket + "; its user needs write access to that directory.")
+	}
 	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " + strings.Join(xds.EnvoyFlags(), " "))
 	if a.MachineReadable() {
 		return a.PrintData(b.Envoy(proxy, admin))

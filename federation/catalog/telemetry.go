@@ -1,0 +1,49 @@
+package catalog
+
+import "github.com/federator/federator/internal/traffic"
+
+// namespacePolicies indexes the telemetry policies that apply to whole namespaces.
+type namespacePolicies struct {
+	byNamespace objectIndex[string]
+	// stale holds the namespaces whose services must be rebuilt.
+	stale map[string]bool
+}
+
+func newNamespacePolicies() namespacePolicies {
+	return namespacePolicies{byNamespace: objectIndex[string]{}, stale: map[string]bool{}}
+}
+
+func (n namespacePolicies) link(o *traffic.Object, present bool) {
+	if o.CoversNamespace() {
+		n.byNamespace.set(o.Namespace, o, present)
+		n.stale[o.Namespace] = true
+	}
+}
+
+// noteCollector marks the namespaces whose policies are among the objects that use a changed service.
+func (n namespacePolicies) noteCollector(users map[*traffic.Object]struct{}) {
+	for o := range users {
+		if o.CoversNamespace() {
+			n.stale[o.Namespace] = true
+		}
+	}
+}
+
+// addStaleNamespaces adds the services that a change of a namespace's policy affects to d.services.
+func (c *Catalog) addStaleNamespaces(d *dirty) {
+	n := c.traffic.namespaces
+	if d.ownership || d.rules {
+		for namespace := range n.byNamespace {
+			n.stale[namespace] = true
+		}
+	}
+	if len(n.stale) == 0 {
+		return
+	}
+	for name := range c.services {
+		if n.stale[name.Namespace] {
+			d.services[name] = struct{}{}
+		}
+	}
+	clear(n.stale)
+}

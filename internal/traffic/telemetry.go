@@ -1,0 +1,174 @@
+package traffic
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"strconv"
+)
+
+// Telemetry is the spec of a TelemetryPolicy, both in files and in Kubernetes. A policy with neither
+// accessLog nor tracing exempts its services from the policy of their namespace.
+type Telemetry struct {
+	// TargetRefs are the services that the policy applies to. Without them it applies to all
+	// services of its namespace.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=16
+	TargetRefs        []ServiceRef `json:"targetRefs,omitzero"`
+	TelemetrySettings `json:",inline"`
+}
+
+// ServiceRef names a service in the policy's namespace.
+type ServiceRef struct {
+	// Group is the API group of the kind. It can be left out.
+	// +kubebuilder:validation:MaxLength=253
+	Group string `json:"group,omitempty"`
+	// Kind is Service or ServiceImport. Both mean the same.
+	// +kubebuilder:validation:Enum=Service;ServiceImport
+	Kind string `json:"kind"`
+	// Name is the name of the service, without its namespace.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Name string `json:"name"`
+}
+
+// TelemetrySettings say what Envoy records about the requests to a service.
+type TelemetrySettings struct {
+	// AccessLog writes a line of JSON to Envoy's standard output for each request or connection.
+	AccessLog *AccessLog `json:"accessLog,omitempty"`
+	// Tracing sends spans to an OpenTelemetry collector.
+	Tracing *Tracing `json:"tracing,omitempty"`
+}
+
+// AccessLog selects what is logged.
+type AccessLog struct {
+	// ErrorsOnly logs only failed requests and connections.
+	ErrorsOnly bool `json:"errorsOnly,omitempty"`
+}
+
+// Tracing configures OpenTelemetry tracing with W3C trace context.
+type Tracing struct {
+	// SamplingPercentage is the share of the requests without a trace context that start a sampled
+	// trace: 0, or from 0.01 to 100. The default is 1. Other requests keep their caller's decision.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=100
+	SamplingPercentage *float64 `json:"samplingPercentage,omitempty"`
+	// Collector receives the spans by OTLP over gRPC.
+	Collector Collector `json:"collector"`
+}
+
+// Collector is the destination of spans.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.service) != has(self.address)",message="expected either a service or an address"
+type Collector struct {
+	// Service is a service of the federation, as NAME.NAMESPACE:PORT.
+	// +kubebuilder:validation:MaxLength=133
+	Service string `json:"service,omitempty"`
+	// Address is HOST:PORT. Each Envoy resolves the host itself, and connects in plaintext.
+	// +kubebuilder:validation:MaxLength=259
+	Address string `json:"address,omitempty"`
+}
+
+// EffectiveTelemetry is the one policy that governs a service.
+type EffectiveTelemetry struct {
+	TelemetrySettings
+	Origin Origin
+}
+
+const defaultSamplingPercentage = 1
+
+var collectorService = regexp.MustCompile(`^([a-z0-9][-a-z0-9]{0,62})\.([a-z0-9][-a-z0-9]{0,62}):([1-9][0-9]{0,4})$`)
+
+// Sampling returns the sampling percentage, or its default.
+func (t *Tracing) Sampling() float64 {
+	if t.SamplingPercentage == nil {
+		return defaultSamplingPercentage
+	}
+	return *t.SamplingPercentage
+}
+
+// CollectorService returns the service and port that receive the spans, or false if there is none.
+func (s TelemetrySettings) CollectorService() (name Name, port uint16, ok bool) {
+	if s.Tracing == nil {
+		return Name{}, 0, false
+	}
+	parts := collectorService.FindStringSubmatch(s.Tracing.Collector.Service)
+	if parts == nil {
+		return Name{}, 0, false
+	}
+	number, err := strconv.ParseUint(parts[3], 10, 16)
+	return Name{Namespace: parts[2], Name: parts[1]}, uint16(number), err == nil
+}
+
+// ServiceTelemetry returns the telemetry policy of the service, or nil.
+func (c *Config) ServiceTelemetry() *EffectiveTelemetry {
+	if c == nil {
+		return nil
+	}
+	return c.Telemetry
+}
+
+// Validate returns everything that is wrong with a telemetry policy.
+func (t *Telemetry) Validate() []error {
+	var v policyErrors
+	var targets []TargetRef
+	for i, ref := range t.TargetRefs {
+		if ref.Kind != "Service" && ref.Kind != "ServiceImport" {
+			v.add(indexed("targetRefs", i)+".kind", "expected Service or ServiceImport, found %.100q", ref.Kind)
+			return v
+		}
+		targets = append(targets, TargetRef{Group: ref.Group, Kind: ref.Kind, Name: ref.Name})
+	}
+	if t.TargetRefs != nil {
+		v.targets(targets)
+	}
+	if t.Tracing == nil {
+		return v
+	}
+	if p := t.Tracing.Sampling(); p != 0 && !(p >= 0.01 && p <= 100) {
+		v.add("tracing.samplingPercentage", "expected 0, or a percentage from 0.01 to 100, found %v", p)
+	}
+	_, _, isService := t.CollectorService()
+	switch c := t.Tracing.Collector; {
+	case (c.Service == "") == (c.Address == ""):
+		v.add("tracing.collector", "expected either a service or an address")
+	case c.Service != "" && !isService:
+		v.add("tracing.collector.service", "expected NAME.NAMESPACE:PORT, for example otel.monitoring:4317, found %.100q", c.Service)
+	case c.Address != "" && !isHostPort(c.Address):
+		v.add("tracing.collector.address", "expected HOST:PORT in lower case, for example otel.example.com:4317, found %.100q", c.Address)
+	}
+	return v
+}
+
+func isHostPort(address string) bool {
+	host, written, _ := net.SplitHostPort(address)
+	port, portErr := strconv.ParseUint(written, 10, 16)
+	ip, ipErr := netip.ParseAddr(host)
+	return portErr == nil && port > 0 && (ipErr == nil && ip.Zone() == "" || IsSubdomain(host))
+}
+
+// Limitations lists the settings that some clients do not obey.
+func (s TelemetrySettings) Limitations() (l Limitations) {
+	if s.AccessLog != nil {
+		l.Use("spec.accessLog", FeatureAccessLog)
+	}
+	if s.Tracing != nil {
+		l.Use("spec.tracing", FeatureTracing)
+	}
+	return l.For(RequestLevel) // Envoy logs the connections of its TCP ports
+}
+
+// CoversNamespace reports whether the object is a valid telemetry policy for a whole namespace.
+func (o *Object) CoversNamespace() bool {
+	return o.Telemetry != nil && o.Telemetry.TargetRefs == nil && o.Invalid == ""
+}
+
+// EmptyNamespace returns the status of a namespace's policy that finds no service.
+func (o *Object) EmptyNamespace() Status {
+	message := fmt.Sprintf("no cluster exports a service in namespace %s", o.Namespace)
+	if o.Cluster != "" {
+		message = fmt.Sprintf("cluster %s exports no service in namespace %s", o.Cluster, o.Namespace)
+	}
+	return Status{Origin: o.Origin, Acceptance: Condition{TargetNotFound, message}}
+}
