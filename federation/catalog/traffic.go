@@ -17,6 +17,7 @@ func (c *Catalog) serve(d *dirty, before *Conditions) {
 	c.updateRollouts(d)
 	for _, name := range c.changedBackends(d, before) {
 		addSubjects(c.traffic.byBackend[traffic.Name(name)], d.services)
+		c.traffic.namespaces.noteCollector(c.traffic.byBackend[traffic.Name(name)])
 	}
 	if d.everyObject {
 		for k := range c.traffic.decoded {
@@ -37,6 +38,7 @@ func (c *Catalog) serve(d *dirty, before *Conditions) {
 			d.services[ServiceName(name)] = struct{}{}
 		}
 	}
+	c.addStaleNamespaces(d)
 	for name := range d.services {
 		if s := c.withRollout(name, c.withTraffic(name, c.answering(name))); s != nil {
 			c.services[name] = s
@@ -114,7 +116,9 @@ func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
 			return c.describe(versions[t])
 		},
 	})
-	c.traffic.statuses[name] = statuses
+	if c.traffic.statuses[name] = statuses; len(statuses) == 0 {
+		delete(c.traffic.statuses, name)
+	}
 	if config == nil {
 		return s
 	}

@@ -34,6 +34,7 @@ type trafficIndex struct {
 	// routes has routes by their names, and routePolicies the policies that target those names.
 	routes, routePolicies objectIndex[traffic.Name]
 	grants                objectIndex[string]
+	namespaces            namespacePolicies
 	statuses              map[ServiceName][]traffic.Status
 }
 
@@ -47,6 +48,7 @@ func newTrafficIndex() trafficIndex {
 		decoded: map[ObjectKey]decodedTraffic{}, statuses: map[ServiceName][]traffic.Status{},
 		bySubject: objectIndex[traffic.Name]{}, byBackend: objectIndex[traffic.Name]{},
 		routes: objectIndex[traffic.Name]{}, routePolicies: objectIndex[traffic.Name]{}, grants: objectIndex[string]{},
+		namespaces: newNamespacePolicies(),
 	}
 }
 
@@ -74,6 +76,7 @@ func (x *trafficIndex) update(k ObjectKey, o *Object, affected map[ServiceName]s
 
 // link adds an object to the indexes, or removes it.
 func (x *trafficIndex) link(o *traffic.Object, present bool, affected map[ServiceName]struct{}) {
+	x.namespaces.link(o, present)
 	for _, name := range o.Subjects() {
 		x.bySubject.set(name, o, present)
 		affected[ServiceName(name)] = struct{}{}
@@ -108,11 +111,12 @@ func addSubjects(objects map[*traffic.Object]struct{}, to map[ServiceName]struct
 
 // concerning returns the routes of a service, and the policies that target it or those routes.
 func (x *trafficIndex) concerning(name ServiceName) []*traffic.Object {
-	direct := x.bySubject[traffic.Name(name)]
+	direct, ofNamespace := x.bySubject[traffic.Name(name)], x.namespaces.byNamespace[name.Namespace]
 	if len(direct) == 0 {
-		return nil
+		return slices.Collect(maps.Keys(ofNamespace))
 	}
 	all := maps.Clone(direct)
+	maps.Copy(all, ofNamespace)
 	for o := range direct {
 		if o.Route != nil {
 			maps.Copy(all, x.routePolicies[traffic.Name{Namespace: o.Namespace, Name: o.Name}])
@@ -156,6 +160,9 @@ func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 	for _, o := range c.traffic.decoded {
 		if o.Invalid != "" && len(o.Subjects())+len(o.TargetRoutes()) == 0 {
 			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: o.Invalid}})
+		}
+		if o.CoversNamespace() && !judged[reference{o.Origin, 0}] {
+			all = append(all, o.EmptyNamespace())
 		}
 		for i := 0; o.Policy != nil && i < len(o.Policy.TargetRefs); i++ {
 			if !judged[reference{o.Origin, i}] {

@@ -18,7 +18,7 @@ type Registry []*Kind
 func Builtin() Registry {
 	return Registry{
 		regionTrust(), trustDomain(), exportRule(), staticService(), drillGate(), resolutionPolicy(), mtlsPolicy(), accessPolicy(), drillSchedule(),
-		referenceGrant(), httpRoute(), grpcRoute(), trafficPolicy(),
+		referenceGrant(), httpRoute(), grpcRoute(), trafficPolicy(), telemetryPolicy(),
 		rollout(),
 	}
 }

@@ -14,6 +14,8 @@ type Config struct {
 	Splits []Split
 	// Policy applies to the whole service.
 	Policy Effective
+	// Telemetry is nil without a telemetry policy.
+	Telemetry *EffectiveTelemetry
 }
 
 // Rule is one match of an accepted route's rule, on one port.

@@ -40,6 +40,8 @@ func Decode(s Stored) *Object {
 	case TrafficPolicy:
 		o.Policy, o.CreatedAt = decodeSpec(s.Spec, fromCluster, &errs, (*Policy).Validate)
 		errs = append(errs, o.Policy.ValidateExpiry(s.WrittenAt)...)
+	case TelemetryPolicy:
+		o.Telemetry, o.CreatedAt = decodeSpec(s.Spec, fromCluster, &errs, (*Telemetry).Validate)
 	default:
 		o.Route, o.CreatedAt = decodeSpec(s.Spec, fromCluster, &errs, func(r *Route) []error { return r.Validate(kind) })
 	}
@@ -78,6 +80,11 @@ func (o *Object) Subjects() (names []Name) {
 			}
 		}
 	}
+	if o.Telemetry != nil {
+		for _, t := range o.Telemetry.TargetRefs {
+			names = append(names, Name{o.Namespace, t.Name})
+		}
+	}
 	return names
 }
 
@@ -93,8 +100,13 @@ func (o *Object) TargetRoutes() (names []Name) {
 	return names
 }
 
-// BackendNames returns the services that a route names as backends or mirrors.
+// BackendNames returns the services that a route names as backends or mirrors, or a policy as its collector.
 func (o *Object) BackendNames() (names []Name) {
+	if o.Telemetry != nil {
+		if collector, _, ok := o.Telemetry.CollectorService(); ok {
+			names = append(names, collector)
+		}
+	}
 	if o.Route != nil {
 		for i := range o.Route.Rules {
 			for b := range o.Route.Rules[i].everyBackend {

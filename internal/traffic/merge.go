@@ -79,8 +79,9 @@ func Merge(in Input) (*Config, []Status) {
 		m.statuses = append(m.statuses, a.finalStatus())
 	}
 	m.applyPolicies()
+	m.applyTelemetry()
 	slices.SortFunc(m.statuses, Status.Compare)
-	if len(m.config.Rules) == 0 && len(m.config.Policy.Sources) == 0 {
+	if len(m.config.Rules) == 0 && len(m.config.Policy.Sources) == 0 && m.config.Telemetry == nil {
 		return nil, m.statuses
 	}
 	config := m.config

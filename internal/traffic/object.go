@@ -27,17 +27,18 @@ type Kind string
 
 // The kinds that [Merge] reads.
 const (
-	HTTPRoute      Kind = "HTTPRoute"
-	GRPCRoute      Kind = "GRPCRoute"
-	ReferenceGrant Kind = "ReferenceGrant"
-	TrafficPolicy  Kind = "TrafficPolicy"
+	HTTPRoute       Kind = "HTTPRoute"
+	GRPCRoute       Kind = "GRPCRoute"
+	ReferenceGrant  Kind = "ReferenceGrant"
+	TrafficPolicy   Kind = "TrafficPolicy"
+	TelemetryPolicy Kind = "TelemetryPolicy"
 )
 
 // clusterPrefix starts the stored kind of every object that comes from a Kubernetes cluster.
 const clusterPrefix = "cluster"
 
 // StoredAs returns the kind of the replicated objects that operators write. Their names are
-// NAMESPACE/NAME, and their spec is a [Route], [Grant] or [Policy].
+// NAMESPACE/NAME, and their spec is a [Route], [Grant], [Policy] or [Telemetry].
 func (k Kind) StoredAs() string { return strings.ToLower(string(k)) }
 
 // StoredFromClusterAs returns the kind of the replicated objects that come from Kubernetes clusters.
@@ -46,7 +47,7 @@ func (k Kind) StoredFromClusterAs() string { return clusterPrefix + k.StoredAs()
 
 // KindOf returns the kind of a replicated object, or false if [Merge] does not read it.
 func KindOf(storedAs string) (Kind, bool) {
-	for _, k := range [...]Kind{HTTPRoute, GRPCRoute, ReferenceGrant, TrafficPolicy} {
+	for _, k := range [...]Kind{HTTPRoute, GRPCRoute, ReferenceGrant, TrafficPolicy, TelemetryPolicy} {
 		if strings.EqualFold(strings.TrimPrefix(storedAs, clusterPrefix), string(k)) {
 			return k, true
 		}
@@ -93,9 +94,10 @@ type Object struct {
 	// CreatedAt is zero for an operator's object.
 	CreatedAt time.Time
 	// The field that belongs to the kind is set.
-	Route  *Route
-	Grant  *Grant
-	Policy *Policy
+	Route     *Route
+	Grant     *Grant
+	Policy    *Policy
+	Telemetry *Telemetry
 	// Invalid says why the object has no effect. It is empty for a valid object.
 	Invalid string
 }

@@ -56,6 +56,8 @@ func (a clientContext) resourceBuilder(k kind, name string) resourceBuilder {
 		return a.envoyListeners()
 	case envoy && k == rds && name == httpName:
 		return a.envoyRoutes()
+	case envoy && k == rds && isObserved(name):
+		return a.observedRoutes(name)
 	case strings.HasPrefix(name, serverPrefix):
 		return a.server(k, name)
 	case !envoy && k == lds:
@@ -73,20 +75,24 @@ func (a clientContext) endpoints(cluster string) resourceBuilder {
 	}
 	return resourceBuilder{fmt.Sprintln(a.place, a.homeCluster, a.rust, a.reportsLoad()), []topic{{endpointsOf, name}}, func() []*resource {
 		out := &endpointv3.ClusterLoadAssignment{ClusterName: cluster}
-		s, exists := a.view.service(name), false
+		s, exists, source := a.view.service(name), false, cluster
 		if s != nil {
-			_, exists = s.clusters[cluster]
+			source = s.endpointsName(cluster)
+			_, exists = s.clusters[source]
 		}
 		if exists {
 			in := s.input
 			in.Client, in.Cluster, in.Reporting = a.place, a.homeCluster, a.reportsLoad()
-			out.Endpoints = s.endpoints(cluster, in, a.view.trustDomain)
+			out.Endpoints = s.endpoints(source, in, a.view.trustDomain)
+			if s.telemetry != nil {
+				labelEndpoints(out.Endpoints)
+			}
 		}
 		if a.rust {
 			out.Endpoints = slices.DeleteFunc(out.Endpoints, func(l *endpointv3.LocalityLbEndpoints) bool { return l.GetPriority() > 0 })
 		}
 		r := encode(cluster, out)
-		if r.obsolete = !exists; exists && s.mtls.Covers(s.clusters[cluster].port) {
+		if r.obsolete = !exists; exists && s.mtls.Covers(s.clusters[source].port) {
 			r.servers, r.hasVersions = s.servers, len(s.input.Service.Versions) > 0
 		}
 		return []*resource{r}
@@ -140,10 +146,11 @@ func (a clientContext) grpcClient(target string) resourceBuilder {
 
 func (a clientContext) envoyListeners() resourceBuilder {
 	p := a.proxy
-	sharingKey := fmt.Sprintf("%s %s %s %q %v %q %t %t", a.identity, a.address, p.Listen, p.Forward, p.Serve, p.Secrets, p.InternalListeners, p.ListenerKeepalive)
+	sharingKey := fmt.Sprintf("%s %s %s %q %v %q %t %t %q %q", a.identity, a.address, p.Listen, p.Forward, p.Serve, p.Secrets, p.InternalListeners, p.ListenerKeepalive, p.Services, a.place.Region)
 	return resourceBuilder{sharingKey, append(configTopics(p.reached()), topic{aspect: anyInbound}), func() (out []*resource) {
 		if p.Listen.IsValid() {
 			out = append(out, envoyHTTPListener(p.Listen))
+			out = append(out, a.observedListeners()...)
 		}
 		for _, at := range inOrder(p.Forward) {
 			out = append(out, a.forwardListener(at))
@@ -164,7 +171,9 @@ func (a clientContext) forwardListener(at netip.AddrPort) *resource {
 	if s == nil || s.limitsCallers && lendsIdentity(at) {
 		return envoyListener(name, at, chain(tcpProxy("unknown"), nil))
 	}
-	r := envoyListener(name, at, chain(tcpProxy(s.cluster(p)), nil))
+	listener := socketListener(name, at, chain(tcpProxy(s.cluster(p)), nil))
+	a.logForwarded(listener, s, s.cluster(p))
+	r := encode(name, listener)
 	r.clusters = []string{s.cluster(p)}
 	return drainOnRevocation(r, s.acceptedServers(p))
 }

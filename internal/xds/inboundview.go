@@ -16,12 +16,14 @@ import (
 // inboundView is the part of the view that servers depend on. The view's mutex guards it.
 type inboundView struct {
 	inbounds map[catalog.ServiceName]*inbound
+	// observed has the services with telemetry. Each has an inbound.
+	observed map[catalog.ServiceName]*traffic.TelemetrySettings
 	// conditions say which cluster a server belongs to.
 	conditions *catalog.Conditions
 }
 
 func newInboundView() inboundView {
-	return inboundView{inbounds: map[catalog.ServiceName]*inbound{}, conditions: &catalog.Conditions{}}
+	return inboundView{inbounds: map[catalog.ServiceName]*inbound{}, observed: map[catalog.ServiceName]*traffic.TelemetrySettings{}, conditions: &catalog.Conditions{}}
 }
 
 // addInboundNames adds the services that have or had a policy, even if they are not exported.
@@ -41,7 +43,11 @@ func (v *view) addInboundNames(names map[catalog.ServiceName]bool) {
 func (v *view) updateInbound(name catalog.ServiceName, in locality.Input, now time.Time, changed map[topic]bool) (again time.Time) {
 	var guard *inbound
 	mtls, policies := in.Conditions.MTLS[name.String()], in.Conditions.Access.For(traffic.Name(name))
-	if mtls != nil || len(policies) > 0 && in.Service != nil {
+	var telemetry *traffic.TelemetrySettings
+	if in.Service != nil {
+		telemetry = telemetryOf(in.Service.Traffic)
+	}
+	if mtls != nil || telemetry != nil || len(policies) > 0 && in.Service != nil {
 		guard = newInbound(mtls, in.Service, v.trustDomain)
 		guard.policies, again = policies, guard.keepFormerGroups(v.inbounds[name], name, mtls, now)
 	}
@@ -51,6 +57,7 @@ func (v *view) updateInbound(name catalog.ServiceName, in locality.Input, now ti
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	put(v.inbounds, name, guard)
+	v.updateObserved(name, telemetry, changed)
 	v.conditions = in.Conditions
 	return again
 }
@@ -65,6 +72,8 @@ type serverPolicy struct {
 	governed bool
 	// declaredHTTP is true if all governed services declare that the port carries HTTP.
 	declaredHTTP bool
+	// telemetry is set only for an Envoy.
+	telemetry *serverTelemetry
 	// limited is true if Envoy enforces rate limits by caller.
 	limited bool
 }

@@ -39,6 +39,8 @@ type serviceConfig struct {
 	// because clients take an empty list for "anybody".
 	servers []string
 	policy  traffic.Effective
+	// telemetry is nil if Envoy records nothing.
+	telemetry *traffic.TelemetrySettings
 	// limitsCallers is true if access depends on the caller; see [lendsIdentity].
 	limitsCallers bool
 	// clusters has all clusters by their base names.
@@ -55,6 +57,7 @@ func newService(in locality.Input, trustDomain string, now time.Time) *service {
 		}
 	}
 	s.compileRules(in.Service.Traffic, now)
+	s.telemetry = telemetryOf(in.Service.Traffic)
 	if s.mtls != nil {
 		s.limitsCallers = limitsCallers(in.Conditions.Access, in.Service)
 		s.servers = sortedOrDenyAll(serverIdentities(in.Service, trustDomain), trustDomain)

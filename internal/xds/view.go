@@ -24,6 +24,7 @@ const (
 	configOf                      // one service
 	anyConfig
 	anyInbound
+	anyTelemetry // the services with telemetry, their servers and their collectors
 )
 
 // view is the catalog as xDS needs it. One goroutine changes it, and all streams read it.

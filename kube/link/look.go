@@ -135,7 +135,7 @@ func (f *Facts) kinds(ctx context.Context, c *laptop.Cluster) {
 
 // ownKinds are the plural names of federator's own kinds.
 func ownKinds() []string {
-	return []string{"resolutionpolicies", "drills", "trafficpolicies", "accesspolicies", "mtlspolicies", "rollouts"}
+	return []string{"resolutionpolicies", "drills", "trafficpolicies", "telemetrypolicies", "accesspolicies", "mtlspolicies", "rollouts"}
 }
 
 // served returns the served versions of each kind in an API group. spoken is the version that

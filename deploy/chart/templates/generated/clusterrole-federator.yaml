@@ -109,6 +109,7 @@ rules:
   - federator.dev
   resources:
   - trafficpolicies
+  - telemetrypolicies
   - accesspolicies
   - mtlspolicies
   - rollouts
@@ -119,6 +120,7 @@ rules:
   - federator.dev
   resources:
   - trafficpolicies/status
+  - telemetrypolicies/status
   - accesspolicies/status
   - mtlspolicies/status
   - rollouts/status
