@@ -148,6 +148,9 @@ func (s *Story) region(name string, t times) RegionReport {
 		if !s.timed() {
 			r.Tally.TimedRequests, r.Tally.LateRequests = 0, 0
 		}
+		if s.Drill.Kind == catalog.DrillFault {
+			r.Tally.Late = 0 // a fault changes no answer
+		}
 	}
 	r.Verdict, r.Why = s.evaluate(&r, t, latest)
 	return r

@@ -122,3 +122,16 @@ func TestReportJudgesXDSRequests(t *testing.T) {
 		})
 	}
 }
+
+func TestAFaultDrillHasNoLateAnswers(t *testing.T) {
+	s := practised()
+	asFaultDrill(&s.Drill.Drill)
+	for _, samples := range s.Samples {
+		for i := range samples.Buckets {
+			samples.Buckets[i].Scope = 1
+		}
+	}
+	if totals := MakeReport(s).Totals; totals.Scope == 0 || totals.Late > 0 {
+		t.Errorf("answers are meant to point to the scope of a fault, but found %+v", totals)
+	}
+}
