@@ -222,3 +222,33 @@ tests:
             exp_annotations:
               summary: More than 5 % of the requests to shop/cart fail
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x70}
+      - {series: 'federator_rollout_holding{job="f",instance="a",destination_service="shop/cart",reason="few-requests"}', values: 1+0x30 stale}
+      - {series: 'federator_rollout_holding{job="f",instance="a",destination_service="shop/cart",reason="inconclusive"}', values: _x31 1+0x39}
+      - {series: 'federator_rollout_holding{job="f",instance="a",destination_service="shop/till",reason="paused"}', values: 1+0x70}
+    alert_rule_test:
+      - {eval_time: 59m, alertname: FederatorRolloutStuck}
+      - eval_time: 70m
+        alertname: FederatorRolloutStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, destination_service: shop/cart}
+            exp_annotations:
+              summary: Region west has held the rollout of shop/cart for an hour
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrolloutstuck
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x10}
+      - {series: 'federator_error_failover_breakers{job="f",instance="a",destination_service="shop/cart",destination_region="west",state="open"}', values: 1 1 1 stale 1+0x6}
+      - {series: 'federator_error_failover_breakers{job="f",instance="a",destination_service="shop/cart",destination_region="west",state="half-open"}', values: _x3 1 stale}
+      - {series: 'federator_error_failover_breakers{job="f",instance="a",destination_service="shop/till",destination_region="west",state="probing"}', values: 1+0x10}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: FederatorBreakerOpen}
+      - eval_time: 6m
+        alertname: FederatorBreakerOpen
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west, destination_service: shop/cart, destination_region: west}
+            exp_annotations:
+              summary: Clients in west avoid shop/cart in west, because its requests fail
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorbreakeropen
