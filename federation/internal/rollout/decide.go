@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// prepareFor is how long clients know the new version at weight zero before they use it.
-	prepareFor = 250 * time.Millisecond
+	// PrepareFor is how long clients know the new version at weight zero before they use it.
+	PrepareFor = 250 * time.Millisecond
 	// progressEvery is how often a ballot is rewritten for new evidence alone. A long hold is
 	// rewritten less often. holdEvery limits how often the reason of a hold changes.
 	progressEvery = 10 * time.Second
@@ -202,6 +202,8 @@ func (d *decider) advance() canary.Hold {
 		return canary.Hold{Code: canary.HoldAlarm, Message: d.AlarmPending}
 	case slices.Contains(d.View.Without, d.Region):
 		return canary.Hold{Code: canary.HoldRegions, Message: "an operator has left this region out; its clients switch when the rollout finishes"}
+	case step != nil && step.Verdict == canary.Passed && d.Judgement.Silent && d.View.Position(d.Region, step.Number) > d.View.Promoted:
+		return canary.Hold{Code: d.Judgement.Code, Message: d.Judgement.Reason}
 	case step == nil || step.Verdict != "":
 		return d.proceed()
 	case d.View.Position(d.Region, step.Number) <= d.View.Promoted:
@@ -223,6 +225,9 @@ func (d *decider) advance() canary.Hold {
 // proceed acts for a region that has no undecided step.
 func (d *decider) proceed() canary.Hold {
 	v := d.View
+	if d.Now.Sub(d.Ballot.Granted).Abs() < PrepareFor {
+		return canary.Hold{} // the other votes usually arrive meanwhile, and a hold would cost a write
+	}
 	if missing := v.Missing(func(b *canary.Ballot) bool { return !b.Granted.IsZero() }); len(missing) > 0 {
 		return canary.Hold{Code: canary.HoldRegions, Message: "waiting for the vote of " + strings.Join(missing, ", ")}
 	}
@@ -237,8 +242,6 @@ func (d *decider) proceed() canary.Hold {
 		return canary.Hold{Code: canary.HoldGate, Message: d.ClosedGate}
 	case d.Unhealthy != "":
 		return canary.Hold{Code: canary.HoldUnhealthy, Message: d.Unhealthy}
-	case d.Now.Sub(d.Ballot.Granted).Abs() < prepareFor:
-		return canary.Hold{}
 	case frontier == 0:
 		d.Ballot.Final = &canary.Final{At: d.Now, Without: v.Without}
 		d.event("voted to finish%s", prefixed(" without ", strings.Join(v.Without, ", ")))

@@ -16,6 +16,9 @@ const (
 	latencyNoise = traffic.Duration(10 * time.Millisecond)
 	// outageAfter is how long the new version may be down or silent before it is rolled back.
 	outageAfter = 10 * time.Second
+	// lateOutageAfter replaces it for silence once the step has its requests, because clients that
+	// restart or lose their replica are silent too.
+	lateOutageAfter = time.Minute
 	// expectedRequests is how many requests must be missing before silence means anything.
 	expectedRequests = 50
 )
@@ -33,6 +36,8 @@ type Observation struct {
 	// Healthy of the new version's Endpoints are healthy. None has been for DownFor.
 	Healthy, Endpoints int
 	DownFor            time.Duration
+	// SilentFor is how long the new version has answered nothing, in this step and without a disruption.
+	SilentFor time.Duration
 	// CanaryLatency and StableLatency come from the spec's query. LatencyError says why one is zero.
 	CanaryLatency, StableLatency time.Duration
 	LatencyError                 string
@@ -47,12 +52,14 @@ type Judgement struct {
 	Code     canary.HoldCode
 	Reason   string
 	Evidence canary.Evidence
+	// Silent is true if the new version has stopped answering. That also holds a step that has passed.
+	Silent bool
 }
 
 // Judge decides whether a step passes, fails or holds. The spec has its defaults filled in.
 func Judge(spec canary.Spec, o Observation) Judgement {
 	e := evidence(spec, o, o.Step)
-	failure := cmp.Or(errorFailure(spec.Analysis, e), outage(o, e))
+	failure := cmp.Or(errorFailure(spec.Analysis, e), outage(spec.Analysis, o, e))
 	if failure == "" && o.Elapsed >= time.Duration(spec.Interval) {
 		failure = latencyFailure(spec.Analysis, e)
 	}
@@ -63,6 +70,9 @@ func Judge(spec canary.Spec, o Observation) Judgement {
 	}
 	if failure != "" {
 		return Judgement{Verdict: canary.Failed, Reason: failure, Evidence: e}
+	}
+	if e.Canary.Requests >= uint64(spec.Analysis.MinRequests) && silent(o, rateBeforeSilence(o, e), outageAfter) {
+		return Judgement{Code: canary.HoldFewRequests, Reason: "the new version has stopped answering; it may refuse connections, or its clients have stopped", Evidence: e, Silent: true}
 	}
 	if code, reason := holdReason(spec, o, e); code != "" {
 		return Judgement{Code: code, Reason: reason, Evidence: e}
@@ -113,17 +123,29 @@ func describeErrors(e canary.Evidence) string {
 
 // outage recognizes a new version that is down. Calls that reach no endpoint are not reported, so
 // at 100 % the only sign may be that the reports stop.
-func outage(o Observation, e canary.Evidence) string {
-	missing := o.Baseline.PerSecond * o.Step.Period.Seconds()
+func outage(a canary.Analysis, o Observation, e canary.Evidence) string {
+	perSecond, limit := o.Baseline.PerSecond, outageAfter
+	if e.Canary.Requests >= uint64(a.MinRequests) {
+		perSecond, limit = rateBeforeSilence(o, e), lateOutageAfter
+	}
 	switch {
 	case o.Disrupted:
 	case o.DownFor >= outageAfter:
 		return fmt.Sprintf("the new version has had no healthy endpoint for %s", o.DownFor.Round(time.Second))
-	case o.Percent == 100 && e.Canary.Requests == 0 && o.Step.Period >= outageAfter && missing >= expectedRequests:
+	case o.Percent == 100 && silent(o, perSecond, limit):
 		return fmt.Sprintf("the new version has answered no request in %s, although clients sent %.1f a second before; it may refuse connections",
-			o.Step.Period.Round(time.Second), o.Baseline.PerSecond)
+			o.SilentFor.Round(time.Second), perSecond)
 	}
 	return ""
+}
+
+// silent reports whether the new version has been silent for a limit, although many requests were due.
+func silent(o Observation, perSecond float64, limit time.Duration) bool {
+	return o.SilentFor >= limit && perSecond*o.SilentFor.Seconds() >= expectedRequests
+}
+
+func rateBeforeSilence(o Observation, e canary.Evidence) float64 {
+	return float64(e.Canary.Requests) / max(1, (o.Step.Period-o.SilentFor).Seconds())
 }
 
 func latencyFailure(a canary.Analysis, e canary.Evidence) string {
@@ -164,7 +186,7 @@ func holdReason(spec canary.Spec, o Observation, e canary.Evidence) (canary.Hold
 	switch {
 	case o.Elapsed < time.Duration(spec.Interval):
 		return canary.HoldInterval, fmt.Sprintf("the step lasts at least %s", spec.Interval)
-	case e.Canary.Requests == 0 && stableRequests == 0:
+	case e.Canary.Requests == 0 && stableRequests == 0 && (o.Baseline.Requests == 0 || o.Step.Period >= outageAfter):
 		return canary.HoldNoClients, "no xDS client in the region has reported a request to the service"
 	case e.Canary.Requests == 0 && stableRequests*uint64(o.Percent) >= 100*expectedRequests:
 		return canary.HoldFewRequests, fmt.Sprintf("the new version has answered no request, and the stable version %d; it may refuse connections", stableRequests)

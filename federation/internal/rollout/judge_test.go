@@ -37,6 +37,7 @@ func TestJudge(t *testing.T) {
 	early := func(_ *canary.Spec, o *Observation) { o.Elapsed, o.Step.Period = time.Second, time.Second }
 	disrupted := func(_ *canary.Spec, o *Observation) { o.Disrupted = true }
 	down := func(_ *canary.Spec, o *Observation) { o.Healthy, o.DownFor = 0, time.Minute }
+	silent := func(d time.Duration) change { return func(_ *canary.Spec, o *Observation) { o.SilentFor = d } }
 	maxLatency := func(s *canary.Spec, _ *Observation) { s.Analysis.MaxLatency = traffic.Duration(50 * ms) }
 	query := func(next, stable time.Duration) change {
 		return func(s *canary.Spec, o *Observation) {
@@ -69,8 +70,14 @@ func TestJudge(t *testing.T) {
 		"one error of a rare caller":         {[]change{reports(append(rows(1000, 0), row("b", loadreport.GRPC, 1, 1)), rows(9000, 0))}, "passed", ""},
 		"silence":                            {[]change{reports(nil, nil)}, "no-clients", ""},
 		"a dead canary":                      {[]change{reports(nil, rows(9000, 0))}, "few-requests", "refuse connections"},
-		"a dead canary with all traffic":     {[]change{last(0), reports(nil, nil)}, "failed", "refuse connections"},
-		"silence during a regional failure":  {[]change{last(0), reports(nil, nil), disrupted}, "no-clients", ""},
+		"a dead canary with all traffic":     {[]change{last(0), reports(nil, nil), silent(10 * time.Second)}, "failed", "refuse connections"},
+		"a late report hides no outage":      {[]change{last(0), reports(rows(3, 0), nil), silent(10 * time.Second)}, "failed", "refuse connections"},
+		"a canary that dies in a step":       {[]change{silent(time.Minute)}, "few-requests", "stopped answering"},
+		"a short silence with all traffic":   {[]change{last(0), silent(20 * time.Second)}, "few-requests", "stopped answering"},
+		"a long silence with all traffic":    {[]change{last(0), silent(time.Minute)}, "failed", "no request in 1m0s"},
+		"a gap between rare requests":        {[]change{last(0), reports(rows(100, 0), nil), silent(20 * time.Second)}, "passed", ""},
+		"before the first report of a step":  {[]change{last(0), reports(nil, nil), func(_ *canary.Spec, o *Observation) { o.Step.Period = time.Second }}, "few-requests", "0 of the 100"},
+		"silence during a regional failure":  {[]change{last(0), reports(nil, nil), silent(time.Minute), disrupted}, "no-clients", ""},
 		"the last step uses the baseline":    {[]change{last(0.2), reports(rows(1000, 200), nil)}, "passed", ""},
 		"the last step without any baseline": {[]change{reports(rows(1000, 200), nil)}, "failed", "unknown and taken as 0"},
 		"within the baseline's imprecision":  {[]change{last(0.2), reports(rows(2000, 450), nil)}, "passed", ""},

@@ -145,6 +145,28 @@ func TestNothingRaisesTheShareWhileTheRolloutMustWait(t *testing.T) {
 	}
 }
 
+func TestAPassedStepLeadsNoFurtherIfTheNewVersionStopsAnswering(t *testing.T) {
+	f := newFederation(false, "v2")
+	f.run(5, holds, members...)
+	for _, region := range members {
+		f.decide(region, 0, passes)
+	}
+	silent := Situation{Judgement: Judgement{Code: canary.HoldFewRequests, Silent: true}}
+	f.run(5, silent, members...)
+	f.expect(t, "running 10, running 10, running 10")
+	f.must(t, "a", Command{Verb: Promote, Full: true})
+	f.run(5, silent, members...)
+	f.expect(t, "finished 100, finished 100, finished 100")
+}
+
+func TestARegionWritesNoHoldWhileItsClientsPrepare(t *testing.T) {
+	f := newFederation(false, "v2")
+	f.decide("a", 0, holds)
+	if d := Decide(Situation{Now: f.now.Add(time.Millisecond), Region: "a", History: f.history("a"), View: f.view("a")}); d != nil {
+		t.Errorf("expected no write that delays the first step, found %+v", d.Ballot.Hold)
+	}
+}
+
 func TestTheOtherReasonsToEndARollout(t *testing.T) {
 	f := newFederation(false, "v2")
 	f.run(2, Situation{Objection: "a route exists"}, members...)

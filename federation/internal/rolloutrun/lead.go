@@ -28,12 +28,16 @@ type leader struct {
 	latencies *latencies
 	// downSince is since when the new version of a rollout has had no healthy endpoint.
 	downSince map[string]time.Time
+	silences  silences
+	// prepared fires when the clients are ready for the first step of the latest rollout.
+	prepared  *time.Timer
 	lastError string
 }
 
 // Lead runs the leader's part until ctx ends.
 func (r *Runner) Lead(ctx context.Context) {
-	l := &leader{Runner: r, alarms: drillrun.NewRolloutAlarms(r.Log), downSince: map[string]time.Time{}}
+	l := &leader{Runner: r, alarms: drillrun.NewRolloutAlarms(r.Log), downSince: map[string]time.Time{}, silences: silences{}, prepared: time.NewTimer(0)}
+	defer l.prepared.Stop()
 	defer l.alarms.Close()
 	l.latencies = newLatencies(l.alarms.Query, r.self())
 	defer l.latencies.close()
@@ -49,6 +53,7 @@ func (r *Runner) Lead(ctx context.Context) {
 			if !busy {
 				continue
 			}
+		case <-l.prepared.C:
 		case <-watch.Changed():
 			if ch := watch.Take(); !ch.All && !ch.Conditions {
 				continue // the next tick looks at the services
@@ -74,9 +79,11 @@ func (l *leader) round(ctx context.Context) (busy bool) {
 	open := slices.DeleteFunc(slices.Clone(due), func(v *canary.View) bool { return v.State.Ended() })
 	l.watchAlarms(ctx, open)
 	l.latencies.watch(ctx, open)
-	maps.DeleteFunc(l.downSince, func(id string, _ time.Time) bool {
+	ended := func(id string) bool {
 		return !slices.ContainsFunc(open, func(v *canary.View) bool { return v.ID == id })
-	})
+	}
+	maps.DeleteFunc(l.downSince, func(id string, _ time.Time) bool { return ended(id) })
+	maps.DeleteFunc(l.silences, func(id string, _ silence) bool { return ended(id) })
 	for _, v := range due {
 		errs = append(errs, l.decide(ctx, v))
 	}
@@ -122,6 +129,9 @@ func (l *leader) decide(ctx context.Context, v *canary.View) error {
 	if err := l.put(ctx, l.Region.Meta(), v.ID, d.Events, holding(ballot, d.Ballot)); err != nil {
 		return err
 	}
+	if granted := d.Ballot.Granted; !granted.Equal(v.Ballot(l.self()).Granted) {
+		l.prepared.Reset(time.Until(granted.Add(rollout.PrepareFor)))
+	}
 	if before := v.Ballot(l.self()).Current(); before != nil && before.Verdict != d.Ballot.Steps[len(v.Ballot(l.self()).Steps)-1].Verdict {
 		l.steps.WithLabelValues(string(d.Ballot.Current().Verdict)).Inc()
 	}
@@ -161,6 +171,7 @@ func (l *leader) situation(h canary.History, v *canary.View, now time.Time) roll
 		o := l.observe(v, now)
 		o.Healthy, o.Endpoints, o.Disrupted = healthy, endpoints, s.Disruption != ""
 		o.DownFor = now.Sub(cmp.Or(l.downSince[v.ID], now))
+		o.SilentFor = l.silences.measure(v.ID, b.Current().Number, now, o.Disrupted || len(l.reports(v, now.Add(-heardWithin)).Canary) > 0)
 		o.CanaryLatency, o.StableLatency, o.LatencyError = l.latencies.of(v.ID)
 		s.Judgement = rollout.Judge(v.Spec, o)
 	}
@@ -195,9 +206,18 @@ func (r *Runner) Retire(ctx context.Context) error {
 		return nil
 	}
 	var errs []error
-	members := r.Members.Regions()
-	for _, o := range r.Catalog.Objects() {
-		responsible := o.Version.Region == r.self() || about.Authority && !slices.Contains(members, o.Version.Region)
+	for _, key := range retired(r.Catalog, r.self(), r.Members.Regions(), about.Authority) {
+		if err := r.Region.Write(ctx, &state.PutObject{ObjectKey: key, Deleted: true}); !errors.Is(err, state.ErrNotFound) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// retired returns the objects that a region has to delete.
+func retired(c *catalog.Catalog, region string, members []string, isAuthority bool) (keys []catalog.ObjectKey) {
+	for _, o := range c.Objects() {
+		responsible := o.Version.Region == region || isAuthority && !slices.Contains(members, o.Version.Region)
 		if o.Deleted || o.Kind != catalog.KindRolloutRun && o.Kind != catalog.KindRolloutBallot || !responsible {
 			continue
 		}
@@ -208,11 +228,9 @@ func (r *Runner) Retire(ctx context.Context) error {
 		if json.Unmarshal(o.Spec, &of) != nil {
 			continue
 		}
-		if all := r.Catalog.RolloutsOf(of.Service).Rollouts; len(all) > 0 && of.Sequence+canary.Retained <= all[len(all)-1].Sequence {
-			if err := r.Region.Write(ctx, &state.PutObject{ObjectKey: o.ObjectKey, Deleted: true}); !errors.Is(err, state.ErrNotFound) {
-				errs = append(errs, err)
-			}
+		if all := c.RolloutsOf(of.Service).Rollouts; len(all) > 0 && of.Sequence+canary.Retained <= all[len(all)-1].Sequence {
+			keys = append(keys, o.ObjectKey)
 		}
 	}
-	return errors.Join(errs...)
+	return keys
 }

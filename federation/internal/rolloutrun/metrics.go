@@ -16,22 +16,31 @@ func (r *Runner) Register(reg prometheus.Registerer) error {
 	}
 	return errors.Join(reg.Register(r.steps), reg.Register(collector{r,
 		prometheus.NewDesc("federator_rollout_services", "Services by the state of their latest rollout.", []string{"state"}, nil),
+		prometheus.NewDesc("federator_rollout_holding", "1 while this replica's region holds the open rollout of a service.", []string{"destination_service", "reason"}, nil),
 	}))
 }
 
 // collector reads the catalog when it is scraped.
 type collector struct {
 	*Runner
-	services *prometheus.Desc
+	services, holding *prometheus.Desc
 }
 
-func (c collector) Describe(out chan<- *prometheus.Desc) { out <- c.services }
+func (c collector) Describe(out chan<- *prometheus.Desc) {
+	out <- c.services
+	out <- c.holding
+}
 
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	counts := map[canary.State]float64{}
 	for _, h := range c.Catalog.Rollouts() {
 		if n := len(h.Rollouts); n > 0 {
 			counts[h.Rollouts[n-1].State]++
+		}
+		if v := h.Open(c.self()); v != nil {
+			if code := v.Ballot(c.self()).Hold.Code; code != "" {
+				out <- prometheus.MustNewConstMetric(c.holding, prometheus.GaugeValue, 1, v.Service.String(), string(code))
+			}
 		}
 	}
 	for _, s := range []canary.State{canary.Pending, canary.Running, canary.Paused, canary.Finishing, canary.Finished, canary.RolledBack, canary.Aborted, canary.Refused} {

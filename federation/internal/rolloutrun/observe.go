@@ -19,6 +19,8 @@ import (
 const (
 	// reportDelay is how long after a request its report may arrive.
 	reportDelay = 2 * time.Second
+	// heardWithin is how old the last report may be of a version that is not silent.
+	heardWithin = reportDelay + time.Second
 	// baselineFactor is how many times the minimum number of requests a baseline should have.
 	baselineFactor = 20
 	// latencyEvery is how often the latency query runs.
@@ -43,17 +45,8 @@ func (r *Runner) reports(v *canary.View, since time.Time) (out rollout.Reports) 
 }
 
 // baseline measures the stable version before a rollout, over the shortest period that suffices.
-// Reports from before the end of the previous rollout may be about another version.
 func (r *Runner) baseline(v *canary.View, now time.Time) (m canary.Measurement) {
-	var switched time.Time
-	for _, earlier := range r.Catalog.RolloutsOf(catalog.ServiceName(v.Service)).Rollouts {
-		if earlier.State == canary.Finished {
-			switched = earlier.Ballot(r.self()).Granted
-			if step := earlier.Ballot(r.self()).Current(); step != nil {
-				switched = step.Started.Add(reportDelay)
-			}
-		}
-	}
+	switched := stableSince(r.Catalog.RolloutsOf(catalog.ServiceName(v.Service)), r.self())
 	enough := uint64(v.Spec.Analysis.MinRequests)
 	for _, period := range []time.Duration{time.Minute, 10 * time.Minute, loadreport.Retention} {
 		reports := r.reports(v, slices.MaxFunc([]time.Time{switched, now.Add(-period)}, time.Time.Compare))
@@ -66,6 +59,20 @@ func (r *Runner) baseline(v *canary.View, now time.Time) (m canary.Measurement) 
 		}
 	}
 	return m
+}
+
+// stableSince returns since when a region's reports under the service's own name have all been
+// about the version that is stable now.
+func stableSince(h canary.History, region string) (since time.Time) {
+	for _, v := range h.Rollouts {
+		switch step := v.Ballot(region).Current(); {
+		case v.State == canary.Finished && step != nil && step.Percent == 100:
+			since = step.Started.Add(reportDelay)
+		case v.State == canary.Finished, v.State.Ended() && step != nil && v.To() == v.Service:
+			since = v.Ended().Add(reportDelay)
+		}
+	}
+	return since
 }
 
 // observe reads the reports of this region's current step.
@@ -81,6 +88,22 @@ func (r *Runner) observe(v *canary.View, now time.Time) rollout.Observation {
 		o.Recent = r.reports(v, now.Add(-interval))
 	}
 	return o
+}
+
+// silences holds, by rollout, since when the leader has heard nothing of the new version.
+type silences map[string]silence
+
+type silence struct {
+	step  int
+	since time.Time
+}
+
+// measure returns how long the silence has lasted. It starts again with each step, and if it is ended.
+func (all silences) measure(id string, step int, now time.Time, ended bool) time.Duration {
+	if ended || all[id].step != step {
+		all[id] = silence{step, now}
+	}
+	return now.Sub(all[id].since)
 }
 
 // latencies runs the latency queries of open rollouts in the background.

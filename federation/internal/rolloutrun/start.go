@@ -69,7 +69,7 @@ func (r *Runner) Plan(req Request) (*canary.Plan, error) {
 		p.Problems = append(p.Problems, err.Error())
 	}
 	p.Regions = r.forecast(ro, w)
-	p.Warnings = warnings(p, w, req.Without)
+	p.Warnings = append(parentWarnings(ro, r.Catalog.Rollouts()), warnings(p, w, req.Without)...)
 	return p, nil
 }
 
@@ -120,10 +120,24 @@ func (r *Runner) forecast(ro *canary.Rollout, w rollout.World) (regions []canary
 	return regions
 }
 
+// parentWarnings names the services whose active backend is the rollout's service. The operator
+// probably meant one of them.
+func parentWarnings(ro *canary.Rollout, histories []canary.History) (all []string) {
+	for _, h := range histories {
+		if parent := h.Active.Service; h.Active.Backend == ro.Service && parent != ro.Service {
+			all = append(all, fmt.Sprintf("%s answers for %s, whose clients this rollout does not move; to move them, run \"federator rollout start %[2]s --to %s\"", ro.Service, parent, ro.To()))
+		}
+	}
+	return all
+}
+
 // warnings returns what would make the rollout wait.
 func warnings(p *canary.Plan, w rollout.World, without []string) (all []string) {
 	ro := &p.Rollout
-	all = []string{w.Disruption(ro, without), w.ClosedGate(ro)}
+	all = []string{w.Disruption(ro, without)}
+	if len(p.Problems) == 0 { // a gate that does not exist cannot be opened
+		all = append(all, w.ClosedGate(ro))
+	}
 	hasLatency := ro.Spec.Latency != nil
 	for _, region := range p.Regions {
 		hasLatency = hasLatency || region.HasLatency

@@ -32,6 +32,18 @@ func TestFlagsBecomeASpec(t *testing.T) {
 	}
 }
 
+func TestProgressShowsTheEvidenceThatExplainsAVerdict(t *testing.T) {
+	slow := canary.Evidence{Canary: canary.Measurement{Requests: 100, Samples: 100, Latency: 30e6}, Stable: canary.Measurement{Samples: 100, Latency: 10e6}}
+	for want, step := range map[string]canary.Step{
+		"step 1 promoted: no requests": {Number: 1, Verdict: canary.Promoted},
+		"step 1 failed: 100 requests, 0.0 % errors against 0.0 %, latency 30ms against 10ms": {Number: 1, Verdict: canary.Failed, Evidence: slow},
+	} {
+		if got := describeVerdict(step); got != want {
+			t.Errorf("expected %q, found %q", want, got)
+		}
+	}
+}
+
 func TestReportsKeepUsersTextAsText(t *testing.T) {
 	abort := &canary.Abort{State: canary.RolledBack, Region: "a", Reason: "<script>\x1b[2J"}
 	steps := []canary.Step{{Number: 1, Percent: 5, Verdict: canary.Failed, Evidence: canary.Evidence{Canary: canary.Measurement{Requests: 120, Errors: 12, ErrorRate: 0.1, Samples: 120}}}}

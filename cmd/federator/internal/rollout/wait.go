@@ -69,9 +69,8 @@ func progress(s canary.Status) (all []event) {
 		}
 		for _, step := range b.Steps {
 			add("began", step.Started, fmt.Sprintf("step %d of %d, %d %%", step.Number, len(s.Spec.Steps), step.Percent))
-			if e := step.Evidence; step.Verdict != "" {
-				all = append(all, event{fmt.Sprint(b.Region, step.Number), step.Decided, b.Region, fmt.Sprintf("step %d %s: %d requests, %s errors against %s",
-					step.Number, step.Verdict, e.Canary.Requests, errorRate(e.Canary), errorRate(e.Stable))})
+			if step.Verdict != "" {
+				all = append(all, event{fmt.Sprint(b.Region, step.Number), step.Decided, b.Region, describeVerdict(step)})
 			}
 		}
 		if code := b.Hold.Code; code != "" && code != canary.HoldInterval && code != canary.HoldRegions && !s.State.Ended() {
@@ -83,6 +82,19 @@ func progress(s canary.Status) (all []event) {
 	}
 	slices.SortStableFunc(all, func(a, b event) int { return a.at.Compare(b.at) })
 	return all
+}
+
+// describeVerdict adds the latency if the errors do not explain a failure.
+func describeVerdict(step canary.Step) string {
+	e, text := step.Evidence, fmt.Sprintf("step %d %s: ", step.Number, step.Verdict)
+	if e.Canary.Requests == 0 {
+		return text + "no requests"
+	}
+	text += fmt.Sprintf("%d requests, %s errors against %s", e.Canary.Requests, errorRate(e.Canary), errorRate(e.Stable))
+	if step.Verdict == canary.Failed && e.Canary.Latency > 0 && e.Canary.ErrorRate <= e.Stable.ErrorRate {
+		text += fmt.Sprintf(", latency %s against %s", latency(e.Canary), latency(e.Stable))
+	}
+	return text
 }
 
 func offset(s canary.Status, at time.Time) string {
