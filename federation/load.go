@@ -14,7 +14,7 @@ func (r *Replica) openLoad() error {
 		Store: r.load, Region: r.info.Replica.Region, TrustDomain: r.info.TrustDomain,
 		Members: r.members, Dial: r.peers.Dial, IsLeader: r.region.IsLeader, Metrics: r.metrics,
 	})
-	return nil
+	return r.metrics.Register(errorfailover.NewCollector(r.catalog, r.info.Replica.Region))
 }
 
 // receiveLoad counts the report of one of this replica's xDS clients.

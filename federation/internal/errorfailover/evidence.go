@@ -76,7 +76,7 @@ func (e *evidence) latest(scope catalog.Locality, oldest time.Time) (rows loadre
 // works in a locality, the fault is not the locality's.
 func (e *evidence) failing(rows loadreport.Rows) bool {
 	for _, version := range loadreport.GroupBy(rows, func(k loadreport.Key) catalog.ServiceName { return k.Version }) {
-		if loadreport.EqualWeight(version, 1).ErrorRate <= e.threshold() {
+		if loadreport.EqualWeight(version, 1).ErrorRate <= e.threshold() || onlyOneCallerFails(version, e.threshold()) {
 			return false
 		}
 	}

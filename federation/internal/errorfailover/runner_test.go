@@ -142,6 +142,17 @@ func TestOneBusyCallerDoesNotOutweighAQuietOne(t *testing.T) {
 	})
 }
 
+func TestOneCallerCannotOpenTheBreakerWithTheRoutineErrorsOfAnother(t *testing.T) {
+	for _, section := range []string{defaults, `{"errorPercent":30}`} {
+		simulate(t, 1, section, func(w *world) {
+			w.addClient(simClient{caller: "broken", region: "west", perSecond: 100})
+			w.loadEverywhere(200)
+			w.errorRate = func(k loadreport.Key) float64 { return max(0.02, map[string]float64{"broken": 1}[k.Caller]) }
+			w.expectNoChange(20 * time.Second)
+		})
+	}
+}
+
 func TestErrorsReportedInAnotherRegionMoveNothingHere(t *testing.T) {
 	simulate(t, 1, defaults, func(w *world) {
 		w.loadEverywhere(50)
