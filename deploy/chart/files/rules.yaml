@@ -169,3 +169,21 @@ groups:
         annotations:
           summary: "More than 5 % of the requests to {{ $labels.destination_service }} fail"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh
+      - alert: FederatorRolloutStuck
+        expr: >-
+          max by (replica_region, destination_service) (federator_rollout_holding{reason!~"interval|other-regions|paused"}
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Region {{ $labels.replica_region }} has held the rollout of {{ $labels.destination_service }} for an hour"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrolloutstuck
+      - alert: FederatorBreakerOpen
+        expr: >-
+          max by (replica_region, destination_service, destination_region) (federator_error_failover_breakers{state!="probing"}
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Clients in {{ $labels.replica_region }} avoid {{ $labels.destination_service }} in {{ $labels.destination_region }}, because its requests fail"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorbreakeropen
