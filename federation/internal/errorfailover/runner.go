@@ -50,10 +50,15 @@ func (r *Runner) Lead(ctx context.Context) {
 	r.follow(catalog.Changes{All: true}, enabled)
 	clean, warn := rate.Sometimes{Interval: cleanEvery}, rate.Sometimes{Interval: time.Minute}
 	for {
+		due, changed := tick.C, (<-chan struct{})(nil)
+		if len(enabled) == 0 {
+			due, changed = time.After(cleanEvery), watch.Changed()
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-due:
+		case <-changed:
 		}
 		r.follow(watch.Take(), enabled)
 		var errs []error

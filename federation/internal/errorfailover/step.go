@@ -86,14 +86,15 @@ func (s State) Step(in Input) (next State, changes []Change) {
 	for _, b := range s.Breakers {
 		apply(e.advance(b))
 	}
-	for _, at := range e.withErrors() {
+	for _, at := range e.candidates() {
 		hasBreaker := func(b catalog.Breaker) bool { return covers(b.Locality, at) }
 		if slices.ContainsFunc(s.Breakers, hasBreaker) || len(next.Breakers) >= catalog.MaxBreakers {
 			continue
 		}
 		h := next.closed[at]
 		h.suspectedAt, h.suspectedRate = s.closed[at].suspectedAt, s.closed[at].suspectedRate
-		if c, opens := e.watch(at, &h); opens {
+		h.closedAt = later(h.closedAt, next.closed[regionOf(at)].closedAt)
+		if c, opens := e.watch(at, &h, s.Breakers); opens {
 			apply(c)
 		} else if h != (history{}) {
 			next.closed[at] = h
@@ -103,12 +104,16 @@ func (s State) Step(in Input) (next State, changes []Change) {
 	return next, changes
 }
 
-func (e *evidence) withErrors() []catalog.Locality {
+// candidates returns the localities whose breakers may have to leave the closed state.
+func (e *evidence) candidates() []catalog.Locality {
 	found := map[catalog.Locality]bool{}
 	for _, r := range e.since(e.windowStart()) {
 		if r.Errors > 0 {
 			found[r.Locality] = true
 		}
+	}
+	for _, region := range e.regionsToProbe(found) {
+		found[region] = true
 	}
 	return slices.SortedFunc(maps.Keys(found), catalog.Locality.Compare)
 }
@@ -125,7 +130,7 @@ const (
 )
 
 // watch examines a locality whose breaker is closed, and updates its history.
-func (e *evidence) watch(at catalog.Locality, h *history) (c Change, opens bool) {
+func (e *evidence) watch(at catalog.Locality, h *history, others []catalog.Breaker) (c Change, opens bool) {
 	rows := e.latest(at, later(e.windowStart(), h.closedAt))
 	resting := h.alike && e.Now.Before(h.closedAt.Add(e.pause(h.failures)))
 	if resting || !e.conclusive(rows) || len(e.alternatives(at, rows)) == 0 {
@@ -134,7 +139,7 @@ func (e *evidence) watch(at catalog.Locality, h *history) (c Change, opens bool)
 	}
 	observed := loadreport.EqualWeight(rows, 1)
 	if h.suspectedAt.IsZero() {
-		h.suspectedAt, h.suspectedRate = e.Now, observed.ErrorRate
+		h.suspectedAt, h.suspectedRate = e.suspectedSince(at, others), observed.ErrorRate
 	}
 	b := catalog.Breaker{Locality: at, Failures: h.failures, Observed: stored(observed)}
 	confirmAt := h.suspectedAt.Add(confirmAfter)

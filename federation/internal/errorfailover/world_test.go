@@ -38,6 +38,8 @@ type world struct {
 	stores  map[string]*loadreport.Store
 	clients []*simClient
 	ticks   int
+	// zones are those of the endpoints in west.
+	zones []string
 	// errorRate is the probability that a request fails.
 	errorRate func(loadreport.Key) float64
 	stopLead  func()
@@ -49,6 +51,7 @@ type world struct {
 
 type simClient struct {
 	caller, region string
+	zone           string
 	kind           loadreport.ClientKind
 	perSecond      float64
 	canaryShare    float64
@@ -82,10 +85,17 @@ func simulate(t *testing.T, seed uint64, section string, test func(*world)) {
 	})
 }
 
-func exported(region string) catalog.Record {
+func exported(region string, zones ...string) catalog.Record {
+	if len(zones) == 0 {
+		zones = []string{""}
+	}
+	var endpoints []catalog.Endpoint
+	for i, zone := range zones {
+		endpoints = append(endpoints, catalog.Endpoint{ID: "e" + zone, Zone: zone, Address: netip.AddrFrom4([4]byte{10, 0, byte(i), region[0]}), Weight: 1, Health: catalog.Healthy})
+	}
 	return catalog.Record{Set: &catalog.EndpointSet{
 		SetKey: catalog.SetKey{Cluster: region + "-1", Service: shop}, Source: "file", Ports: []catalog.Port{{Name: "http", Number: 80, Protocol: catalog.TCP}},
-		Endpoints: []catalog.Endpoint{{ID: "e", Address: netip.AddrFrom4([4]byte{10, 0, 0, region[0]}), Weight: 1, Health: catalog.Healthy}},
+		Endpoints: endpoints,
 	}}
 }
 
@@ -126,7 +136,7 @@ func (w *world) Write(_ context.Context, cmd state.Command) error {
 		return err
 	}
 	own := w.state.Own()
-	own.Records = append(own.Records, exported("west"))
+	own.Records = append(own.Records, exported("west", w.zones...))
 	return w.catalog.Reset(own, time.Now())
 }
 
@@ -168,10 +178,23 @@ func (w *world) failIn(failing ...string) {
 // shares returns where the clients in west are sent.
 func (w *world) shares(reporting bool) map[string]float64 {
 	out := map[string]float64{}
-	in := locality.Input{Service: w.catalog.Service(shop), Conditions: w.catalog.Conditions(), Client: catalog.Locality{Region: "west"}, Reporting: reporting}
+	for _, s := range w.sharesFrom("", reporting) {
+		out[s.to.Region] += s.part
+	}
+	return out
+}
+
+type share struct {
+	to   catalog.Locality
+	part float64
+}
+
+// sharesFrom returns where the clients in one zone of west are sent.
+func (w *world) sharesFrom(zone string, reporting bool) (out []share) {
+	in := locality.Input{Service: w.catalog.Service(shop), Conditions: w.catalog.Conditions(), Client: catalog.Locality{Region: "west", Zone: zone}, Reporting: reporting}
 	for _, p := range locality.Resolve(in).Priorities {
 		for _, l := range p.Localities {
-			out[l.Region] += float64(l.Weight) / locality.Unit
+			out = append(out, share{catalog.Locality{Region: l.Region, Zone: l.Zone}, float64(l.Weight) / locality.Unit})
 		}
 	}
 	return out
@@ -182,8 +205,11 @@ func (w *world) step() {
 	synctest.Wait()
 	w.ticks++
 	w.catalog.Advance(time.Now())
-	shares := w.shares(true)
 	for _, c := range w.clients {
+		var shares []share
+		if c.region == "west" {
+			shares = w.sharesFrom(c.zone, true)
+		}
 		for range int(c.perSecond*tick.Seconds() + w.random.Float64()) {
 			w.request(c, shares)
 		}
@@ -202,12 +228,14 @@ func (w *world) step() {
 	}
 }
 
-func (w *world) request(c *simClient, shares map[string]float64) {
-	to, draw := c.region, w.random.Float64()
-	for i := 0; c.region == "west" && i < len(regions) && draw >= 0; i++ {
-		to, draw = regions[i], draw-shares[regions[i]]
+func (w *world) request(c *simClient, shares []share) {
+	to, draw := catalog.Locality{Region: c.region}, w.random.Float64()
+	for _, s := range shares {
+		if s.part > 0 && draw >= 0 {
+			to, draw = s.to, draw-s.part
+		}
 	}
-	k := loadreport.Key{Caller: c.caller, Kind: c.kind, ClientRegion: c.region, Service: shop, Version: shop, Locality: catalog.Locality{Region: to}, Cluster: to + "-1"}
+	k := loadreport.Key{Caller: c.caller, Kind: c.kind, ClientRegion: c.region, Service: shop, Version: shop, Locality: to, Cluster: to.Region + "-1"}
 	if w.random.Float64() < c.canaryShare {
 		k.Version = canary
 	}
