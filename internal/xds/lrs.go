@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/netip"
+	"strings"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -17,8 +18,6 @@ import (
 )
 
 const (
-	// reportInterval is how often clients send a load report.
-	reportInterval = time.Second
 	// latencyMetric is the ORCA named metric in which a server sends its handling time.
 	latencyMetric = "latency_seconds"
 	namedMetrics  = "named_metrics."
@@ -99,11 +98,32 @@ func (s lrs) StreamLoadStats(stream lrsv3.LoadReportingService_StreamLoadStatsSe
 	if err := c.readNode(first.GetNode()); err != nil {
 		return err
 	}
-	// Node skips the first cluster of a named list.
-	if err := stream.Send(&lrsv3.LoadStatsResponse{SendAllClusters: true, LoadReportingInterval: durationpb.New(reportInterval)}); err != nil {
-		return err
+	defer s.pacer.join(c.identity, time.Now())()
+	return s.requestReports(stream, c)
+}
+
+// requestReports tells the client its interval, and again whenever that changes.
+func (s lrs) requestReports(stream lrsv3.LoadReportingService_StreamLoadStatsServer, c *client) error {
+	// grpc-go reads only the first response. When the stream ends, it loses one report and
+	// opens a new stream at once.
+	mustRestart := strings.HasPrefix(c.userAgent, "gRPC Go")
+	failed := make(chan error, 1)
+	for first := true; first || !mustRestart; first = false {
+		interval, changed := s.pacer.interval(c.identity)
+		// Node skips the first cluster of a named list.
+		if err := stream.Send(&lrsv3.LoadStatsResponse{SendAllClusters: true, LoadReportingInterval: durationpb.New(interval)}); err != nil {
+			return err
+		}
+		if first {
+			s.readers.Go(func() { failed <- s.receiveReports(stream, c) })
+		}
+		select {
+		case err := <-failed:
+			return err
+		case <-changed:
+		}
 	}
-	return s.receiveReports(stream, c)
+	return nil
 }
 
 func (s lrs) receiveReports(stream lrsv3.LoadReportingService_StreamLoadStatsServer, c *client) error {
@@ -115,7 +135,9 @@ func (s lrs) receiveReports(stream lrsv3.LoadReportingService_StreamLoadStatsSer
 		}
 		c.locate()
 		report := LoadReport{Caller: c.identity, Envoy: c.proxy != nil, ClientRegion: c.place.Region}
-		entries := s.readLoads(r.GetClusterStats(), &report, time.Now())
+		now := time.Now()
+		entries := s.readLoads(r.GetClusterStats(), &report, now)
+		s.pacer.noteCalls(&report, now)
 		if s.Reported != nil && len(report.Loads)+report.Ignored > 0 {
 			s.Reported(report)
 		}

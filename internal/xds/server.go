@@ -55,6 +55,7 @@ type Server struct {
 	readers  sync.WaitGroup
 
 	destinations destinations
+	pacer        reportPacer
 
 	mu      sync.Mutex
 	clients map[*client]bool
@@ -67,6 +68,7 @@ func New(c Config) *Server {
 		Config: c, view: newView(c.Catalog, c.TrustDomain), cache: newCache(), quota: quota{by: map[string]int{}}, metrics: newMetrics(c.Metrics),
 		arrivals: throttle.New(streamRate, streamBurst, 4096, time.Now), warnings: rate.NewLimiter(rate.Every(time.Second), 20),
 		clients: map[*client]bool{}, destinations: destinations{found: map[Destination]foundDestination{}},
+		pacer: reportPacer{callers: map[string]*reportingCaller{}},
 	}
 }
 
@@ -86,6 +88,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	s.readers.Go(func() { failed <- server.Serve(l) })
 	ramps := time.NewTicker(rampTick)
 	defer ramps.Stop()
+	review := rate.Sometimes{Interval: reviewPaceEvery}
 	for {
 		select {
 		case <-ctx.Done():
@@ -99,6 +102,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 			s.take(watch.Take())
 		case <-ramps.C:
 			s.cache.invalidate(s.view.stepRamps(time.Now()))
+			review.Do(func() { s.pacer.review(s.Catalog, time.Now()) })
 		}
 	}
 }

@@ -67,9 +67,9 @@ func (c *client) call(r request) response {
 }
 
 // grpcClient returns a proxyless grpc-go client of a service, which runs as an account in a region.
-func (s *scenario) grpcClient(region, account, service string) *client {
+func (s *scenario) grpcClient(region, account, service string, bootstrapFlags ...string) *client {
 	s.Helper()
-	bootstrap, node := s.bootstrap(region, account)
+	bootstrap, node := s.bootstrap(region, account, bootstrapFlags...)
 	resolver, err := grpcxds.NewXDSResolverWithConfigForTesting([]byte(bootstrap))
 	s.must(err)
 	creds, err := xdscredentials.NewClientCredentials(xdscredentials.ClientOptions{FallbackCreds: insecure.NewCredentials()})

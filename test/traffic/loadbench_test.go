@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,23 +25,48 @@ import (
 	"github.com/federator/federator/test/e2e/fleet"
 )
 
-// BenchmarkLoadReports measures the CPU time of a real replica, first idle and then while 1,000
-// clients with 20 identities report on three services each. Every client has its own mTLS
-// connection, and sends one report a second. One iteration takes a second.
+const benchIdentities, benchServices, benchRequestsPerReport = 20, 30, 30
+
+// BenchmarkLoadReports measures the CPU time of a real replica: idle, then while 1,000 clients with
+// 20 identities report on three services each, and then with failover on errors for all of those
+// services. Every client has its own mTLS connection, and reports as often as the replica asks.
+// One iteration takes a second. With FEDERATOR_PROFILES=DIR each case also writes a support bundle,
+// which has a CPU profile.
 func BenchmarkLoadReports(b *testing.B) {
 	clients := 1000
 	if testing.Short() {
 		clients = 20
 	}
-	const identities, services, requestsPerReport = 20, 30, 30
 	f := sharedFederation()
 	replica := f.Replicas("west")[0]
-	documents := ""
-	for i := range services {
-		documents += serviceYAML(fmt.Sprint("s", i), "", &echoServer{ip: "127.0.0.1"})
+	applyToAll := func(document func(service string) string) {
+		documents := ""
+		for i := range benchServices {
+			documents += document(fmt.Sprint("s", i))
+		}
+		f.Pipe(strings.ReplaceAll(documents, "$NS", "bench"), "apply", "-f", "-", "--socket", replica.Sock).OK(b)
 	}
-	f.Pipe(strings.ReplaceAll(documents, "$NS", "bench"), "apply", "-f", "-", "--socket", replica.Sock).OK(b)
-	measure := func(b *testing.B) {
+	applyToAll(func(service string) string { return serviceYAML(service, "", &echoServer{ip: "127.0.0.1"}) })
+	measureReplica(b, "idle", replica)
+
+	reporters := startReporters(b, replica, clients)
+	if !testing.Short() { // clients slow down only after a minute
+		reporters.await(b, 2500*time.Millisecond)
+		measureReplica(b, "every 2.5s", replica)
+	}
+	applyToAll(func(service string) string {
+		return "\n---" + strings.ReplaceAll(errorFailoverPolicy, "shop", service)
+	})
+	reporters.await(b, time.Second)
+	measureReplica(b, "every second", replica)
+	if _, requests := usageOf(b, replica); requests == 0 {
+		b.Fatal("expected the replica to count the reports")
+	}
+}
+
+func measureReplica(b *testing.B, name string, replica *fleet.Replica) {
+	time.Sleep(3 * time.Second) // the work of the setup is not part of the case
+	b.Run(name, func(b *testing.B) {
 		start := time.Now()
 		cpuBefore, requestsBefore := usageOf(b, replica)
 		for b.Loop() {
@@ -49,37 +75,59 @@ func BenchmarkLoadReports(b *testing.B) {
 		elapsed := time.Since(start).Seconds()
 		cpu, requests := usageOf(b, replica)
 		b.ReportMetric(100*(cpu-cpuBefore)/elapsed, "%core")
-		b.ReportMetric((requests-requestsBefore)/requestsPerReport/elapsed, "reports/s")
+		b.ReportMetric((requests-requestsBefore)/benchRequestsPerReport/elapsed, "reports/s")
+	})
+	if dir := os.Getenv("FEDERATOR_PROFILES"); dir != "" {
+		replica.CLI("debug", filepath.Join(dir, strings.ReplaceAll(name, " ", "-")+".tar.gz")).OK(b)
 	}
-	b.Run("idle", measure)
+}
 
-	var reporting sync.WaitGroup
-	b.Cleanup(reporting.Wait)
+// reporters holds the interval that the replica has last asked of each client.
+type reporters []atomic.Int64
+
+func startReporters(b *testing.B, replica *fleet.Replica, clients int) reporters {
+	var running sync.WaitGroup
+	b.Cleanup(running.Wait)
 	var configs []*tls.Config
-	for i := range identities {
+	for i := range benchIdentities {
 		configs = append(configs, workloadTLS(b, replica, fmt.Sprint("bench/caller", i)))
 	}
+	intervals := make(reporters, clients)
 	for i := range clients {
 		report := &lrsv3.LoadStatsRequest{}
 		for j := range 3 {
 			report.ClusterStats = append(report.ClusterStats, &endpointv3.ClusterStats{
-				ClusterName: fmt.Sprintf("s%d.bench:%d", (i/identities+j)%services, servicePort),
+				ClusterName: fmt.Sprintf("s%d.bench:%d", (i/benchIdentities+j)%benchServices, servicePort),
 				UpstreamLocalityStats: []*endpointv3.UpstreamLocalityStats{{
 					Locality: &corev3.Locality{Region: "west", SubZone: replica.Cluster}, TotalSuccessfulRequests: 9, TotalErrorRequests: 1,
 				}},
 			})
 		}
-		stream := openReports(b, replica, configs[i%identities])
-		reporting.Go(func() {
-			for pause := time.Duration(i) * time.Millisecond; wait.For(b.Context(), pause) && stream.Send(report) == nil; {
-				pause = time.Second
+		stream, interval := openReports(b, replica, configs[i%benchIdentities])
+		intervals[i].Store(int64(interval))
+		running.Go(func() {
+			for r, err := stream.Recv(); err == nil; r, err = stream.Recv() {
+				intervals[i].Store(int64(r.GetLoadReportingInterval().AsDuration()))
+			}
+		})
+		running.Go(func() {
+			// Five seconds spread the clients evenly at both intervals.
+			for pause := 5 * time.Second * time.Duration(i) / time.Duration(clients); wait.For(b.Context(), pause) && stream.Send(report) == nil; {
+				pause = time.Duration(intervals[i].Load())
 			}
 		})
 	}
-	time.Sleep(2 * time.Second)
-	b.Run(fmt.Sprint(clients, " clients"), measure)
-	if _, requests := usageOf(b, replica); requests == 0 {
-		b.Fatal("expected the replica to count the reports")
+	return intervals
+}
+
+func (all reporters) await(b *testing.B, want time.Duration) {
+	deadline := time.Now().Add(3 * time.Minute)
+	for i := range all {
+		for time.Duration(all[i].Load()) != want {
+			if time.Sleep(100 * time.Millisecond); time.Now().After(deadline) {
+				b.Fatalf("expected client %d to be asked for a report every %s, found %s", i, want, time.Duration(all[i].Load()))
+			}
+		}
 	}
 }
 
@@ -106,7 +154,7 @@ func workloadTLS(b *testing.B, r *fleet.Replica, identity string) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{certificate}, RootCAs: roots}
 }
 
-func openReports(b *testing.B, r *fleet.Replica, config *tls.Config) lrsv3.LoadReportingService_StreamLoadStatsClient {
+func openReports(b *testing.B, r *fleet.Replica, config *tls.Config) (lrsv3.LoadReportingService_StreamLoadStatsClient, time.Duration) {
 	address := strings.Replace(r.Peer, ":7443", ":7444", 1)
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithNoProxy())
 	if err != nil {
@@ -117,11 +165,12 @@ func openReports(b *testing.B, r *fleet.Replica, config *tls.Config) lrsv3.LoadR
 	if err == nil {
 		err = stream.Send(&lrsv3.LoadStatsRequest{Node: &corev3.Node{Id: "bench"}})
 	}
+	var first *lrsv3.LoadStatsResponse
 	if err == nil {
-		_, err = stream.Recv()
+		first, err = stream.Recv()
 	}
 	if err != nil {
 		b.Fatal(err)
 	}
-	return stream
+	return stream, first.GetLoadReportingInterval().AsDuration()
 }

@@ -94,11 +94,7 @@ func measuredTraffic(load *loadreport.Store) drill.Traffic {
 		}
 		rates[k.Service][k.ClientRegion] += perSecond
 	}
-	own := load.Read(loadreport.Last(catalog.ServiceName{}, loadreport.SummaryWindow))
-	for _, row := range own.Rows {
-		add(row.Key, own.PerSecond(row.Requests))
-	}
-	for _, summary := range load.Summaries() {
+	for _, summary := range append(load.Summaries(), load.Summarize("")) {
 		for _, row := range summary.Rows {
 			add(row.Key, summary.PerSecond(row.Total.Requests))
 		}

@@ -52,6 +52,9 @@ func (e *evidence) latest(scope catalog.Locality, oldest time.Time) (rows loadre
 		version catalog.ServiceName
 	}
 	chosen := map[sender]loadreport.Rows{}
+	lacksRequests := func(r loadreport.Row) bool {
+		return covers(scope, r.Locality) && chosen[sender{r.Caller, r.Version}].Total().Requests < callerRequests
+	}
 	for length, complete := loadreport.RecentWindow, false; !complete; length *= 2 {
 		from := e.Now.Add(-length)
 		if complete = !from.After(oldest); complete {
@@ -66,6 +69,7 @@ func (e *evidence) latest(scope catalog.Locality, oldest time.Time) (rows loadre
 				chosen[s] = own
 			}
 		}
+		complete = complete || !slices.ContainsFunc(e.since(oldest), lacksRequests)
 	}
 	rows = slices.Concat(slices.Collect(maps.Values(chosen))...)
 	slices.SortFunc(rows, func(a, b loadreport.Row) int { return a.Key.Compare(b.Key) })

@@ -23,9 +23,9 @@ import (
 
 // How often a replica asks the others. The leader needs fresh summaries for failover on errors.
 const (
-	reportsEvery, idleReportsEvery = 250 * time.Millisecond, time.Second
-	leaderSummaryEvery             = 500 * time.Millisecond
-	summaryEvery, idleSummaryEvery = 2 * time.Second, 4 * time.Second
+	reportsEvery       = 250 * time.Millisecond
+	leaderSummaryEvery = 500 * time.Millisecond
+	summaryEvery       = 2 * time.Second
 	// summaryReuse is how long one computed summary answers all callers.
 	summaryReuse   = 100 * time.Millisecond
 	retryAfter     = 2 * time.Second
@@ -60,6 +60,7 @@ type Exchange struct {
 	loadpb.UnimplementedLoadExchangeServer
 	journal *journal
 	metrics *metrics
+	stopped chan struct{} // closed when Run ends
 
 	summaryMu    sync.Mutex
 	summary      *loadpb.SummaryResponse
@@ -74,25 +75,37 @@ type source struct{ region, replica string }
 
 // NewExchange returns an exchange that is ready to [Exchange.Run].
 func NewExchange(c Config) *Exchange {
-	return &Exchange{Config: c, journal: newJournal(), metrics: newMetrics(c.Metrics, c.Store), gaps: map[source]string{}}
+	return &Exchange{Config: c, journal: newJournal(), metrics: newMetrics(c.Metrics, c.Store), stopped: make(chan struct{}), gaps: map[source]string{}}
 }
 
 // Receive counts one report of a client of this replica. invalid is the number of its entries
 // that were ignored. Receive may change rows.
 func (x *Exchange) Receive(rows Rows, invalid int) {
 	now, all := time.Now(), len(rows)
-	rows = slices.DeleteFunc(rows, func(r Row) bool { return x.Store.Add(now, r) > 0 })
+	rows = x.Store.admit(now, rows)
 	x.journal.add(now, rows)
 	x.metrics.count(now, rows, invalid, all-len(rows))
 }
 
 // Reports implements [loadpb.LoadExchangeServer].
-func (x *Exchange) Reports(_ context.Context, r *loadpb.ReportsRequest) (*loadpb.ReportsResponse, error) {
+func (x *Exchange) Reports(ctx context.Context, r *loadpb.ReportsRequest) (*loadpb.ReportsResponse, error) {
+	if mayHold(ctx) {
+		arrived := x.journal.arrivals.next()
+		if unread := x.journal.after(r.GetAfter(), time.Now()); len(unread.GetBatches()) > 0 {
+			return unread, nil
+		}
+		x.hold(ctx, arrived)
+	}
 	return x.journal.after(r.GetAfter(), time.Now()), nil
 }
 
 // Summary implements [loadpb.LoadExchangeServer].
-func (x *Exchange) Summary(context.Context, *loadpb.SummaryRequest) (*loadpb.SummaryResponse, error) {
+func (x *Exchange) Summary(ctx context.Context, _ *loadpb.SummaryRequest) (*loadpb.SummaryResponse, error) {
+	if mayHold(ctx) {
+		if arrived := x.Store.arrivals.next(); len(x.Store.Summarize(x.Region).Rows) == 0 {
+			x.hold(ctx, arrived)
+		}
+	}
 	x.summaryMu.Lock()
 	defer x.summaryMu.Unlock()
 	if time.Since(x.summarizedAt) > summaryReuse {
@@ -103,6 +116,7 @@ func (x *Exchange) Summary(context.Context, *loadpb.SummaryRequest) (*loadpb.Sum
 
 // Run polls each other replica of the region, and each other region, until ctx ends.
 func (x *Exchange) Run(ctx context.Context) error {
+	defer close(x.stopped)
 	var pollers sync.WaitGroup
 	defer pollers.Wait()
 	running := map[source]context.CancelFunc{}
@@ -147,8 +161,9 @@ func (x *Exchange) sources() map[source]bool {
 	return all
 }
 
-// askFunc makes one request, and returns how long to wait before the next.
-type askFunc func(context.Context, loadpb.LoadExchangeClient) (time.Duration, error)
+// askFunc makes one request. It returns how long to wait before the next, and whether the source is
+// idle, and so may hold that request.
+type askFunc func(context.Context, loadpb.LoadExchangeClient) (pause time.Duration, idle bool, err error)
 
 // poll asks one source until ctx ends. After a failure it tries the source's next address or replica.
 func (x *Exchange) poll(ctx context.Context, from source, ask askFunc) {
@@ -180,15 +195,18 @@ func (x *Exchange) askUntilFailure(ctx context.Context, replica catalog.Replica,
 		return err
 	}
 	defer closer.Close()
-	for {
-		one, cancel := context.WithTimeout(ctx, requestTimeout)
-		pause, err := ask(one, loadpb.NewLoadExchangeClient(conn))
+	for timeout := requestTimeout; ; {
+		one, cancel := context.WithTimeout(ctx, timeout)
+		pause, idle, err := ask(one, loadpb.NewLoadExchangeClient(conn))
 		cancel()
 		if err != nil {
 			return err
 		}
 		if x.noteGap(from, nil); !wait.For(ctx, pause) {
 			return ctx.Err()
+		}
+		if timeout = requestTimeout; idle {
+			timeout = holdTimeout
 		}
 	}
 }
@@ -202,24 +220,21 @@ type copier struct {
 	lastReport time.Time
 }
 
-func (c *copier) copy(ctx context.Context, client loadpb.LoadExchangeClient) (time.Duration, error) {
+func (c *copier) copy(ctx context.Context, client loadpb.LoadExchangeClient) (time.Duration, bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r, err := client.Reports(ctx, &loadpb.ReportsRequest{After: c.cursor})
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	if c.cursor = r.GetCursor(); len(r.GetBatches()) > 0 {
 		c.lastReport = time.Now()
 		c.store.addBatches(r.GetBatches(), c.lastReport)
 	}
-	switch {
-	case r.GetMore():
-		return time.Millisecond, nil
-	case time.Since(c.lastReport) > journalFor:
-		return idleReportsEvery, nil
+	if r.GetMore() {
+		return time.Millisecond, false, nil
 	}
-	return reportsEvery, nil
+	return reportsEvery, time.Since(c.lastReport) > journalFor, nil
 }
 
 // idle reports whether the other replica's journal no longer holds anything that was copied.
@@ -230,20 +245,24 @@ func (c *copier) idle() bool {
 }
 
 func (x *Exchange) summaryOf(region string) askFunc {
-	return func(ctx context.Context, client loadpb.LoadExchangeClient) (time.Duration, error) {
-		asked := time.Now()
+	return func(ctx context.Context, client loadpb.LoadExchangeClient) (time.Duration, bool, error) {
+		asked, held := time.Now(), mayHold(ctx)
 		r, err := client.Summary(ctx, &loadpb.SummaryRequest{})
 		if err != nil {
-			return 0, err
+			x.Store.dropEmptySummary(region)
+			return 0, false, err
+		}
+		idle := len(r.GetRows()) == 0
+		if held && !idle { // the age of these rows is unknown
+			return time.Millisecond, false, nil
+		} else if held {
+			asked = time.Now()
 		}
 		x.Store.SetSummary(decodeSummary(r, region, asked.Add(-summaryReuse)))
-		switch busy, leader := len(r.GetRows()) > 0, x.IsLeader(); {
-		case busy && leader:
-			return leaderSummaryEvery, nil
-		case busy || leader:
-			return summaryEvery, nil
+		if idle || x.IsLeader() {
+			return leaderSummaryEvery, idle, nil
 		}
-		return idleSummaryEvery, nil
+		return summaryEvery, false, nil
 	}
 }
 

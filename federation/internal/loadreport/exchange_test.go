@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -32,6 +33,7 @@ type network struct {
 	replicas map[string]*Exchange
 	stops    map[string]context.CancelFunc
 	faults   map[string]error
+	calls    int
 }
 
 func inNetwork(t *testing.T, names []string, test func(*network)) {
@@ -72,7 +74,7 @@ func (n *network) fail(name string, err error) {
 
 func (n *network) expectRequests(want uint64, names ...string) {
 	n.t.Helper()
-	time.Sleep(retryAfter + idleReportsEvery)
+	time.Sleep(retryAfter + time.Second)
 	for _, name := range names {
 		if found := n.replicas[name].Store.Read(Query{}).Rows.Total().Requests; found != want {
 			n.t.Fatalf("%s: expected %d requests, found %d", name, want, found)
@@ -117,6 +119,7 @@ type link struct {
 func (l link) Invoke(ctx context.Context, _ string, request, response any, _ ...grpc.CallOption) error {
 	l.mu.Lock()
 	x, fault := l.replicas[l.to], l.faults[l.to]
+	l.calls++
 	l.mu.Unlock()
 	var answer proto.Message
 	if r, ok := request.(*loadpb.ReportsRequest); ok {
@@ -209,6 +212,47 @@ func TestTopCombinesTheOwnCallersWithTheSummariesOfOtherRegions(t *testing.T) {
 			t.Error("expected the summary of an unreachable region to expire")
 		}
 	})
+}
+
+func TestAnIdleFederationAsksRarelyAndStillSeesTheFirstReportAtOnce(t *testing.T) {
+	inNetwork(t, []string{"west-0", "west-1", "east-0"}, func(n *network) {
+		for range 600 {
+			if time.Sleep(time.Second); len(n.replicas["east-0"].Store.Summaries()) != 1 {
+				t.Fatal("expected an idle region to have a summary")
+			}
+		}
+		n.mu.Lock()
+		if pollers := 5; n.calls > pollers*10*3 {
+			t.Errorf("expected at most three calls a minute from each poller, found %d in ten minutes", n.calls)
+		}
+		n.mu.Unlock()
+		n.replicas["west-0"].Receive(Rows{row("web", "a", 10, 1)}, 0)
+		time.Sleep(time.Second)
+		copied, summaries := n.replicas["west-1"].Store.Read(Query{}).Rows, n.replicas["east-0"].Store.Summaries()
+		if len(copied) != 1 || len(summaries) != 1 || len(summaries[0].Rows) != 1 {
+			t.Errorf("expected the report everywhere, found %v and %v", copied, summaries)
+		}
+	})
+}
+
+func TestRatesAreSteadyAtBothIntervalsOfReports(t *testing.T) {
+	const tick = 100 * time.Millisecond
+	for _, ticksPerReport := range []int{10, 25} {
+		inNetwork(t, []string{"west-0", "east-0"}, func(n *network) {
+			time.Sleep(330 * time.Millisecond)
+			for i := range 300 {
+				if i%ticksPerReport == 0 {
+					n.replicas["west-0"].Receive(Rows{row("web", "a", uint64(10*ticksPerReport), 0)}, 0)
+				}
+				for name, x := range n.replicas {
+					if top, _ := x.Top(t.Context(), &loadpb.TopRequest{}); i > 150 && math.Round(top.GetRows()[0].GetRequestsPerSecond()) != 100 {
+						t.Fatalf("%s, reports every %d ticks: expected 100 requests a second, found %v", name, ticksPerReport, top)
+					}
+				}
+				time.Sleep(tick)
+			}
+		})
+	}
 }
 
 func TestMetricsHaveBoundedCardinalityAndLoseNoRequest(t *testing.T) {

@@ -25,6 +25,8 @@ const (
 // journal holds the recent reports of this replica's own clients, until the other replicas of the
 // region have copied them. Its batches are numbered, so that each reader gets each batch once.
 type journal struct {
+	arrivals arrivals
+
 	mu       sync.Mutex
 	run      uint64
 	open     map[Key]Counts
@@ -52,6 +54,9 @@ func (j *journal) add(now time.Time, rows Rows) {
 		c := j.open[r.Key]
 		c.Add(r.Counts)
 		j.open[r.Key] = c
+	}
+	if len(rows) > 0 {
+		j.arrivals.announce()
 	}
 }
 

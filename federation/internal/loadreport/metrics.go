@@ -54,8 +54,10 @@ func newMetrics(r prometheus.Registerer, store *Store) *metrics {
 }
 
 func (m *metrics) count(now time.Time, rows Rows, invalid, overLimit int) {
-	m.invalid.Add(float64(invalid))
-	m.overLimit.Add(float64(overLimit))
+	if invalid+overLimit > 0 {
+		m.invalid.Add(float64(invalid))
+		m.overLimit.Add(float64(overLimit))
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sweep(now)
@@ -68,7 +70,10 @@ func (m *metrics) count(now time.Time, rows Rows, invalid, overLimit int) {
 
 func (m *metrics) totalOf(k Key) *total {
 	k.ClientRegion, k.Locality.Zone = "", ""
-	if m.totals[k] == nil && (len(m.totals) >= maxLabelSets || m.perCaller[k.Caller] >= maxLabelSetsPerCaller) {
+	if t := m.totals[k]; t != nil {
+		return t
+	}
+	if len(m.totals) >= maxLabelSets || m.perCaller[k.Caller] >= maxLabelSetsPerCaller {
 		k.Caller = other
 	}
 	if m.totals[k] == nil && len(m.totals) >= 2*maxLabelSets {

@@ -21,7 +21,8 @@ const (
 // Store holds the load reports of a region, and the summaries of the other regions. It is safe for
 // concurrent use. Its times are those of [time.Now].
 type Store struct {
-	epoch time.Time
+	epoch    time.Time
+	arrivals arrivals
 
 	mu        sync.RWMutex
 	byService map[catalog.ServiceName]map[*series]bool
@@ -50,24 +51,29 @@ func (s *Store) time(at second) time.Time { return s.epoch.Add(time.Duration(at)
 
 // Add counts rows that were reported at a time. It returns how many of them exceeded a limit.
 func (s *Store) Add(at time.Time, rows ...Row) (dropped int) {
+	return len(rows) - len(s.admit(at, slices.Clone(rows)))
+}
+
+// admit is like Add, but removes the rows that exceeded a limit from the slice.
+func (s *Store) admit(at time.Time, rows Rows) Rows {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sweep()
-	for _, r := range rows {
+	s.arrivals.announce()
+	when := s.second(at)
+	return slices.DeleteFunc(rows, func(r Row) bool {
 		if r.Requests == 0 {
-			continue
+			return false
 		}
 		one := s.byCaller[r.Caller][r.Key]
 		if one == nil {
 			one = s.create(r.Key)
 		}
-		if one == nil {
-			dropped++
-			continue
+		if one != nil {
+			one.add(when, r.Counts)
 		}
-		one.add(s.second(at), r.Counts)
-	}
-	return dropped
+		return one == nil
+	})
 }
 
 // create adds a series, or returns nil if there is no room. In a full store the caller with the
@@ -147,8 +153,8 @@ func (s *Store) sweep() {
 	s.findLargest()
 }
 
-// Query selects counts by service and by the time at which they were reported. Clients report
-// every second, so a report also has requests that finished up to a second earlier.
+// Query selects counts by service and by the time at which they were reported. A report also
+// has requests that finished up to a second earlier, or 2.5 seconds if no decision depends on it.
 type Query struct {
 	// Service is zero for all services.
 	Service catalog.ServiceName

@@ -42,6 +42,14 @@ type SummaryRow struct {
 // PerSecond converts a count of the summary to a rate.
 func (s *Summary) PerSecond(count uint64) float64 { return float64(count) / max(1, s.Window.Seconds()) }
 
+// expired reports whether the summary is too old to use. An idle region answers less often.
+func (s *Summary) expired() bool {
+	if len(s.Rows) == 0 {
+		return time.Since(s.Time) > summaryLifetime+holdFor
+	}
+	return time.Since(s.Time) > summaryLifetime
+}
+
 // callerSums adds up the callers of one summary row. Each caller has exactly one series there.
 type callerSums struct {
 	total                          Counts
@@ -72,7 +80,8 @@ func (sums *callerSums) row(k Key) SummaryRow {
 // does not copy the series as [Store.Read] does.
 func (s *Store) Summarize(region string) *Summary {
 	now := time.Now()
-	from, recentFrom := s.roundUp(now.Add(-SummaryWindow)), s.roundUp(now.Add(-RecentWindow))
+	current, recentFrom := s.second(now), s.roundUp(now.Add(-RecentWindow))
+	from := current - seconds(SummaryWindow)
 	groups := map[Key]*callerSums{}
 	s.each(catalog.ServiceName{}, func(one *series) {
 		if one.last() < from {
@@ -85,9 +94,15 @@ func (s *Store) Summarize(region string) *Summary {
 			sums = &callerSums{}
 			groups[k] = sums
 		}
-		sums.add(one.sum(from, math.MaxInt32), one.sum(recentFrom, math.MaxInt32))
+		// The period is of whole seconds, so that it has the same number of reports of each client.
+		// It includes the current second once that is as full as the oldest one.
+		all := one.sum(from, current)
+		if newer := one.sum(from+1, math.MaxInt32); newer.Requests >= all.Requests {
+			all = newer
+		}
+		sums.add(all, one.sum(recentFrom, math.MaxInt32))
 	})
-	out := &Summary{Region: region, Time: now, Window: now.Sub(s.time(from)), Rows: make([]SummaryRow, 0, len(groups))}
+	out := &Summary{Region: region, Time: now, Window: min(SummaryWindow, now.Sub(s.epoch)), Rows: make([]SummaryRow, 0, len(groups))}
 	for k, sums := range groups {
 		out.Rows = append(out.Rows, sums.row(k))
 	}
@@ -103,11 +118,20 @@ func (s *Store) SetSummary(summary *Summary) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for region, old := range s.summaries {
-		if time.Since(old.Time) > summaryLifetime {
+		if old.expired() {
 			delete(s.summaries, region)
 		}
 	}
 	s.summaries[summary.Region] = summary
+}
+
+// dropEmptySummary forgets that a region was idle, because it no longer answers.
+func (s *Store) dropEmptySummary(region string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if old := s.summaries[region]; old != nil && len(old.Rows) == 0 {
+		delete(s.summaries, region)
+	}
 }
 
 // Summaries returns the current summaries of the other regions, in the order of their names. A
@@ -116,7 +140,7 @@ func (s *Store) Summaries() (out []*Summary) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, summary := range s.summaries {
-		if time.Since(summary.Time) <= summaryLifetime {
+		if !summary.expired() {
 			out = append(out, summary)
 		}
 	}

@@ -90,7 +90,7 @@ func (x *Exchange) Top(_ context.Context, r *loadpb.TopRequest) (*loadpb.TopResp
 			groups[k] = rates{g.requests + float64(c.Requests)*perCount, g.errors + float64(c.Errors)*perCount, g.timed + float64(c.Timed)*perCount, g.seconds + c.Seconds*perCount}
 		}
 	}
-	// Whole seconds keep the rates steady: each has one report of each client.
+	// Whole seconds keep the rates steady: any five have the same number of reports of each client.
 	until := x.Store.time(x.Store.second(time.Now().Add(-reportsEvery)))
 	usage := x.Store.read(Query{Service: service, Since: until.Add(-window), Until: until})
 	for _, row := range usage.Rows {
