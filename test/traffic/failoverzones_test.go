@@ -36,7 +36,7 @@ func TestTimeOfFailoverOnErrorsWithZones(t *testing.T) {
 
 	time.Sleep(time.Minute) // a new identity reports every second for that long
 	s.awaitReportInterval(2500 * time.Millisecond)
-	s.apply("west", errorFailoverPolicy)
+	s.apply("west", strings.Replace(errorFailoverPolicy, "pause: 2s, maxPause: 2s", "pause: 1m", 1)) // no trial during the measurement
 	s.awaitReportInterval(time.Second)
 	if out := s.run("west", "top", "$NS/shop", "--by", "zone").Out; !strings.Contains(out, "z0") || strings.Contains(out, "z1") {
 		t.Fatalf("expected requests only in the client's zone, found\n%s", out)
