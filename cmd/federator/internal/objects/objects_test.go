@@ -90,6 +90,7 @@ func everyKind(a *agent) string {
 		document("RegionTrust", "us-west", `{regions: []}`) +
 		document("AccessPolicy", "shop/deny.all", `{defaultDeny: true}`) +
 		document("TrafficPolicy", "shop/limits", `{targetRefs: [{kind: Service, name: checkout}], timeouts: {request: 2s}}`) +
+		document("TelemetryPolicy", "shop/traces", `{accessLog: {}, tracing: {samplingPercentage: 0.5, collector: {address: "otel.example:4317"}}}`) +
 		gatewayDocument("HTTPRoute", "shop/checkout.v2", `{parentRefs: [{group: "", kind: Service, name: checkout}], rules: [{backendRefs: [{name: web, port: 443}]}]}`) +
 		gatewayDocument("GRPCRoute", "shop/rpc", `{parentRefs: [{group: "", kind: Service, name: rpc}], rules: [{matches: [{method: {method: Get}}]}]}`) +
 		gatewayDocument("ReferenceGrant", "shop/web", `{from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: web}], to: [{group: "", kind: Service}]}`)
