@@ -79,7 +79,10 @@ func compareWithHistory(p *canary.Plan, h canary.History, req Request) {
 	for i, v := range h.Rollouts {
 		ro.Sequence = max(ro.Sequence, v.Sequence+1)
 		same := reflect.DeepEqual(v.Spec, ro.Spec)
-		declared := req.Document != "" && v.Document == req.Document && !v.Created.Before(req.Since)
+		// An object that is newer than the rollout asks for another try. In another region it is
+		// more likely the same object, which Git has delivered late, and must not repeat a rollback.
+		late := v.State == canary.RolledBack && v.Region != ro.Region && i == len(h.Rollouts)-1
+		declared := req.Document != "" && v.Document == req.Document && (late || !v.Created.Before(req.Since))
 		switch {
 		case same && !v.State.Ended():
 			p.Existing, p.Unneeded = v, "the same rollout is already "+string(v.State)+" as "+v.ID
