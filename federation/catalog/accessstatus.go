@@ -71,7 +71,7 @@ func acceptance(o *access.Object, exported bool) traffic.Condition {
 	case !exported:
 		return traffic.Condition{Reason: traffic.TargetNotFound, Message: "no cluster exports a service that the policy governs; it still applies to the servers that an mTLS policy has recorded"}
 	case o.Policy.DryRun:
-		return traffic.Condition{Reason: traffic.Accepted, Message: "dry run: the policy denies nothing"}
+		return traffic.Condition{Reason: traffic.Accepted, Message: "dry run: the policy denies nothing. " + access.DryRunCaveat}
 	}
 	return traffic.Condition{Reason: traffic.Accepted, Message: "xDS-enabled gRPC servers and Envoy's --serve enforce the policy; other servers do not"}
 }

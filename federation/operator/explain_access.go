@@ -2,10 +2,14 @@ package operator
 
 import (
 	"cmp"
+	"context"
+	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/traffic/access"
@@ -45,7 +49,8 @@ func (e *explanation) receivers() (backends []traffic.Backend) {
 }
 
 // addAccess asks the policies of each cluster whose servers can receive the request.
-func (e *explanation) addAccess(caller string) {
+func (e *explanation) addAccess(ctx context.Context, caller string) {
+	xdsServers := sync.OnceValue(func() map[netip.AddrPort]bool { return diagnose.XDSServers(e.server.xdsClients(ctx)) })
 	for _, b := range e.receivers() {
 		version := e.service.Versions[b.Target()]
 		if b.Service == traffic.Name(e.service.Name) {
@@ -55,9 +60,12 @@ func (e *explanation) addAccess(caller string) {
 			continue
 		}
 		request := access.Request{TrustDomain: e.server.TrustDomain, Caller: caller, Method: e.request.Method, Path: e.pathAt(b)}
+		uses := e.server.usesAsBackend(version.Name)
 		for _, part := range version.Backends {
 			if cluster := part.Set.Cluster; b.Cluster == "" || b.Cluster == cluster {
-				e.addDecision(b.Service.String()+" in "+cluster, e.decide(version, b.Port, cluster, request))
+				d := e.decide(version, uses, b.Port, cluster, request)
+				e.checkEnforcement(d, part, version.TCPPort(b.Port), xdsServers)
+				e.addDecision(b.Service.String()+" in "+cluster, d)
 			}
 		}
 	}
@@ -75,8 +83,8 @@ func (e *explanation) pathAt(b traffic.Backend) string {
 	return rewrite.Apply(&e.rule.Match, e.request.Path)
 }
 
-// decide applies the parent's policies, and then those of the backend itself.
-func (e *explanation) decide(version *catalog.Service, port uint16, cluster string, r access.Request) *routespb.Access {
+// decide applies the parent's policies, then those of the backend itself, and then those of its other parents.
+func (e *explanation) decide(version *catalog.Service, uses []backendUse, port uint16, cluster string, r access.Request) *routespb.Access {
 	cond := e.in.Conditions
 	usesMTLS := cond.MTLS[e.service.Name.String()].Covers(e.port)
 	if usesMTLS && r.Caller == "" {
@@ -94,6 +102,11 @@ func (e *explanation) decide(version *catalog.Service, port uint16, cluster stri
 		} else {
 			d.DryRun = dryRun
 		}
+	}
+	if others := e.decideForOtherParents(uses, port, cluster, r); d.Allowed && !others.Allowed {
+		d = others
+	} else if d.Allowed {
+		d.DryRun = cmp.Or(d.DryRun, others.DryRun)
 	}
 	out := &routespb.Access{Decision: routespb.Denied, Reason: d.Reason, Source: sourceOf(d.Origin)}
 	if d.Allowed {

@@ -62,8 +62,13 @@ func (s *Server) accessWarnings(status access.Status, xdsServers map[netip.AddrP
 	if status.Acceptance.Reason != traffic.Accepted {
 		warnings = append(warnings, status.Acceptance.Message)
 	}
+	if status.DryRun {
+		warnings = append(warnings, access.DryRunCaveat)
+	}
 	for _, w := range status.Warnings {
-		warnings = append(warnings, w.Message)
+		if w.Reason != access.UnknownMethod { // which the client reports with its line
+			warnings = append(warnings, w.Message)
+		}
 	}
 	for _, name := range status.Services {
 		if service := s.Catalog.Service(catalog.ServiceName(name)); service != nil {

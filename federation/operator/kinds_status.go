@@ -59,6 +59,9 @@ func (s *Server) statusesOf(k *kinds.Kind) map[objectID]*kindspb.Status {
 			add(status.Origin, status.Acceptance.Reason, status.Problems())
 		}
 	}
+	if k.Name == string(traffic.TrafficPolicy) {
+		s.markExpiredFaults(all)
+	}
 	return all
 }
 
@@ -96,14 +99,16 @@ func (o *objectsServer) addStatusWarnings(ctx context.Context, batches []changeB
 			specs[c.Name] = c.Spec
 		}
 		for _, change := range response.GetChanges() {
-			switch {
-			case change.GetKind() != b.kind.Name:
-			case dryRun && change.GetAction() != "unchanged":
-				object := traffic.Decode(traffic.Stored{Kind: string(b.kind.StoredAs), Name: change.GetName(), Spec: specs[change.GetName()]})
+			if change.GetKind() != b.kind.Name {
+				continue
+			}
+			object := traffic.Decode(traffic.Stored{Kind: string(b.kind.StoredAs), Name: change.GetName(), Spec: specs[change.GetName()]})
+			if dryRun && change.GetAction() != "unchanged" {
 				change.Warnings = append(change.Warnings, o.server.unknownServices(object, response)...)
-			default:
+			} else {
 				change.Warnings = append(change.Warnings, statuses[objectID{name: change.GetName()}].GetProblems()...)
 			}
+			change.Warnings = append(change.Warnings, o.server.backendWarnings(object)...)
 		}
 	}
 }

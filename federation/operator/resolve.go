@@ -55,7 +55,7 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 		why := fmt.Sprintf("DNS answers clients in cluster %s with its clusterset IP %s, which forwards to these endpoints", s.Self.Cluster, strings.Join(vips, ", "))
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
-	for _, why := range append(splitRemarks(res, shown), xdsRemarks(service, mtls, s.TrustDomain)...) {
+	for _, why := range slices.Concat(splitRemarks(res, shown), xdsRemarks(service, mtls, s.TrustDomain), s.routeRemarks(service)) {
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
 	for _, refusal := range s.Catalog.RefusalsOf(service.Name) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/strictyaml"
 )
 
 func accessPolicy() *Kind {
@@ -14,6 +15,7 @@ func accessPolicy() *Kind {
 			StoredAs: catalog.KindAccessPolicy, Role: catalog.RoleAdmin, Protocol: catalog.TrafficProtocol,
 		},
 		Validate: func(_ string, p access.Policy) []error { return p.Validate() },
+		Read:     readAccessPolicy,
 		Columns: []Column[access.Policy]{
 			{"SERVICES", func(p access.Policy) string {
 				var names []string
@@ -33,4 +35,17 @@ func accessPolicy() *Kind {
 			{"DRY RUN", func(p access.Policy) string { return strconv.FormatBool(p.DryRun) }},
 		},
 	})
+}
+
+// readAccessPolicy refuses a policy that would be enforced although its author meant a dry run.
+func readAccessPolicy(d *Document) (p access.Policy) {
+	if d.Decode(d.Spec, "spec", &p); d.annotations == nil || p.DryRun {
+		return p
+	}
+	if n := strictyaml.ValueOf(d.annotations, access.IstioDryRunAnnotation); n != nil {
+		if dryRun, err := strconv.ParseBool(n.Value); dryRun || err != nil {
+			d.Fail(n, `metadata.annotations: %s is not stored, so the policy would be enforced; set "dryRun: true" in the spec, or remove the annotation`, access.IstioDryRunAnnotation)
+		}
+	}
+	return p
 }

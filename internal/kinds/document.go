@@ -18,12 +18,13 @@ type Document struct {
 	// Spec is the value of "spec".
 	Spec *yaml.Node
 
-	kind      *Kind
-	nameNode  *yaml.Node
-	cluster   string
-	shortForm bool
-	warnings  []strictyaml.Mistake
-	readFile  file.ReadFile // reads a file that the document refers to
+	kind        *Kind
+	nameNode    *yaml.Node
+	annotations *yaml.Node // nil if there are none
+	cluster     string
+	shortForm   bool
+	warnings    []strictyaml.Mistake
+	readFile    file.ReadFile // reads a file that the document refers to
 }
 
 // ignore accepts a field that Kubernetes uses and federator does not store.
@@ -58,7 +59,8 @@ func (d *Document) readMetadata(n *yaml.Node, at string) {
 				d.Fail(n, "%s: a %s has no namespace; remove this field", at, d.kind.Name)
 			}
 		}),
-		ignore("labels"), ignore("annotations"), ignore("creationTimestamp"), ignore("finalizers"), ignore("generation"),
+		strictyaml.Optional("annotations", func(n *yaml.Node, _ string) { d.annotations = n }),
+		ignore("labels"), ignore("creationTimestamp"), ignore("finalizers"), ignore("generation"),
 		ignore("managedFields"), ignore("ownerReferences"), ignore("resourceVersion"), ignore("uid"),
 		ignore("deletionGracePeriodSeconds"), ignore("deletionTimestamp"), ignore("generateName"), ignore("selfLink"),
 	}

@@ -51,7 +51,8 @@ type Info struct {
 }
 
 // Declaration describes a kind whose spec has the Go type T. The JSON encoding of T is what the
-// client sends and the region stores. If *T has a method Limitations, the loader warns of its result.
+// client sends and the region stores. If *T has a method Limitations or Warnings, the loader
+// warns of its result.
 type Declaration[T any] struct {
 	Info
 	// Required lists the fields that a spec in a file must have.
@@ -155,6 +156,11 @@ func (d Declaration[T]) read(doc *Document) any {
 	}
 	if limited, ok := any(&spec).(interface{ Limitations() traffic.Limitations }); ok && doc.OK() {
 		doc.warnOfLimitations(limited.Limitations())
+	}
+	if doubtful, ok := any(&spec).(interface{ Warnings() []error }); ok && doc.OK() {
+		for _, warning := range doubtful.Warnings() {
+			doc.warn(warning)
+		}
 	}
 	return spec
 }

@@ -175,7 +175,7 @@ func (in *input) kindOf(root *yaml.Node) (kind *Kind, shortForm bool) {
 	}
 	switch kind = in.Kinds.Named(name.Value); {
 	case kind == nil:
-		in.fail(name.Line, "kind: expected one of %s, found %s; use kubectl apply for Kubernetes objects", in.Kinds.list(func(k *Kind) string { return k.Name }), strictyaml.Describe(name))
+		in.fail(name.Line, "kind: %s", in.Kinds.unknownKind(name.Value, strictyaml.Describe(name)))
 	case version == nil:
 		in.fail(root.Line, "apiVersion: expected %s, found none", kind.APIVersion)
 	case version.Value != kind.APIVersion && !slices.Contains(kind.OlderAPIVersions, version.Value):

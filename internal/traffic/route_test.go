@@ -73,7 +73,7 @@ func TestValidateRejectsStoredRoutesThatNoDocumentYields(t *testing.T) {
 }
 
 func TestEvaluateNamesTheFirstUnmetCondition(t *testing.T) {
-	request := &Request{Method: "POST", Path: "/shop.Cart/Add?a=1&a=2&b", Headers: map[string]string{"x-user": "alice"}}
+	request := &Request{Method: "POST", Path: "/shop.Cart/Add?a=1&a=2&b", Headers: map[string][]string{"x-user": {"alice"}}}
 	for _, c := range []struct {
 		match Match
 		unmet string

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -12,11 +13,26 @@ type Request struct {
 	Method string
 	// Path may end in a query. That of a gRPC call is /SERVICE/METHOD.
 	Path string
-	// Headers have names in lower case. The values of a repeated header are joined by commas.
-	Headers map[string]string
+	// Headers have names in lower case. A repeated header has several values.
+	Headers map[string][]string
+	// Client is the kind of client that routes the request.
+	Client Client
 }
 
-// queryValue returns the first value of a query parameter. Like Envoy, it does not decode it.
+// joinedByEnvoy are common headers that Envoy stores as one value, however often they are repeated.
+var joinedByEnvoy = []string{"accept", "cache-control", "user-agent", "via", "x-forwarded-for"}
+
+// headerValues returns the values of which one must meet a condition. Envoy compares each value of
+// a repeated header, and gRPC joins them by commas.
+func (r *Request) headerValues(name string) []string {
+	values := r.Headers[name]
+	if len(values) > 1 && (r.Client != Envoy || slices.Contains(joinedByEnvoy, name)) {
+		return []string{strings.Join(values, ",")}
+	}
+	return values
+}
+
+// queryValue returns the first value of a query parameter. It does not decode it; see [QueryPattern].
 func (r *Request) queryValue(name string) (string, bool) {
 	_, query, _ := strings.Cut(r.Path, "?")
 	for pair := range strings.SplitSeq(query, "&") {
@@ -33,15 +49,26 @@ type condition struct {
 	holds bool
 }
 
+func (v ValueMatch) describe(subject string) string {
+	if v.Regex {
+		return subject + " matches " + v.Value
+	}
+	return subject + " is " + v.Value
+}
+
+func (v ValueMatch) accepts(found string) bool {
+	if !v.Regex {
+		return found == v.Value
+	}
+	matches, _ := regexp.MatchString(`^(?:`+v.Value+`)$`, found) // an invalid expression matches nothing
+	return matches
+}
+
 // conditions evaluates a valid match as clients do.
 func (m *Match) conditions(r *Request) (all []condition) {
 	compare := func(subject, wanted string, isRegex bool, found string, present bool) {
-		if !isRegex {
-			all = append(all, condition{subject + " is " + wanted, present && found == wanted})
-			return
-		}
-		matches, _ := regexp.MatchString(`^(?:`+wanted+`)$`, found) // an invalid expression matches nothing
-		all = append(all, condition{subject + " matches " + wanted, present && matches})
+		v := ValueMatch{Value: wanted, Regex: isRegex}
+		all = append(all, condition{v.describe(subject), present && v.accepts(found)})
 	}
 	path, _, _ := strings.Cut(r.Path, "?")
 	switch {
@@ -62,12 +89,12 @@ func (m *Match) conditions(r *Request) (all []condition) {
 		compare("method", m.Method, false, r.Method, true)
 	}
 	for _, h := range m.Headers {
-		found, present := r.Headers[h.Name]
-		compare("header "+h.Name, h.Value, h.Regex, found, present)
+		all = append(all, condition{h.describe("header " + h.Name), slices.ContainsFunc(r.headerValues(h.Name), h.accepts)})
 	}
 	for _, q := range m.Query {
 		found, present := r.queryValue(q.Name)
-		compare("query parameter "+q.Name, q.Value, q.Regex, found, present)
+		encoded := ValueMatch{Value: QueryPattern(q), Regex: true}
+		all = append(all, condition{q.describe("query parameter " + q.Name), present && encoded.accepts(found)})
 	}
 	return all
 }

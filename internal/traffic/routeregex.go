@@ -98,7 +98,7 @@ func regexCost(re *syntax.Regexp) int {
 	case syntax.OpRepeat:
 		cost *= max(1, re.Min, re.Max)
 	}
-	return min(cost, maxRegexCost+1)
+	return min(cost, MaxRegexProgramSize)
 }
 
 // hasAnchor reports whether a valid expression contains ^ or $.

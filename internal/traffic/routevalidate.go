@@ -181,7 +181,7 @@ func (c *routeChecker) match(at string, m *Match) {
 	if c.count(at+".queryParams", len(m.Query), 0, maxRouteList) {
 		for i, q := range m.Query {
 			c.text(indexed(at+".queryParams", i)+".name", q.Name, policyToken, "the name of a query parameter")
-			c.matchValue(indexed(at+".queryParams", i)+".value", q, maxRoutePath)
+			c.queryValue(indexed(at+".queryParams", i)+".value", q)
 		}
 	}
 }

@@ -27,6 +27,7 @@ func envoyMatch(m *traffic.Match) *routev3.RouteMatch {
 		out.Headers = append(out.Headers, headerMatch(h))
 	}
 	for _, q := range m.Query {
+		q.Value, q.Regex = traffic.QueryPattern(q), true
 		out.QueryParameters = append(out.QueryParameters, &routev3.QueryParameterMatcher{
 			Name: q.Name, QueryParameterMatchSpecifier: &routev3.QueryParameterMatcher_StringMatch{StringMatch: valueMatch(q)},
 		})

@@ -63,6 +63,9 @@ func applyEnvoyRoutePolicy(route *routev3.Route, policy traffic.Effective) {
 		action.RetryPolicy.PerTryTimeout = optionalDuration(t.BackendRequest)
 	}
 	action.HashPolicy = hashPolicy(policy.LoadBalancer, traffic.Envoy)
+	if weighted := action.GetWeightedClusters(); weighted != nil && action.HashPolicy != nil { // a session must also keep its backend
+		weighted.RandomValueSpecifier = &routev3.WeightedCluster_UseHashPolicy{UseHashPolicy: wrapperspb.Bool(true)}
+	}
 	if policy.Fault != nil {
 		configureFilter(&route.TypedPerFilterConfig, faultFilter, httpFault(policy.Fault))
 	}

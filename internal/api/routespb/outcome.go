@@ -19,6 +19,8 @@ const (
 	Allowed = "allowed"
 	Denied  = "denied"
 	Unknown = "unknown"
+	// NotEnforced means that the policies deny the request, but none of the servers uses xDS.
+	NotEnforced = "not-enforced"
 )
 
 // Ref returns how messages refer to the object, such as "httproute/shop/checkout in cluster west-1".

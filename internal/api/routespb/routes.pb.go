@@ -617,7 +617,7 @@ type Access struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The servers that decide, as "NAMESPACE/NAME in CLUSTER".
 	Servers []string `protobuf:"bytes,1,rep,name=servers,proto3" json:"servers,omitempty"`
-	// "allowed", "denied", or "unknown" if the port requires mTLS and no caller was given.
+	// "allowed", "denied", "not-enforced" if no server uses xDS, or "unknown" if mTLS requires a caller.
 	Decision string `protobuf:"bytes,2,opt,name=decision,proto3" json:"decision,omitempty"`
 	Reason   string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The policy that decided, if any.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -225,6 +226,10 @@ func (c *converter) trafficPolicy(it *item) {
 // accessPolicy stores an invalid policy too, because it must deny.
 func (c *converter) accessPolicy(it *item) {
 	policy, err := readSpec[access.Policy](it.object)
+	// The API server has accepted the object, and to refuse it now would deny every request.
+	if dryRun, _ := strconv.ParseBool(it.object.GetAnnotations()[access.IstioDryRunAnnotation]); dryRun {
+		policy.DryRun = true
+	}
 	it.spec = encode(it.created, access.Stored{Policy: policy})
 	switch {
 	case err != nil:

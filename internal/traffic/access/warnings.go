@@ -36,7 +36,7 @@ func (o *Object) Warnings(service traffic.Name, ports []ServicePort) (out []traf
 	return out
 }
 
-// UnusedEntries returns the ports and callers in a policy's rules that match nothing. ports are
+// UnusedEntries returns the ports, callers and methods in a policy's rules that match nothing. ports are
 // those of all exported services that it governs.
 func (o *Object) UnusedEntries(ports []ServicePort, trustDomain string) (out []traffic.Condition) {
 	warn := func(format string, args ...any) {
@@ -55,6 +55,9 @@ func (o *Object) UnusedEntries(ports []ServicePort, trustDomain string) (out []t
 				warn("caller %s matches nobody, because servers accept only the trust domain %s", c, trustDomain)
 			}
 		}
+	}
+	for _, err := range o.Policy.Warnings() {
+		out = append(out, traffic.Condition{Reason: UnknownMethod, Message: err.Error()})
 	}
 	return out
 }

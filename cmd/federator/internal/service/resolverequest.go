@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -66,14 +67,15 @@ func addHeadersAndQuery(request *routespb.ExplainRequest, headers, query []strin
 		request.Headers = append(request.Headers, &routespb.Header{Name: header[:at], Value: strings.TrimSpace(header[at+1:])})
 	}
 	for _, pair := range query {
-		if strings.Index(pair, "=") <= 0 {
+		name, value, ok := strings.Cut(pair, "=")
+		if !ok || name == "" {
 			return usage.Errorf("--query %.100q: expected NAME=VALUE", pair)
 		}
 		separator := "?"
 		if strings.Contains(request.Path, "?") {
 			separator = "&"
 		}
-		request.Path = output.Or(request.Path, "/") + separator + pair
+		request.Path = output.Or(request.Path, "/") + separator + name + "=" + url.QueryEscape(value)
 	}
 	return nil
 }

@@ -1,0 +1,43 @@
+package kinds
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestLikelyMistakesCauseWarnings(t *testing.T) {
+	accessPolicy := header("AccessPolicy", "name: a, namespace: shop") + "spec:\n  deny:\n"
+	for text, want := range map[string]string{
+		httpRouteWith("backendRefs: [{name: a, weight: 0}]"):                         "rules[0].backendRefs: no backend has a weight above 0",
+		httpRouteWith("matches: [{method: GET}]", "backendRefs: [{name: a}]"):        "rules: every rule has matches",
+		httpRouteWith("matches: [{path: {value: /api/*}}]"):                          `use the type PathPrefix with the value "/api/"`,
+		httpRouteWith("matches: [{path: {type: Exact, value: /a/*/b}}]"):             "use the type RegularExpression",
+		accessPolicy + "  - methods: [GET]\n  - methods: [DELTE]\n":                  "f:7: accesspolicy/shop/a: deny[1].methods: DELTE is not a standard",
+		accessPolicy + "  - methods: [DELETE, PROPFIND]\n":                           "[]",
+		httpRouteWith("matches: [{path: {value: /}}]", "backendRefs: [{name: a}]"):   "[]",
+		httpRouteWith("backendRefs: [{name: a, weight: 0}, {name: b, weight: 100}]"): "[]",
+	} {
+		if l := load(text); len(l.Mistakes) > 0 || !strings.Contains(fmt.Sprint(l.Warnings), want) {
+			t.Errorf("expected the warning %q, found %v and the mistakes %v in:\n%s", want, l.Warnings, l.Mistakes, text)
+		}
+	}
+}
+
+func TestObjectsOfIstioAreRefusedWithTheirReplacement(t *testing.T) {
+	annotated := func(value string) string {
+		return header("AccessPolicy", "name: a, namespace: shop, annotations: {istio.io/dry-run: '"+value+"'}")
+	}
+	for text, want := range map[string]string{
+		"kind: VirtualService\n":                                        "write an HTTPRoute or a GRPCRoute instead (docs/istio.md",
+		"kind: PeerAuthentication\n":                                    "write an MTLSPolicy",
+		"kind: HttpRoute\n":                                             "did you mean HTTPRoute?",
+		annotated("true") + "spec: {defaultDeny: true}\n":               `set "dryRun: true"`,
+		annotated("true") + "spec: {defaultDeny: true, dryRun: true}\n": "[]",
+		annotated("false") + "spec: {defaultDeny: true}\n":              "[]",
+	} {
+		if found := fmt.Sprint(load(text).Mistakes); !strings.Contains(found, want) {
+			t.Errorf("expected %q, found %s in:\n%s", want, found, text)
+		}
+	}
+}
