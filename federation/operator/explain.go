@@ -49,7 +49,7 @@ type explanation struct {
 }
 
 // Explain implements [routespb.RoutesServer].
-func (r *routesServer) Explain(_ context.Context, request *routespb.ExplainRequest) (*routespb.ExplainResponse, error) {
+func (r *routesServer) Explain(ctx context.Context, request *routespb.ExplainRequest) (*routespb.ExplainResponse, error) {
 	e, err := r.server.newExplanation(request)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (r *routesServer) Explain(_ context.Context, request *routespb.ExplainReque
 	e.chooseRule()
 	e.addBackends()
 	e.addConnections()
-	e.addAccess(caller)
+	e.addAccess(ctx, caller)
 	e.addWarnings()
 	return e.out, e.addPolicy()
 }
@@ -74,6 +74,7 @@ func (s *Server) newExplanation(r *routespb.ExplainRequest) (e *explanation, err
 	if e.request, err = explainedRequest(r); err != nil {
 		return nil, err
 	}
+	e.request.Client = e.client
 	if e.service, err = s.service(r.GetResolve().GetService()); err != nil {
 		return nil, err
 	}
@@ -103,7 +104,7 @@ func (s *Server) newExplanation(r *routespb.ExplainRequest) (e *explanation, err
 
 // explainedRequest checks a request and fills in its defaults.
 func explainedRequest(r *routespb.ExplainRequest) (traffic.Request, error) {
-	request := traffic.Request{Method: strings.ToUpper(cmp.Or(r.GetMethod(), http.MethodGet)), Path: cmp.Or(r.GetPath(), "/"), Headers: map[string]string{}}
+	request := traffic.Request{Method: strings.ToUpper(cmp.Or(r.GetMethod(), http.MethodGet)), Path: cmp.Or(r.GetPath(), "/"), Headers: map[string][]string{}}
 	if call := strings.TrimPrefix(r.GetGrpcMethod(), "/"); r.GetGrpcMethod() != "" {
 		if service, method, _ := strings.Cut(call, "/"); service == "" || method == "" || strings.ContainsAny(method, "/?") {
 			return request, invalid("expected a gRPC method such as shop.v1.Checkout/Pay, found %.100q", r.GetGrpcMethod())
@@ -123,16 +124,13 @@ func explainedRequest(r *routespb.ExplainRequest) (traffic.Request, error) {
 	}
 	for _, h := range r.GetHeaders() {
 		name, value := strings.ToLower(h.GetName()), h.GetValue()
-		if earlier, repeated := request.Headers[name]; repeated {
-			value = earlier + "," + value
-		}
 		if name == "" || len(name)+len(value) > maxExplainedText {
 			return request, invalid("header %.100q: expected a name, and at most %d bytes", name, maxExplainedText)
 		}
-		request.Headers[name] = value
+		request.Headers[name] = append(request.Headers[name], value)
 	}
 	if _, given := request.Headers["content-type"]; !given && r.GetGrpcMethod() != "" {
-		request.Headers["content-type"] = "application/grpc"
+		request.Headers["content-type"] = []string{"application/grpc"}
 	}
 	return request, nil
 }
@@ -284,11 +282,8 @@ func (e *explanation) addPolicy() error {
 
 // addWarnings names the settings that the client ignores, and the objects that do not apply.
 func (e *explanation) addWarnings() {
-	warn := func(format string, args ...any) {
-		if warning := fmt.Sprintf(format, args...); !slices.Contains(e.out.Warnings, warning) {
-			e.out.Warnings = append(e.out.Warnings, warning)
-		}
-	}
+	warn := func(format string, args ...any) { e.warn(fmt.Sprintf(format, args...)) }
+	e.addBackendWarnings()
 	limitations := (&traffic.Policy{Settings: e.policy().Settings}).Limitations()
 	if e.rule != nil {
 		action := traffic.Action{Filters: e.rule.Filters, Backends: e.rule.Backends}
