@@ -16,7 +16,7 @@ var helpSections = []struct{ title, commands string }{
 	{"Set up replicas on machines", "init token agent leave"},
 	{"Publish services and route traffic", "export unexport services policy export-rule mesh xds"},
 	{"Manage configuration files", "apply get delete validate"},
-	{"Inspect and troubleshoot", "status check members endpoints resolve top audit debug"},
+	{"Inspect and troubleshoot", "ui status check members endpoints resolve top audit debug"},
 	{"Manage regions and failover", "region evacuate drill rollout"},
 	{"Manage identity and access", "svid mtls ca trust-domain operator keyring"},
 	{"Back up and recover", "backup restore recovery-key"},

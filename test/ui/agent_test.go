@@ -42,6 +42,9 @@ func TestThePageOfOneAgent(t *testing.T) {
 	b.visit("/problems")
 	b.until("[...document.querySelectorAll('#problems code')].some(c => c.innerText === 'federator token create')")
 
+	t.Log("a graph with a cycle, mTLS and a hostile caller")
+	b.checkUnusualGraph()
+
 	t.Log("services appear without a reload, in pages")
 	b.visit("/services", "No cluster exports a service yet")
 	f.Serve("solo", servicesFile(120, 1))
@@ -114,4 +117,20 @@ func TestAnUnsafeDrillStartsOnlyByForce(t *testing.T) {
 	b.sees("the safety rules will not stop the drill")
 	b.click("#confirm")
 	b.until("document.querySelector('iframe')?.contentDocument?.body?.innerText.includes('solo')") // it has ended by itself
+}
+
+// checkUnusualGraph draws load reports that the demo's clients do not send.
+func (b *tab) checkUnusualGraph() {
+	b.until(`Promise.all([import('/static/views/graph.js'), import('/static/dom.js')]).then(([graph, dom]) => {
+		const id = name => 'spiffe://test/ns/n/sa/' + name;
+		const rows = [[id('a'), 'b'], [id('b'), 'c'], [id('c'), 'a'], [id('c'), 'c'], [%q, 'a']].map(([caller, name]) =>
+			({key: {caller, service: 'n/' + name, clientRegion: 'r', region: 'r'}, requestsPerSecond: 10, errorsPerSecond: name === 'b' ? 1 : 0}));
+		const topics = {top: {data: {rows, gaps: []}}, mtls: {data: {policies: [{service: 'n/c', ports: [443]}]}}};
+		const root = document.body.appendChild(Object.assign(document.createElement('div'), {id: 'drawn'}));
+		dom.render(root, graph.default.render({topics, query: {}, overview: {status: {trustDomain: 'test', self: {}}}}));
+	})`, hostile)
+	b.sees(hostile, "on port 443")
+	b.until("document.querySelectorAll('#drawn .edge').length === 4 && !drawn.innerHTML.includes('NaN')")
+	b.has(`#drawn .edge.failing[data-to="n/b"]`)
+	b.lacks("#injected")
 }

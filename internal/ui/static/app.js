@@ -24,13 +24,21 @@ const routes = [
 const connection = new Connection(update);
 let path, state, scheduled;
 
-// page is what a view gets: the URL, the data, and its own state, which lasts until the path changes.
+function decode(escaped) {
+  try {
+    return decodeURIComponent(escaped);
+  } catch {
+    return escaped; // it is not UTF-8
+  }
+}
+
+// currentPage returns what a view gets: the URL, the data, and its own state, which lasts until the path changes.
 function currentPage() {
   const [pattern, view] = routes.find(([p]) => p.test(location.pathname)) ?? routes[0];
   const overview = connection.topics.overview?.data;
   return {
     view, state, connection, overview, update, go, setQuery,
-    id: decodeURIComponent(pattern.exec(location.pathname)?.[1] ?? ''),
+    id: decode(pattern.exec(location.pathname)?.[1] ?? ''),
     query: Object.fromEntries(new URLSearchParams(location.search)),
     topics: connection.topics,
     now: overview ? Date.parse(overview.status.time) : Date.now(),

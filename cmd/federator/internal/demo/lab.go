@@ -273,6 +273,7 @@ func (l *Lab) RunClients(ctx context.Context) {
 	asking.Go(func() { l.clients(ctx) })
 	asking.Go(func() { l.keepCalling(ctx) })
 	asking.Go(func() { l.showCalls(ctx) })
+	asking.Go(func() { l.callDependencies(ctx) })
 	reported := map[*process]bool{}
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
@@ -284,7 +285,7 @@ func (l *Lab) RunClients(ctx context.Context) {
 		}
 		l.mu.Lock()
 		for _, p := range l.processes {
-			if !p.Running() && !reported[p] {
+			if !p.Running() && !reported[p] && !l.closed[p.name] {
 				reported[p] = true
 				fmt.Fprintf(l.out, "%s exited (%s); start it again with:\n  %s %s\n", p.name, exitReason(p), l.binary, strings.Join(p.Cmd.Args[1:], " "))
 			}

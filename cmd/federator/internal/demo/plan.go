@@ -126,6 +126,12 @@ func (p *Plan) addEndpoints(s site, port int) {
 		add("shop/catalog", 11, "")
 		add("shop/catalog", 12, "")
 	}
+	if s.region != "eu-central" {
+		add(paymentsService, 51, "")
+		add(paymentsService, 52, "")
+	}
+	add(inventoryService, 61, "")
+	add(inventoryService, 62, "")
 	add("shop/ledger", 21, "ledger-0")
 	add("shop/ledger", 22, "ledger-1")
 }

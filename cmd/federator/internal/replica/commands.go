@@ -22,6 +22,7 @@ func Commands(shared *cli.App) []*cobra.Command {
 		usage.RunsLocally(a.agentCmd()),
 		usage.RunsLocally(a.podCmd()),
 		usage.RunsLocally(a.restoreCmd()),
+		a.uiCmd(),
 		a.statusCmd(),
 		a.checkCmd(),
 		a.membersCmd(),

@@ -22,6 +22,9 @@ func (a *app) devCmd() *cobra.Command {
 services and clients. It is set up with the same commands as a production federation.
 They are saved in commands.txt in the state directory. Press Ctrl-C to stop it.
 
+The first line of output is the URL of a web page that shows the federation live. Its
+buttons fail an endpoint, and kill and restore a region.
+
 Region k (1 us-west, 2 eu-central, 3 asia-east) has its endpoints on 127.10.k.n.
 Its replica r (0 to 2) serves DNS on 127.0.0.1, port 8600+10k+r.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,16 +50,26 @@ func (a *app) dev(ctx context.Context, options demo.Options, story bool) error {
 		return err
 	}
 	defer lab.Close()
+	if story {
+		if err := lab.Start(ctx); err != nil {
+			return err
+		}
+		return demo.RunStory(ctx, lab)
+	}
+	page, err := lab.ServePage(ctx)
+	if err != nil {
+		return err
+	}
+	defer page.Close()
+	lab.Say("Open the web page: %s\n", page.URL)
 	if err := lab.Start(ctx); err != nil {
-		if ctx.Err() != nil && !story {
+		if ctx.Err() != nil {
 			return nil // Ctrl-C while it starts
 		}
 		return err
 	}
-	if story {
-		return demo.RunStory(ctx, lab)
-	}
-	lab.Say("%s", lab.Guide())
+	lab.Say("%s\nThe web page shows all of this live, and can kill a region: %s", lab.Guide(), page.URL)
+	page.Ready()
 	lab.RunClients(ctx)
 	lab.Say("\nstopping the demo")
 	return nil

@@ -66,7 +66,7 @@ function tiles({overview, regions, topics}) {
   return h('div.tiles',
     tile('Services', count(services), unwell ? status(overview.downServices ? 'bad' : 'warn', `${count(unwell)} affected`) : `in ${plural(overview.status.clusters.length, 'cluster')}`),
     tile('Healthy endpoints', count(healthy), healthy < endpoints ? status('warn', `of ${count(endpoints)}`) : `of ${count(endpoints)}`),
-    tile('Requests per second', requests ? rate(requests) : '–', !requests ? 'no load reports' : partial ? status('warn', 'some reports are missing') : `${percent(remote / requests)} cross regions`),
+    tile('Requests per second', requests ? rate(requests) : '–', !requests ? 'no load reports' : partial ? status('warn', 'reports are missing') : `${percent(remote / requests)} cross regions`),
     tile('Error rate', requests ? percent(sum(rows, r => r.errorsPerSecond) / requests) : '–', mean ? `${latency(mean)} mean latency` : 'as xDS clients report it'));
 }
 

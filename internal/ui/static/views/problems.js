@@ -27,22 +27,26 @@ function findings(page, {problems, checked}) {
   });
   return [
     problems.length ? h('div.row', counts) : h('section.card', empty([h('span.good', icon('good')), 'No problems found'], h('p', `All ${checked.length} checks passed.`))),
-    h('div.stack', problems.slice(0, MAX_SHOWN).map(p => problemCard(page, p))),
+    h('div.stack', [...Map.groupBy(problems.slice(0, MAX_SHOWN), p => p.severity + p.code).values()].map(alike => problemCard(page, alike))),
     problems.length > MAX_SHOWN && h('div', h('p.note', `Only the first ${MAX_SHOWN} are shown. To see all, run:`), command('federator check')),
     h('details', h('summary', 'What was checked'), h('div.row', checked.map(name => tag(name)))),
   ];
 }
 
-function problemCard(page, p) {
-  const tone = severities[p.severity] ?? 'info';
-  const hint = [p.code, p.since && [' · began ', ago(p.since, page.now)], p.replicas.length > 0 && ` · found by ${p.replicas.join(', ')}`];
-  return card({title: p.subject, hint, controls: badge(tone, p.severity), class: 'edge-' + tone},
-    h('dl.finding', h('dt', 'Found'), h('dd', p.found), h('dt', 'Expected'), h('dd', p.expected), h('dt', 'What to do'), h('dd', sentence(p.action), commandsIn(p.action).map(command))));
+// problemCard shows the first of the problems that have the same code, and folds the others away.
+function problemCard(page, [first, ...others]) {
+  const tone = severities[first.severity] ?? 'info';
+  const origin = p => [p.since && [' · began ', ago(p.since, page.now)], p.replicas.length > 0 && ` · found by ${p.replicas.join(', ')}`];
+  const finding = p => h('dl.finding',
+    h('dt', 'Found'), h('dd', p.found), h('dt', 'Expected'), h('dd', p.expected), h('dt', 'What to do'), h('dd', sentence(p.action), commandsIn(p.action).map(command)));
+  return card({key: first.code, title: first.subject, hint: [first.code, origin(first)], controls: badge(tone, first.severity), class: 'edge-' + tone}, finding(first),
+    others.length > 0 && h('details.alike', h('summary', `${others.length} more like this`), others.map(p => [h('h3', p.subject, h('span.soft', origin(p))), finding(p)])));
 }
 
 function auditLog(page, entries) {
   if (entries.length === 0) return empty('No changes have been recorded');
+  const short = id => id.replace(`spiffe://${page.overview.status.trustDomain}/`, '…/');
   return table(['When', 'Action', 'Subject', 'Actor', 'Detail'], entries.map(e => [
-    ago(e.time, page.now), h('strong', e.action), e.subject, h('span.soft', {title: e.origin}, e.actor), h('span.soft', e.detail),
+    ago(e.time, page.now), h('strong.unbroken', e.action), short(e.subject), h('span.soft', {title: `${e.actor}, from ${e.origin}`}, short(e.actor)), h('span.soft', e.detail),
   ]));
 }
