@@ -127,7 +127,7 @@ func (b *tab) checkUnusualGraph() {
 			({key: {caller, service: 'n/' + name, clientRegion: 'r', region: 'r'}, requestsPerSecond: 10, errorsPerSecond: name === 'b' ? 1 : 0}));
 		const topics = {top: {data: {rows, gaps: []}}, mtls: {data: {policies: [{service: 'n/c', ports: [443]}]}}};
 		const root = document.body.appendChild(Object.assign(document.createElement('div'), {id: 'drawn'}));
-		dom.render(root, graph.default.render({topics, query: {}, overview: {status: {trustDomain: 'test', self: {}}}}));
+		dom.render(root, graph.default.render({topics, query: {}, overview: {status: {trustDomain: 'test', self: {}}}}).flat());
 	})`, hostile)
 	b.sees(hostile, "on port 443")
 	b.until("document.querySelectorAll('#drawn .edge').length === 4 && !drawn.innerHTML.includes('NaN')")

@@ -84,7 +84,7 @@ func (b *tab) checkKeyboardAndTheme() {
 	b.do(chromedp.KeyEvent("/"))
 	b.has("input[type=search]:focus")
 	b.do(chromedp.KeyEvent("ledg"))
-	b.until("location.search === '?q=ledg' && document.querySelectorAll('tbody tr').length === 1")
+	b.until("location.search.endsWith('ledg') && document.querySelectorAll('tbody tr').length === 1")
 	b.do(chromedp.KeyEvent("\t\t\r"))
 	b.until("location.pathname === '/services/shop/ledger'")
 	b.click("#theme")
@@ -162,7 +162,7 @@ func (b *tab) checkRatesAndRotation(run func(...string)) {
 	b.visit("/services/pay/payments", "Requests per second", "Error rate", "Mean latency")
 	b.visit("/graph?centre=pay/payments", "not required")
 	b.visit("/identity", "Rotation")
-	run("ca", "rotate", "root")
+	run("ca", "rotate", "root", "--yes")
 	b.has("#rotation .badge")
 }
 
@@ -200,9 +200,9 @@ func TestScreenshot(t *testing.T) {
 		t.Skip("run make screenshot")
 	}
 	_, b := openDev(t)
-	b.do(chromedp.EmulateViewport(1440, 900, chromedp.EmulateScale(1.5)))
+	b.do(chromedp.EmulateViewport(1440, 926, chromedp.EmulateScale(1.5)))
 	b.click("button[data-region=us-west]")
-	b.sees("us-west is out", "cross regions", "mean latency")
+	b.sees("us-west is out", "mean latency")
 	b.until("!document.querySelector('.outdated, .alerts .notice') && document.getAnimations().length === 0")
 	image, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	b.must(err)

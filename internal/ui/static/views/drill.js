@@ -66,6 +66,6 @@ function report({url}) {
     const body = frame.contentDocument?.body;
     if (body) new ResizeObserver(() => frame.style.setProperty('height', body.scrollHeight + 'px')).observe(body);
   };
-  return card({title: 'Report', controls: h('a.button', {href: url, download: 'report.html', target: '_blank'}, 'Download')},
+  return card({title: 'Report', hint: 'It is updated as the regions send their measurements', controls: h('a.button', {href: url, download: 'report.html', target: '_blank'}, 'Download')},
     h('iframe.report', {key: url, title: 'The report of the drill', sandbox: 'allow-same-origin', src: url, onload}));
 }
