@@ -118,7 +118,8 @@ func (v *View) checkMTLSPorts() (out []problem) {
 		case noClientCertificate:
 			p.found = "TLS without a request for a client certificate at " + brief.List(at, 3) + ": any client can call it"
 		default:
-			p.severity, p.found = warning, "no answer to a TLS handshake at "+brief.List(at, 3)+", which accepts connections: it probably speaks plaintext, and xDS clients fail"
+			p.severity, p.found = warning, "no answer to a TLS handshake at "+brief.List(at, 3)+", which accepts connections: it probably speaks plaintext, or the program behind its Envoy is down, and xDS clients fail"
+			p.action = "check that the program runs. If it does, " + p.action
 		}
 		out = append(out, p)
 	}

@@ -87,7 +87,11 @@ func trafficProblems(s *traffic.Status, failure string) (out []problem) {
 		return out
 	}
 	if len(s.Shadowed) > 0 {
-		add(shadowed, "all of it takes effect", strings.Join(most(s.Shadowed, 3), "; "), "remove the part that has no effect, or make it more specific")
+		action := "remove the part that has no effect, or make it more specific"
+		if s.Origin.Kind == traffic.TelemetryPolicy {
+			action = "export the collector with that port, or name it by collector.address"
+		}
+		add(shadowed, "all of it takes effect", strings.Join(most(s.Shadowed, 3), "; "), action)
 	}
 	found := s.Backends.Message
 	if failure != "" {
