@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -84,6 +85,10 @@ func failureOf(err error) *failure {
 	s := status.Convert(err)
 	switch code := s.Code(); {
 	case code == codes.Unavailable || code == codes.Canceled || code == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded):
+		// gRPC wraps the cause, as in: connection error: desc = "transport: Error while dialing: CAUSE"
+		if _, cause, wrapped := strings.Cut(s.Message(), "Error while dialing: "); wrapped {
+			return &failure{"lost", strings.TrimSuffix(cause, `"`)}
+		}
 		return &failure{"lost", s.Message()}
 	case code == codes.Unimplemented:
 		return &failure{"too-old", "The agent runs a version of federator that cannot serve this page. Upgrade it, or connect to a replica that has been upgraded."}

@@ -67,6 +67,10 @@ func settings(s *catalog.Service, cond *catalog.Conditions) (all []*livepb.Setti
 	for _, name := range slices.Sorted(maps.Keys(sections)) {
 		all = append(all, &livepb.Setting{Name: name, Source: policy.Sources[name].Origin.String(), Json: string(sections[name])})
 	}
+	if s.Traffic != nil && s.Traffic.Telemetry != nil {
+		telemetry := s.Traffic.Telemetry
+		all = append(all, &livepb.Setting{Name: "telemetry", Source: telemetry.Origin.String(), Json: string(encode(telemetry.TelemetrySettings))})
+	}
 	return all
 }
 

@@ -10,7 +10,7 @@ import (
 
 func TestOnlyTheRegionThatStartedARolledBackObjectCanRetryIt(t *testing.T) {
 	service, started := traffic.Name{Namespace: "shop", Name: "checkout"}, time.Unix(1000, 0)
-	first := canary.Rollout{ID: "first", Service: service, From: service, Spec: canary.Spec{Service: "checkout", To: "v2"}, Region: "west", Document: "shop/checkout", Created: started}
+	first := canary.Rollout{ID: "first", Service: service, From: service, Region: "west", Document: "shop/checkout", Created: started}
 	history := canary.History{Rollouts: []*canary.View{{Rollout: first, State: canary.RolledBack}}}
 	for region, starts := range map[string]bool{"west": true, "east": false} {
 		p := &canary.Plan{Rollout: first}

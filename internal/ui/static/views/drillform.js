@@ -67,7 +67,7 @@ function showPlan(page, form, plan) {
     page.update();
   };
   return [
-    unsafe.length ? notice('bad', 'This drill is unsafe', `It affects ${affected}.`) : notice('good', 'This drill is safe to start', `It affects ${affected}. ${sentence(plan.fault ?? '')}`),
+    unsafe.length ? notice('bad', 'This drill is unsafe', `It concerns ${affected}.`) : notice('good', 'This drill is safe to start', `It affects ${affected}. ${sentence(plan.fault ?? '')}`),
     (plan.findings ?? []).map(f => notice(f.severity === 'blocks' ? 'bad' : 'warn', `${f.subject}: ${f.found}`, sentence(f.do))),
     plan.load && table(['Region', 'Traffic now', 'During the drill', '#Load'], plan.load.map(l => {
       const share = ppm => h('span.share', {class: regionColour(page, l.place)}, meter(ppm / 1e6), percent(ppm / 1e6));

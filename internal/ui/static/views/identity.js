@@ -70,6 +70,6 @@ function expiries(page, {keys}) {
 function lifetimes({settings = {}}) {
   const of = duration => duration && span(seconds(duration));
   return card({title: 'Lifetimes'},
-    facts([['Root', of(settings.root)], ['Region’s CA', of(settings.intermediate)], ['Replaced every', of(settings.every)], ['Replica', of(settings.leaf)], ['Workload', of(settings.workload)]]),
+    facts([['Root', of(settings.root)], ['Region’s CA', of(settings.intermediate)], ['Replaced every', of(settings.every)], ['Replica', of(settings.leaf)], ['Workload, by default', of(settings.workload)]]),
     settings.blocked?.length > 0 && note('No scheduled rotations during: ', settings.blocked.join('; ')));
 }

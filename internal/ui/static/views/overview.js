@@ -22,6 +22,9 @@ export default {
   ],
 };
 
+// The same threshold as that of the alert FederatorServiceErrorRateHigh.
+const worryingErrorRate = 0.05;
+
 // headline states the most important fact about the federation.
 function headline(page) {
   const {overview, regions} = page;
@@ -42,6 +45,9 @@ function headline(page) {
   const missing = sum(regions, r => r.replicas - r.replicasAlive);
   if (missing) return say('warn', `${plural(missing, 'replica')} not answering`, [all, '. ', h('a', {href: '/problems'}, 'See the problems')]);
   if (!overview.status.services) return say('info', 'The federation has no services yet', all + '.');
+  const rows = page.topics.top?.data?.rows ?? [];
+  const failing = sum(rows, r => r.errorsPerSecond) / sum(rows, r => r.requestsPerSecond);
+  if (failing > worryingErrorRate) return say('warn', `${percent(failing)} of the requests fail`, ['Every endpoint counts as healthy, but clients report errors. ', h('a', {href: '/graph'}, 'See which calls fail')]);
   return say('good', 'All services are healthy', `${all}, and every endpoint is healthy.`);
 }
 

@@ -47,6 +47,6 @@ function auditLog(page, entries) {
   if (entries.length === 0) return empty('No changes have been recorded');
   const short = id => id.replace(`spiffe://${page.overview.status.trustDomain}/`, '…/');
   return table(['When', 'Action', 'Subject', 'Actor', 'Detail'], entries.map(e => [
-    ago(e.time, page.now), h('strong.unbroken', e.action), short(e.subject), h('span.soft', {title: `${e.actor}, from ${e.origin}`}, short(e.actor)), h('span.soft.clamped', {title: e.detail}, e.detail),
+    ago(e.time, page.now), h('strong.unbroken', e.action), h('span.unbroken', short(e.subject)), h('span.soft', {title: `${e.actor}, from ${e.origin}`}, short(e.actor)), h('span.soft.clamped', {title: e.detail}, e.detail),
   ]));
 }
