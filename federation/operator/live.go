@@ -14,7 +14,8 @@ import (
 const maxJudgedServices = 200
 
 // BriefStatus is the part of [Server.Status] that is cheap enough to compute several times a
-// second. The caller passes all services, so that they need not be sorted again.
+// second. The caller passes all services, so that they need not be sorted again. Do not rely on
+// the counts of regions and clusters.
 func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 	v := s.briefSnapshot()
 	v.Services, v.Stats, v.RaftErrors, v.Renewal, v.WaitingFor = services, s.Raft.Stats(), s.Raft.Health(), s.Renewal(), s.WaitingFor()
@@ -24,7 +25,10 @@ func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 	s.Raft.Read(func(st *state.State) { v.About = st.About() })
 	v.Members = s.members(v.Stats)
 	s.addRegions(v)
-	v.CountServices()
+	// The note on an unreachable region depends on its endpoints.
+	if slices.ContainsFunc(v.Regions, func(r *diagnose.RegionView) bool { return r.Reach != catalog.Reachable }) {
+		v.CountServices()
+	}
 	if len(services) > maxJudgedServices {
 		v.Services = nil
 	}

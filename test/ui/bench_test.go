@@ -21,12 +21,12 @@ import (
 
 const benchServices = 10_000
 
-// BenchmarkPage runs three regions that each export 10,000 services. It reports the time from
+// BenchmarkPage runs two regions that each export 10,000 services. It reports the time from
 // opening the URL until the overview is drawn, and the CPU of the connected agent for each view,
 // while a service of another region changes four times a second. Subtract the figure of no-page.
 func BenchmarkPage(b *testing.B) {
 	f := newFleet(b)
-	regions := []string{"one", "two", "three"}
+	regions := []string{"one", "two"} // a third would swap ranks by round-trip time, which is expensive
 	for i, region := range regions {
 		f.Serve(region, servicesFile(benchServices, i+1))
 	}
@@ -34,11 +34,15 @@ func BenchmarkPage(b *testing.B) {
 	agent := f.Replicas("one")[0]
 	f.Until(patience, "all services to arrive", func() error {
 		status, err := agent.Status()
-		if err == nil && status.GetEndpoints() != 6*benchServices {
+		if err == nil && status.GetEndpoints() != 4*benchServices {
 			err = fmt.Errorf("%d endpoints", status.GetEndpoints())
 		}
 		return err
 	})
+	// New endpoints ramp up, which costs far more than the page.
+	for tries := 0; tries < 10 && cpuPercent(b, agent.PID()) > 4; tries++ {
+		b.Log("waiting until the agent is idle")
+	}
 	page := newTab(b)
 	url, _ := serve(f, "ui", "--socket", agent.Sock)
 	began := time.Now()

@@ -45,10 +45,10 @@ type index struct {
 	// sorted has the entries in order. It is nil after a service was added or removed, and is
 	// sorted again only when a stream needs it.
 	sorted []*entry
-	// healthy counts the healthy endpoints by cluster.
-	healthy map[string]uint32
-	history history
-	cached  *snapshot
+	// healthy and total count the endpoints by cluster.
+	healthy, total map[string]uint32
+	history        history
+	cached         *snapshot
 }
 
 // snapshot is the state of an index at one time. It never changes.
@@ -57,6 +57,7 @@ type snapshot struct {
 	entries  []*entry
 	services []*catalog.Service
 	healthy  map[string]uint32
+	total    map[string]uint32
 	history  history
 }
 
@@ -77,7 +78,8 @@ func (x *index) update(c *catalog.Catalog, changes catalog.Changes, now time.Tim
 
 func (x *index) rebuild(services []*catalog.Service, now time.Time) {
 	old := x.entries
-	x.entries, x.sorted, x.healthy = make(map[catalog.ServiceName]*entry, len(services)), nil, map[string]uint32{}
+	x.entries, x.sorted = make(map[catalog.ServiceName]*entry, len(services)), nil
+	x.healthy, x.total = map[string]uint32{}, map[string]uint32{}
 	for _, s := range services {
 		if before := old[s.Name]; before != nil {
 			x.history.compareEndpoints(before.Service, s, now)
@@ -89,6 +91,7 @@ func (x *index) rebuild(services []*catalog.Service, now time.Time) {
 func (x *index) add(s *catalog.Service) *entry {
 	for i := range s.Backends {
 		x.healthy[s.Backends[i].Set.Cluster] += healthyIn(&s.Backends[i], x.cond)
+		x.total[s.Backends[i].Set.Cluster] += uint32(len(s.Backends[i].Health))
 	}
 	x.entries[s.Name] = newEntry(s, x.cond)
 	return x.entries[s.Name]
@@ -100,6 +103,7 @@ func (x *index) replace(name catalog.ServiceName, s *catalog.Service, now time.T
 	if before != nil {
 		for i := range before.Backends {
 			x.healthy[before.Backends[i].Set.Cluster] -= healthyIn(&before.Backends[i], x.cond)
+			x.total[before.Backends[i].Set.Cluster] -= uint32(len(before.Backends[i].Health))
 		}
 		delete(x.entries, name)
 	}
@@ -128,7 +132,7 @@ func (x *index) snapshot() *snapshot {
 	if x.sorted == nil {
 		x.sorted = slices.SortedFunc(maps.Values(x.entries), func(a, b *entry) int { return a.Name.Compare(b.Name) })
 	}
-	x.cached = &snapshot{cond: x.cond, entries: slices.Clone(x.sorted), healthy: maps.Clone(x.healthy), history: x.history}
+	x.cached = &snapshot{cond: x.cond, entries: slices.Clone(x.sorted), healthy: maps.Clone(x.healthy), total: maps.Clone(x.total), history: x.history}
 	x.cached.services = make([]*catalog.Service, len(x.sorted))
 	for i, e := range x.sorted {
 		x.cached.services[i] = e.Service

@@ -97,6 +97,9 @@ func TestCountsFlowsAndHistoryFollowFailures(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		latest := w.snapshot()
+		if total := fmt.Sprint(latest.total); total != "map[east-1:2 west-1:2]" {
+			t.Errorf("endpoints: %s", total)
+		}
 		got := fmt.Sprint(latest.healthy)
 		flows, _ := cache.mean(latest, func(catalog.ServiceName) locality.Factors { return nil })
 		for _, f := range flows {

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/peering/pb"
 )
 
 const (
@@ -36,6 +37,7 @@ func (s *Server) overview(ctx context.Context, latest *snapshot) *livepb.Overvie
 		HealthyEndpoints: latest.healthy, Changes: latest.history.recent("", shownChanges),
 		OpenRollouts: s.rollouts(func(r canary.Summary) bool { return !r.State.Ended() }),
 	}
+	setEndpointCounts(out.Status, latest.total)
 	flows, sampled := s.flows.mean(latest, s.Ramp)
 	out.Flows, out.ServicesInFlows = flows, uint32(sampled)
 	for _, e := range latest.entries {
@@ -46,6 +48,20 @@ func (s *Server) overview(ctx context.Context, latest *snapshot) *livepb.Overvie
 		}
 	}
 	return out
+}
+
+// setEndpointCounts fills in the numbers of endpoints from those of the clusters.
+func setEndpointCounts(status *pb.StatusResponse, byCluster map[string]uint32) {
+	byRegion := map[string]uint32{}
+	status.Endpoints = 0
+	for _, c := range status.Clusters {
+		c.Endpoints = byCluster[c.Name]
+		byRegion[c.Region] += c.Endpoints
+		status.Endpoints += c.Endpoints
+	}
+	for _, r := range status.Regions {
+		r.Endpoints = byRegion[r.Name]
+	}
 }
 
 // links returns one link for each pair of regions whose round-trip time is known. This replica's own
