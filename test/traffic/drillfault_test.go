@@ -14,7 +14,8 @@ import (
 
 func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
 	s := newScenario(t)
-	s.export("west", "shop", s.server("west"))
+	server := s.server("west")
+	s.export("west", "shop", server)
 	affected, elsewhere := s.clients("west", "client", "shop"), s.grpcClient("east", "client", "shop")
 	for _, c := range append(affected, elsewhere) {
 		c.await(request{}, "an answer", served)
@@ -23,12 +24,21 @@ func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
 	s.awaitOutput("east", `\n\nSAFE`, "drill", "plan", "--fault", "west", "--service", "$NS/shop", "--delay", "1s") // without a warning, so east knows of the traffic in west
 
 	id := s.namespace + "-fault"
-	s.run("east", "drill", "start", "--id", id, "--fault", "west", "--service", "$NS/shop", "--abort", "503", "--percent", "50", "--ramp", "0s", "--hold", "9s", "--return", "0s")
+	s.run("east", "drill", "start", "--id", id, "--fault", "west", "--service", "$NS/shop", "--abort", "503", "--percent", "50", "--ramp", "0s", "--hold", "10m", "--return", "0s")
 	for _, c := range affected {
 		c.await(request{}, "the injected status", failsWith(http.StatusServiceUnavailable, codes.Unavailable))
 	}
 	elsewhere.reaches(request{}, "west")
-	s.try("south", "", "drill", "stop", id) // it may have ended by itself
+	// Replicas take a sample every second, and have nothing to report of a shorter drill.
+	s.awaitOutput("south", "running", "drill", "status", id)
+	enough := len(server.requests()) + 150
+	s.await("the drill to last for a few samples", func() error {
+		if n := len(server.requests()); n < enough {
+			return fmt.Errorf("found %d of %d requests", n, enough)
+		}
+		return nil
+	})
+	s.run("south", "drill", "stop", id)
 	for _, c := range affected {
 		c.reaches(request{}, "west")
 	}
