@@ -145,7 +145,7 @@ lab-controls: ## federators that are broken on purpose, which the lab has to cat
 	@$(LAB_SUM) >test/lab/controls.sum
 
 lab-rollouts: ## rollouts while regions are killed and cut off; root on Linux
-	$(call LAB,-count=1 -v) ./test/lab/rollouts
+	$(call LAB,-count=1 -v) ./test/rollouts
 
 lab-table: ## what make lab found last, into docs/reliability.md
 	go run ./test/lab/table $${FEDERATOR_LAB_RESULTS:-bin/lab} docs/reliability.md

@@ -31,7 +31,7 @@ type lab struct {
 
 func newLab(t *testing.T) *lab {
 	l := &lab{net: network.NeedLong(t, 1, regions...), calls: &calls{reached: map[string][]string{}}}
-	binary, err := fleet.Binary("../../..", t.TempDir())
+	binary, err := fleet.Binary("../..", t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
