@@ -28,6 +28,8 @@ type network struct {
 	t       *testing.T
 	names   []string
 	running sync.WaitGroup
+	// complete is closed when all replicas exist.
+	complete chan struct{}
 
 	mu       sync.Mutex
 	replicas map[string]*Exchange
@@ -38,11 +40,12 @@ type network struct {
 
 func inNetwork(t *testing.T, names []string, test func(*network)) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &network{t: t, names: names, replicas: map[string]*Exchange{}, stops: map[string]context.CancelFunc{}, faults: map[string]error{}}
+		n := &network{t: t, names: names, complete: make(chan struct{}), replicas: map[string]*Exchange{}, stops: map[string]context.CancelFunc{}, faults: map[string]error{}}
 		t.Cleanup(n.running.Wait)
 		for _, name := range names {
 			n.restart(name)
 		}
+		close(n.complete)
 		test(n)
 	})
 }
@@ -58,6 +61,7 @@ func (n *network) restart(name string) {
 	x := NewExchange(Config{
 		Store: NewStore(), Region: regionOf(name), TrustDomain: "x", Members: members{n, name}, IsLeader: func() bool { return true }, Metrics: prometheus.NewRegistry(),
 		Dial: func(_ context.Context, r catalog.Replica) (grpc.ClientConnInterface, io.Closer, error) {
+			<-n.complete
 			return link{network: n, to: r.Name}, io.NopCloser(nil), nil
 		},
 	})
