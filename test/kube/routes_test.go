@@ -122,6 +122,7 @@ func argoRollouts(x *scene) {
 
 func policiesAndRollouts(x *scene) {
 	x.accepted(eu, "TrafficPolicy", "api", `{targetRefs: [{kind: Service, name: api}], timeouts: {request: 1.5s}}`)
+	x.accepted(eu, "TelemetryPolicy", "api", `{targetRefs: [{kind: Service, name: api}], accessLog: {}}`)
 	x.write(eu, "MTLSPolicy", "api", `{}`)
 	x.reports(eu, "MTLSPolicy", "api", "Accepted=False Pending") // the export names no identities
 	for _, name := range []string{"deleted", "orphaned"} {
