@@ -105,7 +105,7 @@ func ReadBreakerDecision(o *Object) (clientRegion string, service ServiceName, d
 }
 
 // breakerIndex holds the decisions by service and object. It keeps the expired ones, so that a
-// version does not start again when all objects are read anew.
+// version does not start again when all objects are read again.
 type breakerIndex map[ServiceName]map[ObjectKey]*storedDecision
 
 type storedDecision struct {

@@ -77,7 +77,7 @@ func TestRewritesAndRedirects(t *testing.T) {
 	}
 	const prefix, full = "path: {type: ReplacePrefixMatch, replacePrefixMatch: %q}", "path: {type: ReplaceFullPath, replaceFullPath: /whole}"
 	s.apply("west", routeYAML("HTTPRoute", "shop", rewrite("/a.b", fmt.Sprintf(prefix, "/new/"))+rewrite("/strip/", fmt.Sprintf(prefix, "/"))+
-		rewrite("/empty", fmt.Sprintf(prefix, ""))+rewrite("/", fmt.Sprintf(prefix, "/root"))+rewrite("/full", full+", hostname: example.org")+
+		rewrite("/empty", fmt.Sprintf(prefix, ""))+rewrite("/", fmt.Sprintf(prefix, "/base"))+rewrite("/full", full+", hostname: example.org")+
 		redirect("/host", "hostname: example.org")+redirect("/secure", "hostname: example.org, scheme: https, statusCode: 301")+
 		redirect("/scheme", "scheme: https, statusCode: 308")+redirect("/port", "port: 8443, statusCode: 307")+
 		redirect("/default", "hostname: example.org, port: 80")+
@@ -87,7 +87,7 @@ func TestRewritesAndRedirects(t *testing.T) {
 	web.reaches(request{}, "v1")
 	for path, want := range map[string]string{
 		"/a.b": "/new", "/a.b/": "/new/", "/a.b/a.b?q=/a.b": "/new/a.b?q=/a.b", "/strip": "/", "/strip/": "/", "/strip/x": "/x", "/empty/x/": "/x/",
-		"/x/y": "/root/x/y", "/full/x?q=1": "example.org/whole?q=1",
+		"/x/y": "/base/x/y", "/full/x?q=1": "example.org/whole?q=1",
 	} {
 		if found := web.call(request{path: path}); strings.TrimPrefix(found.Host, s.host("shop"))+found.Path != want {
 			t.Errorf("%s was rewritten to %s%s with the error %v, want %s", path, found.Host, found.Path, found.err, want)

@@ -22,7 +22,7 @@ func (r RolloutAlarms) Watch(ctx context.Context, byRollout map[string][]catalog
 	r.alarms.watch(ctx, byRollout)
 }
 
-// Failed describes an alarm of the rollout that has failed for good, or returns "".
+// Failed describes an alarm of the rollout that has failed permanently, or returns "".
 func (r RolloutAlarms) Failed(rollout string) string { return r.alarms.failing(rollout) }
 
 // Passing reports whether the last poll of an alarm succeeded.
