@@ -95,8 +95,9 @@ func (e *echoServer) handle(ctx context.Context, seen echo) (b behavior, body []
 	if behave != nil {
 		b = behave(seen)
 	}
-	if b.delay > 0 {
-		wait.For(ctx, b.delay)
+	if b.delay > 0 && !wait.For(ctx, b.delay) {
+		// The caller's deadline has passed here. A successful answer could still beat the caller's own timer.
+		b.status, b.code = http.StatusGatewayTimeout, codes.DeadlineExceeded
 	}
 	body, _ = json.Marshal(seen) // it has only strings
 	return b, body
