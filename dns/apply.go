@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/follow"
+	"github.com/federator/federator/locality"
 )
 
 const (
-	// rampTick is how often ramps that are due are stepped.
+	// rampTick is how often ramps that are due are stepped, while there are any.
 	rampTick = 100 * time.Millisecond
 	// sweepTurns is the number of draw periods after which unused tables are dropped.
 	sweepTurns = 600
@@ -20,18 +22,20 @@ const (
 func (s *Server) follow(ctx context.Context, w *catalog.Watch) error {
 	turns := time.NewTicker(drawPeriod)
 	defer turns.Stop()
-	ramps := time.NewTicker(rampTick)
-	defer ramps.Stop()
+	var rampStep <-chan time.Time
 	for {
+		if rampStep == nil && len(s.rampDue) > 0 {
+			rampStep = time.After(rampTick)
+		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-w.Changed():
 			s.apply(w.Take(), s.clock())
-			s.refresh(w.Changed())
 		case <-s.vipsChanged():
 			s.applyVIPs(s.clock())
-		case <-ramps.C:
+		case <-rampStep:
+			rampStep = nil
 			s.stepRamps(s.clock())
 		case <-turns.C:
 			s.turn()
@@ -42,137 +46,129 @@ func (s *Server) follow(ctx context.Context, w *catalog.Watch) error {
 	}
 }
 
+// transition is one pass over changed services, from one state of the conditions to the next.
+type transition struct {
+	now           time.Time
+	before, after *catalog.Conditions
+	// rebuildWith is the snapshot with which the tables in use are built again at once. If it is nil,
+	// the next query builds them.
+	rebuildWith *snapshot
+}
+
+// unchangedConditions returns a transition in which only services change.
+func (s *Server) unchangedConditions(now time.Time) *transition {
+	w := s.snapshot.Load()
+	c := w.latest.Load()
+	return &transition{now: now, before: c, after: c, rebuildWith: w}
+}
+
 // apply updates the answers after a change of the catalog.
 func (s *Server) apply(ch catalog.Changes, now time.Time) {
-	changed, all := s.follower.Take(ch)
-	old := s.snapshot.Load()
-	next := old
-	if c := s.follower.Conditions(); old == nil || old.conditions != c {
-		next = s.newSnapshot(c)
+	if s.snapshot.Load() == nil {
+		s.load(now)
+		return
 	}
-	names := map[catalog.ServiceName]bool{}
-	for _, n := range changed {
-		names[n] = true
+	t, next := s.unchangedConditions(now), s.snapshot.Load()
+	var diff conditionsDiff
+	if ch.All || ch.Conditions {
+		t.after = s.catalog.Conditions()
+		diff = diffConditions(t.before, t.after)
 	}
-	if all {
-		for p := range s.index.all {
-			names[p.service.Name] = true
+	if diff.everyTable {
+		next = s.newSnapshot(t.after)
+	}
+	if ch.All || diff.everyTable {
+		t.rebuildWith = nil
+	}
+	next.latest.Store(t.after)
+	changed := false
+	if ch.All || diff.defaultPolicy || diff.exclusions {
+		changed = s.updateAll(t, &diff)
+	} else {
+		for _, name := range diff.withPolicies(ch.Services) {
+			changed = s.update(name, s.catalog.Service(name), t, diff.policies[name]) || changed
 		}
-		for _, svc := range s.catalog.Services() {
-			names[svc.Name] = true
-		}
-	}
-	for name := range names {
-		s.update(name, next, now)
 	}
 	s.snapshot.Store(next)
-	if next != old || len(changed) > 0 {
+	if changed || diff.everyTable {
 		s.serial.Add(1)
 	}
 }
 
-// update rebuilds the answers of one service, if they have changed.
-func (s *Server) update(name catalog.ServiceName, w *snapshot, now time.Time) {
-	in, again := s.follower.Input(name, now)
-	svc, factors := in.Service, in.Ramp
+// load indexes the services of the catalog. It builds no answers.
+func (s *Server) load(now time.Time) {
+	c := s.catalog.Conditions()
+	s.updateAll(&transition{now: now, before: c, after: c}, &conditionsDiff{})
+	s.snapshot.Store(s.newSnapshot(c))
+	s.serial.Add(1)
+}
+
+// updateAll compares the index with the catalog, and updates the services that differ or that a
+// change of the conditions affects. It reports whether any answer has changed.
+func (s *Server) updateAll(t *transition, diff *conditionsDiff) (changed bool) {
+	services := s.catalog.Services()
+	for _, svc := range services {
+		old, newPolicy := s.index.named(svc.Name), diff.policies[svc.Name]
+		if old == nil || old.service != svc || newPolicy || diff.defaultPolicy || diff.exclusions && follow.CanLoseRegion(svc) {
+			changed = s.update(svc.Name, svc, t, newPolicy) || changed
+		}
+	}
+	if s.index.count.Load() == int64(len(services)) {
+		return changed
+	}
+	for p := range s.index.all {
+		if name := p.service.Name; s.catalog.Service(name) == nil {
+			s.update(name, nil, t, false)
+		}
+	}
+	return true
+}
+
+// update steps the ramp of one service, which is nil if it was deleted. If that, the service or its
+// policy has changed, it discards the service's answers and returns true.
+func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *transition, newPolicy bool) bool {
+	old := s.index.named(name)
+	before := locality.Input{Conditions: t.before}
+	if old != nil {
+		before.Service = old.service
+	}
+	factors, again := s.ramps.Step(t.now, before, locality.Input{Service: svc, Conditions: t.after})
 	if again.IsZero() {
 		delete(s.rampDue, name)
 	} else {
 		s.rampDue[name] = again
 	}
-	old := s.index.find([]byte(indexKey(name)))
-	if svc == nil {
-		s.index.set(name, nil)
-		if old != nil {
-			old.retire(s.tables)
+	var next *prepared
+	if svc != nil {
+		ips := s.lookupVIP(svc)
+		if old != nil && old.service == svc && !newPolicy && maps.Equal(old.ramp, factors) && slices.Equal(old.clustersetIPs, ips) {
+			return false
 		}
-		return
-	}
-	ips := s.lookupVIP(svc)
-	if old != nil && old.service == svc && maps.Equal(old.ramp, factors) && slices.Equal(old.vip.addresses(), ips) {
-		return
-	}
-	next := newPrepared(svc, factors, s.ttl, &s.tallyIndex)
-	next.vip = s.newVIP(svc, ips)
-	s.replace(old, next, w)
-}
-
-// replace publishes a service. It first builds the tables for the localities of this region, and
-// for those that clients have used.
-func (s *Server) replace(old, next *prepared, w *snapshot) {
-	keys := map[tableKey]bool{}
-	for _, id := range w.eager {
-		keys[tableKey(id)] = true
-	}
-	if old != nil {
-		for _, t := range *old.tables.Load() {
-			keys[t.key] = keys[t.key] || t.used.Load()
+		next = newPrepared(svc, factors, s.ttl, &s.tallyIndex)
+		next.clustersetIPs = ips
+		if old != nil && t.rebuildWith != nil {
+			next.buildTablesInUse(old, t.rebuildWith, s.tables)
 		}
 	}
-	for key, wanted := range keys {
-		if wanted {
-			next.build(w, key, s.tables)
-		}
-	}
-	s.index.set(next.service.Name, next)
+	s.index.set(name, next)
 	if old != nil {
 		old.retire(s.tables)
 	}
+	return old != next
 }
 
 // stepRamps steps the ramps that are due.
 func (s *Server) stepRamps(now time.Time) {
-	w := s.snapshot.Load()
+	t := s.unchangedConditions(now)
 	for name, due := range s.rampDue {
 		if !now.Before(due) {
-			s.update(name, w, now)
+			s.update(name, s.index.named(name).service, t, false)
 		}
 	}
-}
-
-// refresh rebuilds the outdated tables that are in use, so that queries do not have to. It stops
-// when urgent is readable.
-func (s *Server) refresh(urgent <-chan struct{}) {
-	w := s.snapshot.Load()
-	if s.fresh == w.generation {
-		return
-	}
-	for p := range s.index.all {
-		if len(urgent) > 0 {
-			return
-		}
-		for _, t := range *p.tables.Load() {
-			if t.generation != w.generation && t.used.Load() {
-				p.build(w, t.key, s.tables)
-			}
-		}
-	}
-	s.fresh = w.generation
 }
 
 func (s *Server) sweep() {
 	for p := range s.index.all {
 		p.sweep(s.tables)
 	}
-}
-
-// newSnapshot prepares the conditions for queries.
-func (s *Server) newSnapshot(c *catalog.Conditions) *snapshot {
-	w := &snapshot{conditions: c, regions: map[string]localityID{}, generation: 1}
-	if old := s.snapshot.Load(); old != nil {
-		w.generation = old.generation + 1
-	}
-	own := s.ids.id(s.cfg.Own)
-	w.eager = []localityID{own}
-	for _, at := range c.Localities {
-		if at.Region == s.cfg.Own.Region && at != s.cfg.Own {
-			w.eager = append(w.eager, s.ids.id(at))
-		}
-	}
-	for _, r := range append(c.Regions(), c.Region, s.cfg.Own.Region) {
-		w.regions[r] = s.ids.id(catalog.Locality{Region: r})
-	}
-	w.clients = newClients(own, c, &s.cfg, &s.ids)
-	w.localities, w.clusters = slices.Clone(s.ids.names), append([]string{""}, s.ids.clusters...)
-	return w
 }

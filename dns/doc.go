@@ -54,10 +54,15 @@
 //
 // # Implementation
 //
-// The server prepares answers when the catalog changes. For each service and endpoint locality it
-// keeps the records in wire format, and for each client locality a small table of weights. Tables
-// for the replica's own region are built at once, and others on first use. A change of the service
-// or of the conditions invalidates them. A query is then parsed and answered without allocating.
+// The server keeps an index of all services, and prepares answers only for the names that clients
+// query. The first query from a client locality builds a small table of weights, and the records of
+// each endpoint locality in wire format. Further queries are answered without allocating or
+// locking. No query reads the catalog. The number of tables is limited, and a table is dropped after
+// 10 to 20 minutes without a query.
 //
-// [Server.Run] prepares all answers before it opens a socket.
+// A change of a service, of its policy or of its ramp discards the tables of that service, and
+// builds those in use again. Any other relevant change of the conditions outdates all tables, which
+// the next queries then replace.
+//
+// [Server.Run] indexes the services before it opens a socket.
 package dns

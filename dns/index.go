@@ -2,110 +2,164 @@ package dns
 
 import (
 	"hash/maphash"
-	"maps"
+	"math/bits"
 	"sync/atomic"
 
 	"github.com/federator/federator/federation/catalog"
 )
 
-const shards = 256
-
-// index finds services by name. Readers take no lock: a shard is replaced as a
-// whole when a name comes or goes, an entry when its service changes. One
-// goroutine writes.
+// index finds the services and namespaces of the zone. It has every service of the catalog, so that
+// a query never waits for the catalog's lock, and a query for an unknown name leaves nothing behind.
+// One goroutine writes, and readers take no lock.
 type index struct {
-	seed       maphash.Seed
-	shards     [shards]atomic.Pointer[map[string]*entry]
-	namespaces atomic.Pointer[map[string]struct{}]
-	sizes      map[string]int // services in each namespace
-	count      atomic.Int64
+	services   nameTable[prepared]
+	namespaces nameTable[int] // the number of services in each; only the writer reads the number
+	count      atomic.Int64   // of services
 }
 
-type entry struct{ current atomic.Pointer[prepared] }
-
 func newIndex() *index {
-	x := &index{seed: maphash.MakeSeed(), sizes: map[string]int{}}
-	for i := range x.shards {
-		x.shards[i].Store(&map[string]*entry{})
-	}
-	x.namespaces.Store(&map[string]struct{}{})
+	x := &index{}
+	x.services.init()
+	x.namespaces.init()
 	return x
 }
 
-// indexKey is the name in wire form: SERVICE.NS without a root label.
-func indexKey(n catalog.ServiceName) string {
-	return string(packLabel(packLabel(nil, n.Name), n.Namespace))
+// maxIndexKey is the length of the longest key: two labels with their length bytes.
+const maxIndexKey = 2 * 64
+
+// appendIndexKey appends the name in wire form: SERVICE.NS without a root label.
+func appendIndexKey(b []byte, n catalog.ServiceName) []byte {
+	return packLabel(packLabel(b, n.Name), n.Namespace)
 }
 
 // find returns the service with a name in lower-case wire form, or nil.
-func (x *index) find(key []byte) *prepared {
-	e := (*x.shards[maphash.Bytes(x.seed, key)%shards].Load())[string(key)]
-	if e == nil {
-		return nil
-	}
-	return e.current.Load()
+func (x *index) find(key []byte) *prepared { return x.services.get(key) }
+
+// named returns the service with a name, or nil.
+func (x *index) named(n catalog.ServiceName) *prepared {
+	var key [maxIndexKey]byte
+	return x.services.get(appendIndexKey(key[:0], n))
 }
 
 // has reports whether a namespace has a service.
-func (x *index) has(namespace []byte) bool {
-	_, ok := (*x.namespaces.Load())[string(namespace)]
-	return ok
+func (x *index) has(namespace []byte) bool { return x.namespaces.get(namespace) != nil }
+
+// set adds or replaces a service, or removes it if p is nil.
+func (x *index) set(n catalog.ServiceName, p *prepared) {
+	var key [maxIndexKey]byte
+	switch old := x.services.swap(appendIndexKey(key[:0], n), p); {
+	case old == nil && p != nil:
+		x.countService([]byte(n.Namespace), 1)
+	case old != nil && p == nil:
+		x.countService([]byte(n.Namespace), -1)
+	}
 }
 
-// set puts a service in, or takes the name out if p is nil. It returns what was
-// there before.
-func (x *index) set(n catalog.ServiceName, p *prepared) *prepared {
-	key := indexKey(n)
-	shard := &x.shards[maphash.String(x.seed, key)%shards]
-	old := *shard.Load()
-	if e := old[key]; e != nil {
-		was := e.current.Load()
-		if p != nil {
-			e.current.Store(p)
-			return was
+func (x *index) countService(namespace []byte, by int) {
+	x.count.Add(int64(by))
+	size := x.namespaces.get(namespace)
+	if size == nil {
+		size = new(int)
+		x.namespaces.swap(namespace, size)
+	}
+	if *size += by; *size == 0 {
+		x.namespaces.swap(namespace, nil)
+	}
+}
+
+// all yields every service. The loop may replace and remove services.
+func (x *index) all(yield func(*prepared) bool) {
+	slots := *x.services.slots.Load()
+	for i := range slots {
+		if p := slots[i].value.Load(); p != nil && !yield(p) {
+			return
 		}
-		next := maps.Clone(old)
-		delete(next, key)
-		shard.Store(&next)
-		x.countNamespace(n.Namespace, -1)
-		return was
 	}
-	if p == nil {
-		return nil
+}
+
+// nameTable is a hash table with linear probing, for one writer and many readers. A slot keeps its
+// key when the value is removed, until the table is rehashed.
+type nameTable[T any] struct {
+	seed  maphash.Seed
+	slots atomic.Pointer[[]nameSlot[T]] // a power of two, at most half of them taken
+	taken int                           // slots with a key
+	live  int                           // slots with a value
+}
+
+type nameSlot[T any] struct {
+	hash  atomic.Uint64 // 0 if the slot is free; storing it publishes the key
+	key   string
+	value atomic.Pointer[T]
+}
+
+func (t *nameTable[T]) init() {
+	t.seed = maphash.MakeSeed()
+	t.slots.Store(new(make([]nameSlot[T], 2)))
+}
+
+// hash is never 0.
+func (t *nameTable[T]) hash(key []byte) uint64 { return maphash.Bytes(t.seed, key) | 1<<63 }
+
+// slot returns the slot of a key, or nil.
+func (t *nameTable[T]) slot(key []byte) *nameSlot[T] {
+	slots, hash := *t.slots.Load(), t.hash(key)
+	for i := hash; ; i++ {
+		s := &slots[i&uint64(len(slots)-1)]
+		switch found := s.hash.Load(); {
+		case found == 0:
+			return nil
+		case found == hash && s.key == string(key):
+			return s
+		}
 	}
-	next := maps.Clone(old)
-	e := &entry{}
-	e.current.Store(p)
-	next[key] = e
-	shard.Store(&next)
-	x.countNamespace(n.Namespace, 1)
+}
+
+func (t *nameTable[T]) get(key []byte) *T {
+	if s := t.slot(key); s != nil {
+		return s.value.Load()
+	}
 	return nil
 }
 
-func (x *index) countNamespace(namespace string, by int) {
-	x.count.Add(int64(by))
-	was := x.sizes[namespace]
-	x.sizes[namespace] += by
-	switch {
-	case was == 0:
-		next := maps.Clone(*x.namespaces.Load())
-		next[namespace] = struct{}{}
-		x.namespaces.Store(&next)
-	case was+by == 0:
-		delete(x.sizes, namespace)
-		next := maps.Clone(*x.namespaces.Load())
-		delete(next, namespace)
-		x.namespaces.Store(&next)
+// swap sets the value of a key, or removes it if value is nil. It returns the previous value.
+func (t *nameTable[T]) swap(key []byte, value *T) (old *T) {
+	if s := t.slot(key); s != nil {
+		old = s.value.Swap(value)
+	} else if value != nil {
+		if 2*(t.taken+1) > len(*t.slots.Load()) {
+			t.rehash()
+		}
+		insertSlot(*t.slots.Load(), t.hash(key), string(key), value)
+		t.taken++
 	}
+	if old != nil {
+		t.live--
+	}
+	if value != nil {
+		t.live++
+	}
+	return old
 }
 
-// all yields every service.
-func (x *index) all(yield func(*prepared) bool) {
-	for i := range x.shards {
-		for _, e := range *x.shards[i].Load() {
-			if !yield(e.current.Load()) {
-				return
-			}
+// rehash moves the values to new slots, of which they take at most a third.
+func (t *nameTable[T]) rehash() {
+	old, next := *t.slots.Load(), make([]nameSlot[T], 1<<bits.Len(uint(3*(t.live+1))))
+	for i := range old {
+		if value := old[i].value.Load(); value != nil {
+			insertSlot(next, old[i].hash.Load(), old[i].key, value)
+		}
+	}
+	t.taken = t.live
+	t.slots.Store(&next)
+}
+
+func insertSlot[T any](slots []nameSlot[T], hash uint64, key string, value *T) {
+	for i := hash; ; i++ {
+		if s := &slots[i&uint64(len(slots)-1)]; s.hash.Load() == 0 {
+			s.key = key
+			s.value.Store(value)
+			s.hash.Store(hash)
+			return
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -8,18 +9,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/locality"
 )
-
-// snapshot holds everything besides the services that answers depend on. It is immutable, and is
-// replaced when the conditions change.
-type snapshot struct {
-	generation uint64
-	conditions *catalog.Conditions
-	clients    *clients
-	localities []catalog.Locality    // by localityID
-	clusters   []string              // by clusterID
-	regions    map[string]localityID // the known regions, as client localities
-	eager      []localityID          // those of the own region
-}
 
 // tableKey identifies a table: a client locality, and whether the queried name is pinned to that
 // locality's region. For a service that prefers the local cluster it also has the client's cluster.
@@ -38,7 +27,7 @@ func (k tableKey) cluster() clusterID   { return clusterID(k >> clusterShift) }
 type table struct {
 	key        tableKey
 	generation uint64
-	used       atomic.Bool                // since it was last swept
+	used       atomic.Bool                // by a query, since it was built or last swept
 	listings   atomic.Pointer[[]*listing] // replaced as a whole
 	*outcome
 }
@@ -61,22 +50,25 @@ type share struct {
 	end   uint64
 }
 
-// prepared holds the answers of one service. The service is immutable; tables are added and
-// dropped.
+// prepared holds the answers of one service. The service is immutable. Its tables are built when
+// queries need them, and dropped when they are no longer used.
 type prepared struct {
-	service    *catalog.Service
-	ramp       locality.Factors
-	hash       uint64
-	ttl        uint32
-	tallyIndex *tallyIndex
-	families   [2]bool // whether it has endpoints with A and AAAA records
-	absent     bool    // it has no names; see isAbsent
-	vip        *vip    // nil if it has none here
-	byCluster  bool    // its answers depend on the client's cluster
+	newest    atomic.Pointer[table] // of tables; most services have only one
+	service   *catalog.Service
+	hash      uint64
+	ttl       uint32
+	families  [2]bool // whether it has endpoints with A and AAAA records
+	absent    bool    // it has no names; see isAbsent
+	byCluster bool    // its answers depend on the client's cluster
+	// clustersetIPs are the service's addresses in this cluster, and vip has their answers.
+	clustersetIPs []netip.Addr
+	vip           atomic.Pointer[vip]
+	ramp          locality.Factors
+	tallyIndex    *tallyIndex
 	// backends are the service's own, and those of its versions unless it is headless.
 	backends []catalog.Backend
 
-	tables atomic.Pointer[[]*table] // ordered by key, replaced as a whole
+	tables atomic.Pointer[[]*table] // ordered by key, replaced as a whole; nil if there are none
 	mu     sync.Mutex               // serialises building
 	gone   bool                     // replaced or forgotten: keeps no more tables
 	places []*place                 // shared record sets, pruned when all tables are outdated
@@ -92,13 +84,22 @@ func newPrepared(s *catalog.Service, ramp locality.Factors, ttl uint32, c *tally
 	for _, c := range []byte(s.Name.String()) {
 		p.hash = mix64(p.hash, uint64(c))
 	}
-	p.tables.Store(new([]*table))
 	return p
+}
+
+func (p *prepared) allTables() []*table {
+	if tables := p.tables.Load(); tables != nil {
+		return *tables
+	}
+	return nil
 }
 
 // peek returns the table for a key, whatever its generation, or nil.
 func (p *prepared) peek(key tableKey) *table {
-	tables := *p.tables.Load()
+	if t := p.newest.Load(); t != nil && t.key == key {
+		return t
+	}
+	tables := p.allTables()
 	if len(tables) <= 8 {
 		for _, t := range tables {
 			if t.key == key {
@@ -132,21 +133,30 @@ func (p *prepared) build(w *snapshot, key tableKey, b *budget) *table {
 		return t
 	}
 	res := p.resolve(w, key, 0)
-	if p.placed != w.generation {
+	if p.placed != w.generation || p.tables.Load() == nil {
 		p.places, p.placed = nil, w.generation
 	}
 	made := p.outcome(&res)
 	made.unconfirmed = p.unconfirmed(w, key)
 	t := &table{key: key, generation: w.generation, outcome: p.share(made, w.generation)}
-	t.used.Store(true)
 	p.keep(t, b)
 	return t
+}
+
+// buildTablesInUse builds the tables that queries have used in the previous version of the service,
+// so that the queries for a popular name do not wait for that after every change.
+func (p *prepared) buildTablesInUse(old *prepared, w *snapshot, b *budget) {
+	for _, t := range old.allTables() {
+		if t.used.Load() {
+			p.build(w, t.key, b)
+		}
+	}
 }
 
 // resolve resolves the service for the clients of a TCP port, or of its addresses if port is 0.
 func (p *prepared) resolve(w *snapshot, key tableKey, port uint16) locality.Resolution {
 	at := w.localities[key.locality()]
-	in := locality.Input{Service: p.service, Conditions: w.conditions, Client: at, Ramp: p.ramp, Port: port, Cluster: w.clusters[key.cluster()]}
+	in := locality.Input{Service: p.service, Conditions: w.latest.Load(), Client: at, Ramp: p.ramp, Port: port, Cluster: w.clusters[key.cluster()]}
 	if key&pinned != 0 {
 		in.Pin = at.Region
 	}
@@ -167,7 +177,7 @@ func (p *prepared) unconfirmed(w *snapshot, key tableKey) bool {
 
 // keep adds a table, or replaces the one with its key.
 func (p *prepared) keep(t *table, b *budget) {
-	old := *p.tables.Load()
+	old := p.allTables()
 	i, found := slices.BinarySearchFunc(old, t.key, compareKey)
 	if p.gone || !found && !b.take() {
 		return
@@ -180,21 +190,29 @@ func (p *prepared) keep(t *table, b *budget) {
 	}
 	next = append(next, old[i:]...)
 	p.tables.Store(&next)
+	p.newest.Store(t)
 }
 
 // sweep drops the tables that nobody used since the last sweep.
 func (p *prepared) sweep(b *budget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	old := *p.tables.Load()
-	next := make([]*table, 0, len(old))
+	old := p.allTables()
+	var next []*table
 	for _, t := range old {
 		if t.used.Swap(false) {
 			next = append(next, t)
+		} else {
+			p.newest.CompareAndSwap(t, nil)
 		}
 	}
 	b.give(len(old) - len(next))
-	p.tables.Store(&next)
+	if len(next) == 0 {
+		p.tables.Store(nil)
+		p.places = nil
+		return
+	}
+	p.tables.Store(new(next))
 }
 
 // retire gives the tables' budget back. Queries that still hold the service
@@ -203,12 +221,12 @@ func (p *prepared) retire(b *budget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.gone = true
-	b.give(len(*p.tables.Load()))
+	b.give(len(p.allTables()))
 }
 
 // share returns an equal outcome of the same generation if there is one.
 func (p *prepared) share(o *outcome, generation uint64) *outcome {
-	for _, t := range *p.tables.Load() {
+	for _, t := range p.allTables() {
 		if t.generation == generation && t.equal(o) {
 			return t.outcome
 		}

@@ -50,12 +50,10 @@ type Server struct {
 	salt       atomic.Uint64 // drawn again every [drawPeriod]
 	second     atomic.Uint32 // the current turn
 
-	follower *follow.Follower
-
 	// Owned by the goroutine that applies changes.
 	ids     localities
 	rampDue map[catalog.ServiceName]time.Time // when to step a ramp next
-	fresh   uint64                            // the generation that refresh completed
+	ramps   follow.Ramps
 
 	randMu sync.Mutex
 	rand   mathrand.Source
@@ -83,7 +81,6 @@ func New(cfg Config, cat Catalog) (*Server, error) {
 		limit:      newLimiter(cfg.Rate),
 		index:      newIndex(),
 		tables:     newBudget(),
-		follower:   follow.New(cat, follow.SameForClients),
 		rampDue:    map[catalog.ServiceName]time.Time{},
 		ready:      make(chan struct{}),
 	}
@@ -101,7 +98,7 @@ func New(cfg Config, cat Catalog) (*Server, error) {
 	return s, nil
 }
 
-// Run prepares the answers for the whole catalog, opens the sockets, and serves until ctx is
+// Run indexes the services of the catalog, opens the sockets, and serves until ctx is
 // canceled. It then returns nil. If an address cannot be opened and Config.Refused is nil, it
 // returns an error. Run may be called once.
 func (s *Server) Run(ctx context.Context) error {
@@ -135,7 +132,7 @@ func (s *Server) Addr() []netip.AddrPort {
 // Ramp returns the current ramp factors of a service, for [locality.Input]. It returns nil if no
 // locality is ramping up.
 func (s *Server) Ramp(service catalog.ServiceName) locality.Factors {
-	if p := s.index.find([]byte(indexKey(service))); p != nil {
+	if p := s.index.named(service); p != nil {
 		return p.ramp
 	}
 	return nil

@@ -2,7 +2,6 @@ package dns
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -24,18 +23,9 @@ type VIPs interface {
 // service. The service's own name has one for each port number, as in CoreDNS. An address family
 // without a clusterset IP has no records, even if endpoints have it.
 type vip struct {
-	ips     []netip.Addr
 	a, aaaa []byte     // whole records, owned by the query's name
 	n       [2]int     // how many
 	srv     []*listing // one for each named port, and one for all ports
-}
-
-// addresses are those that the vip was made of.
-func (v *vip) addresses() []netip.Addr {
-	if v == nil {
-		return nil
-	}
-	return v.ips
 }
 
 // vipsChanged is readable when [Server.applyVIPs] has something to do.
@@ -49,9 +39,11 @@ func (s *Server) vipsChanged() <-chan struct{} {
 // applyVIPs takes over the services whose addresses have changed.
 func (s *Server) applyVIPs(now time.Time) {
 	names := s.cfg.VIPs.Take()
-	w := s.snapshot.Load()
+	t := s.unchangedConditions(now)
 	for _, name := range names {
-		s.update(name, w, now)
+		if p := s.index.named(name); p != nil {
+			s.update(name, p.service, t, false)
+		}
 	}
 	if len(names) > 0 {
 		s.serial.Add(1)
@@ -67,12 +59,9 @@ func (s *Server) lookupVIP(service *catalog.Service) []netip.Addr {
 	return s.cfg.VIPs.Lookup(service.Name)
 }
 
-// newVIP prepares the answers for addresses; nil for none.
+// newVIP prepares the answers for addresses.
 func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
-	if len(ips) == 0 {
-		return nil
-	}
-	v := &vip{ips: slices.Clone(ips)}
+	v := &vip{}
 	im := rrsetBuilder{ttl: s.ttl}
 	for _, ip := range ips {
 		im.add(ip, 1)
@@ -104,9 +93,13 @@ func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
 // answerWithVIP answers with the clusterset IPs of a service, and reports whether it did. Pinned names,
 // active names and endpoint names are always answered with endpoints.
 func (w *worker) answerWithVIP(d node) bool {
-	v := d.service.vip
-	if v == nil || d.pin != 0 || d.active || d.kind == nodeEndpoint {
+	if len(d.service.clustersetIPs) == 0 || d.pin != 0 || d.active || d.kind == nodeEndpoint {
 		return false
+	}
+	v := d.service.vip.Load()
+	if v == nil {
+		v = w.s.newVIP(d.service.service, d.service.clustersetIPs)
+		d.service.vip.Store(v)
 	}
 	counts := false
 	switch qtype := w.q.qtype; {

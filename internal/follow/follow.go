@@ -1,5 +1,5 @@
-// Package follow tells DNS, xDS and the Kubernetes imports which services to resolve again after a
-// change of the catalog, with which input, and when.
+// Package follow tells xDS and the Kubernetes imports which services to resolve again after a
+// change of the catalog, with which input, and when. DNS uses only its [Ramps] and comparisons.
 package follow
 
 import (
@@ -25,12 +25,19 @@ type Follower struct {
 
 	mu         sync.Mutex
 	conditions *catalog.Conditions
-	ramps      locality.Ramps
+	ramps      Ramps
+	previous   map[catalog.ServiceName]previousInput
+}
+
+// previousInput is what [Follower.Input] last returned for a service.
+type previousInput struct {
+	service    *catalog.Service
+	conditions *catalog.Conditions
 }
 
 // New returns a Follower. alike reports whether two conditions give the consumer the same results.
 func New(c Catalog, alike func(a, b *catalog.Conditions) bool) *Follower {
-	return &Follower{catalog: c, alike: alike, conditions: c.Conditions()}
+	return &Follower{catalog: c, alike: alike, conditions: c.Conditions(), previous: map[catalog.ServiceName]previousInput{}}
 }
 
 // SameForClients reports whether services resolve alike under both conditions, and clients
@@ -67,10 +74,10 @@ func (f *Follower) Input(name catalog.ServiceName, now time.Time) (in locality.I
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	in = locality.Input{Service: f.catalog.Service(name), Conditions: f.conditions}
-	if in.Service == nil {
-		f.ramps.Drop(name)
-		return in, again
+	before := f.previous[name]
+	if f.previous[name] = (previousInput{in.Service, in.Conditions}); in.Service == nil {
+		delete(f.previous, name)
 	}
-	in.Ramp, again = f.ramps.Step(now, in)
+	in.Ramp, again = f.ramps.Step(now, locality.Input{Service: before.service, Conditions: before.conditions}, in)
 	return in, again
 }

@@ -65,8 +65,8 @@ func KeepsDeletedInSnapshots() Mutant {
 func IgnoresFlips() Mutant {
 	return Mutant{
 		Name: "ignores-flips", File: "dns/apply.go",
-		Old: "\tsvc, factors := in.Service, in.Ramp\n",
-		New: "\tsvc, factors := in.Service, in.Ramp\n\tif MUTATED && svc != nil && s.index.find([]byte(indexKey(name))) != nil {\n\t\tfor _, b := range svc.Backends {\n\t\t\tfor _, h := range b.Health {\n\t\t\t\tif h == catalog.Unhealthy {\n\t\t\t\t\treturn\n\t\t\t\t}\n\t\t\t}\n\t\t}\n\t}\n",
+		Old: "\tbefore := locality.Input{Conditions: t.before}\n",
+		New: "\tbefore := locality.Input{Conditions: t.before}\n\tif MUTATED && svc != nil && old != nil {\n\t\tfor _, b := range svc.Backends {\n\t\t\tfor _, h := range b.Health {\n\t\t\t\tif h == catalog.Unhealthy {\n\t\t\t\t\treturn false\n\t\t\t\t}\n\t\t\t}\n\t\t}\n\t}\n",
 		Why: "prepared answers are not made anew when an endpoint fails, so that one known dead is still named",
 	}
 }

@@ -1,0 +1,111 @@
+package dns
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"sync/atomic"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/follow"
+)
+
+// snapshot holds everything besides the services that answers depend on. A change of the conditions
+// that can affect any service replaces it, which outdates all tables.
+type snapshot struct {
+	generation uint64
+	conditions *catalog.Conditions // when the snapshot was made
+	// latest are the conditions that tables are built with. They differ from conditions in the
+	// policies of single services, and in what no answer depends on. A policy is stored here before
+	// its service is replaced in the index, so that the new tables never have the old policy.
+	latest     atomic.Pointer[catalog.Conditions]
+	clients    *clients
+	localities []catalog.Locality    // by localityID
+	clusters   []string              // by clusterID
+	regions    map[string]localityID // the known regions, as client localities
+}
+
+// newSnapshot prepares the conditions for queries.
+func (s *Server) newSnapshot(c *catalog.Conditions) *snapshot {
+	w := &snapshot{conditions: c, regions: map[string]localityID{}, generation: 1}
+	w.latest.Store(c)
+	if old := s.snapshot.Load(); old != nil {
+		w.generation = old.generation + 1
+	}
+	own := s.ids.id(s.cfg.Own)
+	for _, r := range append(c.Regions(), c.Region, s.cfg.Own.Region) {
+		w.regions[r] = s.ids.id(catalog.Locality{Region: r})
+	}
+	w.clients = newClients(own, c, &s.cfg, &s.ids)
+	w.localities, w.clusters = slices.Clone(s.ids.names), append([]string{""}, s.ids.clusters...)
+	return w
+}
+
+// conditionsDiff says which answers a change of the conditions affects.
+type conditionsDiff struct {
+	// everyTable is true if the answers of any service may have changed.
+	everyTable bool
+	// defaultPolicy and exclusions are changes that can start the ramps of many services.
+	defaultPolicy, exclusions bool
+	// policies has the services whose own policy has changed.
+	policies map[catalog.ServiceName]bool
+}
+
+func diffConditions(a, b *catalog.Conditions) (diff conditionsDiff) {
+	if a == b {
+		return diff
+	}
+	for _, written := range changedPolicies(a.Policies, b.Policies) {
+		if written == catalog.DefaultPolicy {
+			diff.defaultPolicy = true
+		} else if name, err := catalog.ParseServiceName(written); err == nil {
+			if diff.policies == nil {
+				diff.policies = map[catalog.ServiceName]bool{}
+			}
+			diff.policies[name] = true
+		}
+	}
+	diff.exclusions = !follow.SameExclusions(a, b)
+	diff.everyTable = diff.defaultPolicy || !follow.SameForClients(commonToAllAnswers(a), commonToAllAnswers(b))
+	return diff
+}
+
+// commonToAllAnswers returns the conditions without the policies, and without the fields that DNS
+// does not use.
+func commonToAllAnswers(c *catalog.Conditions) *catalog.Conditions {
+	common := *c
+	common.Policies, common.PolicyOrigins, common.MTLS, common.Access, common.Faults, common.Localities = nil, nil, nil, nil, nil, nil
+	return &common
+}
+
+// changedPolicies returns the names of the policies that were added, changed or removed.
+func changedPolicies(a, b map[string]catalog.Policy) (names []string) {
+	if reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer() {
+		return nil // the catalog keeps the map until a policy changes
+	}
+	var before, after catalog.Policy // declared once, because they escape
+	var known bool
+	for name := range a {
+		before = a[name]
+		if after, known = b[name]; !known || !reflect.DeepEqual(&before, &after) {
+			names = append(names, name)
+		}
+	}
+	for name := range b {
+		if _, known = a[name]; !known {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// withPolicies returns the changed services together with those whose policy has changed.
+func (d *conditionsDiff) withPolicies(changed []catalog.ServiceName) []catalog.ServiceName {
+	names := slices.Collect(maps.Keys(d.policies))
+	for _, name := range changed {
+		if !d.policies[name] {
+			names = append(names, name)
+		}
+	}
+	return names
+}
