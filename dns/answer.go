@@ -22,8 +22,9 @@ type worker struct {
 	s     *Server
 	stats *stats
 	rand  mathrand.PCG
-	turn  uint32 // and how many answers it has seen, for sampling
-	count uint64
+	// The current second, and how many packets and unusual messages have arrived in it.
+	turn           uint32
+	count, unusual uint64
 
 	q       query
 	picks   picks
@@ -41,17 +42,22 @@ type worker struct {
 	an, ns, ar int
 }
 
-// answer appends the reply to a packet to out, or nothing if it deserves none.
+// answer appends the response to a packet to out, or nothing if the packet is not a query.
 func (w *worker) answer(packet []byte, p peer, out []byte) []byte {
-	v := w.q.parse(packet)
-	if v == drop {
+	switch {
+	case !isQuery(packet):
 		w.stats.dropped.Add(1)
 		return out
+	case w.q.scan(packet):
+		return w.respond(p, out)
 	}
+	return w.answerUnusual(packet, p, out)
+}
+
+// respond appends the response to the valid query w.q.
+func (w *worker) respond(p peer, out []byte) []byte {
 	w.begin(p, out)
-	if v != accept {
-		w.rcode = int(v)
-	} else if w.q.question != nil {
+	if w.q.question != nil {
 		w.resolve(p)
 	}
 	w.finish(p)
@@ -293,9 +299,8 @@ func (w *worker) finish(p peer) {
 		w.appendOPT(p)
 	}
 	m := w.out[w.base:]
-	keep := w.q.flags & (maskOpcode | flagRD | flagCD)
 	binary.BigEndian.PutUint16(m, w.q.id)
-	binary.BigEndian.PutUint16(m[2:], flagQR|keep|w.flags|uint16(w.rcode&0xf))
+	binary.BigEndian.PutUint16(m[2:], flagQR|w.q.flags|w.flags|uint16(w.rcode&0xf))
 	questions := 0
 	if w.q.question != nil {
 		questions = 1

@@ -204,7 +204,7 @@ func (s *Server) serve(ctx context.Context, g *errgroup.Group, o *listener) {
 		worker := s.newWorker(count)
 		g.Go(func() error { return unlessClosed(u.serve(ctx, worker)) })
 	}
-	g.Go(func() error { return unlessClosed(s.serveTCP(ctx, o.tcp, s.shared)) })
+	g.Go(func() error { return unlessClosed(s.serveTCP(ctx, o.tcp)) })
 }
 
 // unlessClosed ignores the error of a closed socket, because only the server closes its sockets.

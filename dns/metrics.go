@@ -106,7 +106,7 @@ func newCollector(s *Server) *collector {
 		s:          s,
 		queries:    d("queries_total", "Queries answered, by query type and response code.", "type", "rcode"),
 		truncated:  d("truncated_total", "Answers truncated with the TC bit."),
-		dropped:    d("dropped_total", "Packets dropped because they were too short or were responses."),
+		dropped:    d("dropped_total", "Packets dropped because they were too short, were responses, or exceeded the limit for unusual messages."),
 		limited:    d("limited_total", "Queries that exceeded the rate limit of their client network."),
 		latency:    d("answer_seconds", "Time to build an answer, for a sample of the queries."),
 		services:   d("prepared_services", "Services with prepared answers."),

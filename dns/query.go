@@ -5,11 +5,12 @@ import (
 	"net/netip"
 )
 
-// query is one parsed question. It borrows from the packet it was parsed from.
+// query is what the server needs to know of a query. [query.scan] fills it from a packet, and
+// [query.read] from a message of miekg/dns.
 type query struct {
 	id       uint16
-	flags    uint16 // as received
-	question []byte // name, type and class as received; nil if unreadable
+	flags    uint16 // the RD and CD bits, which the response repeats
+	question []byte // name, type and class as received; nil if the client only asks for a cookie
 	name     [maxName]byte
 	nameLen  int // of name in lower case, with the root label
 	starts   [128]uint8
@@ -25,239 +26,118 @@ type query struct {
 	ecs     subnet
 }
 
-// subnet is an EDNS client subnet as received.
+// subnet is an EDNS client subnet.
 type subnet struct {
 	raw    []byte // the option's data; nil if there was none
 	prefix netip.Prefix
 }
 
-// parseResult says what to do with a packet once it is parsed: answer it, drop it,
-// or reply with an error code.
-type parseResult int
+// isQuery reports whether a packet has a complete header and is not a response.
+func isQuery(packet []byte) bool {
+	return len(packet) >= headerLen && binary.BigEndian.Uint16(packet[2:])&flagQR == 0
+}
 
-const (
-	accept parseResult = -1
-	drop   parseResult = -2
-)
-
-// parse reads a packet. It checks everything that it reads, and borrows rather
-// than copies; only the name is copied, in lower case.
-func (q *query) parse(p []byte) parseResult {
-	if len(p) < headerLen {
-		return drop
-	}
-	q.id = binary.BigEndian.Uint16(p)
-	q.flags = binary.BigEndian.Uint16(p[2:])
-	q.question, q.nameLen, q.labels = nil, 0, 0
+func (q *query) reset(id, flags uint16) {
+	q.id, q.flags = id, flags&(flagRD|flagCD)
+	q.question, q.qtype = nil, 0
 	q.edns, q.version, q.do, q.size = false, 0, false, minUDP
 	q.cookie, q.ecs = nil, subnet{}
-	if q.flags&flagQR != 0 {
-		return drop
-	}
-	return q.parseBody(p)
 }
 
-// parseBody reads what is behind the header. It looks for OPT even where the
-// reply is an error anyway: that carries an OPT too (RFC 6891 6.1.1).
-func (q *query) parseBody(p []byte) parseResult {
-	count := int(binary.BigEndian.Uint16(p[4:]))
-	var off int
-	if count == 1 {
-		off = q.parseQuestion(p)
-	} else {
-		off = skipQuestions(p, count)
+// scan is the fast path. It reads a valid query that consists of one question and at most an OPT
+// record, and reports false for any other packet. It does not allocate: q borrows from the packet,
+// which must satisfy [isQuery].
+func (q *query) scan(packet []byte) bool {
+	flags := binary.BigEndian.Uint16(packet[2:])
+	q.reset(binary.BigEndian.Uint16(packet), flags)
+	const oneQuestion = "\x00\x01\x00\x00\x00\x00" // and no answer or authority records
+	if string(packet[4:10]) != oneQuestion || !q.scanQuestion(packet[headerLen:]) {
+		return false
 	}
-	v := parseResult(rcodeFormat)
-	if off >= 0 {
-		v = q.parseRecords(p, off)
+	rest := packet[headerLen+len(q.question):]
+	valid := len(rest) == 0
+	if additional := binary.BigEndian.Uint16(packet[10:]); additional > 0 {
+		valid = q.scanOPT(rest) && additional == 1
 	}
-	switch {
-	case q.flags&maskOpcode != 0:
-		return rcodeNotImp
-	case v != accept:
-		return v
-	case count > 1, count == 0 && q.cookie == nil:
-		return rcodeFormat // RFC 9619; RFC 7873 5.4 alone allows no question
-	}
-	return accept
+	return valid && flags&maskOpcode == 0
 }
 
-// skipQuestions returns the offset behind n questions, or -1.
-func skipQuestions(p []byte, n int) int {
-	off := headerLen
-	for range n {
-		off = skipName(p, off)
-		if off < 0 || off+4 > len(p) {
-			return -1
-		}
-		off += 4
-	}
-	return off
-}
-
-// parseQuestion reads the question and returns the offset behind it, or -1.
-func (q *query) parseQuestion(p []byte) int {
-	off, n := headerLen, 0
-	for {
-		if off >= len(p) {
-			return -1
-		}
-		l := int(p[off])
-		if l == 0 {
-			break
-		}
-		if l > 63 || off+1+l >= len(p) || n+1+l >= maxName {
-			return -1
-		}
+// scanQuestion reads the uncompressed question at the start of b.
+func (q *query) scanQuestion(b []byte) bool {
+	n := 0
+	for q.labels = 0; n < len(b) && b[n] != 0; q.labels++ {
 		q.starts[q.labels] = uint8(n)
-		q.labels++
-		q.name[n] = byte(l)
-		lower(q.name[n+1:n+1+l], p[off+1:off+1+l])
-		n += 1 + l
-		off += 1 + l
+		length := int(b[n])
+		if n += 1 + length; length > 63 || n >= maxName {
+			return false
+		}
 	}
-	q.starts[q.labels] = uint8(n)
-	q.name[n] = 0
-	q.nameLen = n + 1
-	if off+5 > len(p) {
-		return -1
+	if n+5 > len(b) {
+		return false
 	}
-	q.qtype = binary.BigEndian.Uint16(p[off+1:])
-	q.qclass = binary.BigEndian.Uint16(p[off+3:])
-	q.question = p[headerLen : off+5]
-	return off + 5
-}
-
-func lower(dst, src []byte) {
-	for i, c := range src {
+	q.starts[q.labels], q.nameLen = uint8(n), n+1
+	for i, c := range b[:n+1] { // a length is at most 63, so it is never a capital letter
 		if 'A' <= c && c <= 'Z' {
 			c += 'a' - 'A'
 		}
-		dst[i] = c
+		q.name[i] = c
 	}
+	q.qtype, q.qclass = binary.BigEndian.Uint16(b[n+1:]), binary.BigEndian.Uint16(b[n+3:])
+	q.question = b[:n+5]
+	return true
 }
 
-// parseRecords walks the records behind the question, of which only OPT means
-// anything here. It never follows a compression pointer.
-func (q *query) parseRecords(p []byte, off int) parseResult {
-	answers := int(binary.BigEndian.Uint16(p[6:])) + int(binary.BigEndian.Uint16(p[8:]))
-	total := answers + int(binary.BigEndian.Uint16(p[10:]))
-	for i := range total {
-		owner := off
-		off = skipName(p, off)
-		if off < 0 || off+10 > len(p) {
-			return rcodeFormat
-		}
-		fixed := p[off : off+10]
-		end := off + 10 + int(binary.BigEndian.Uint16(fixed[8:]))
-		if end > len(p) {
-			return rcodeFormat
-		}
-		if binary.BigEndian.Uint16(fixed) == typeOPT {
-			if q.edns || i < answers || p[owner] != 0 {
-				return rcodeFormat // RFC 6891 6.1.1: one, of the root, additional
-			}
-			if v := q.parseOPT(fixed, p[off+10:end]); v != accept {
-				return v
-			}
-		}
-		off = end
+// scanOPT reads an OPT record (RFC 6891) that fills b.
+func (q *query) scanOPT(b []byte) bool {
+	const fixed = 11
+	if len(b) < fixed || b[0] != 0 || binary.BigEndian.Uint16(b[1:]) != typeOPT {
+		return false
 	}
-	if off != len(p) {
-		return rcodeFormat
+	q.edns, q.version, q.do = true, b[6], b[7]&0x80 != 0
+	q.size = max(minUDP, int(binary.BigEndian.Uint16(b[3:])))
+	if q.version != 0 || int(binary.BigEndian.Uint16(b[9:])) != len(b)-fixed {
+		return false
 	}
-	if q.version != 0 {
-		return rcodeBadVers
+	for b = b[fixed:]; len(b) >= 4; {
+		end := 4 + int(binary.BigEndian.Uint16(b[2:]))
+		if end > len(b) || !q.setOption(binary.BigEndian.Uint16(b), b[4:end]) {
+			return false
+		}
+		b = b[end:]
 	}
-	return accept
+	return len(b) == 0
 }
 
-// skipName returns the offset behind a name, or -1.
-func skipName(p []byte, off int) int {
-	for off < len(p) {
-		switch l := int(p[off]); {
-		case l == 0:
-			return off + 1
-		case l >= 0xc0:
-			return off + 2
-		case l > 63:
-			return -1
-		default:
-			off += 1 + l
-		}
-	}
-	return -1
-}
-
-// parseOPT reads an OPT record (RFC 6891).
-func (q *query) parseOPT(fixed, data []byte) parseResult {
-	q.edns = true
-	q.size = max(minUDP, int(binary.BigEndian.Uint16(fixed[2:])))
-	q.version = fixed[5]
-	q.do = fixed[6]&0x80 != 0
-	if q.version != 0 {
-		return accept // another version's options may look different
-	}
-	for len(data) > 0 {
-		if len(data) < 4 {
-			return rcodeFormat
-		}
-		code := binary.BigEndian.Uint16(data)
-		n := int(binary.BigEndian.Uint16(data[2:]))
-		if len(data) < 4+n {
-			return rcodeFormat
-		}
-		if v := q.parseOption(code, data[4:4+n]); v != accept {
-			return v
-		}
-		data = data[4+n:]
-	}
-	return accept
-}
-
-// parseOption reads one option; of several with one code the first counts.
-func (q *query) parseOption(code uint16, data []byte) parseResult {
+// setOption records an EDNS option, and reports whether it is valid. It ignores unknown options,
+// and all but the first option with the same code.
+func (q *query) setOption(code uint16, data []byte) bool {
 	switch {
 	case code == optECS && q.ecs.raw == nil:
 		return q.ecs.parse(data)
 	case code == optCookie && q.cookie == nil:
 		if len(data) != 8 && (len(data) < 16 || len(data) > 40) {
-			return rcodeFormat // RFC 7873 5.2.2
+			return false // RFC 7873 5.2.2
 		}
 		q.cookie = data
 	}
-	return accept
+	return true
 }
 
-// parse reads a client subnet (RFC 7871 6 and 7.1.2).
-func (s *subnet) parse(data []byte) parseResult {
-	if len(data) < 4 || data[3] != 0 {
-		return rcodeFormat
+// parse reads a client subnet, and reports whether it is valid (RFC 7871 6 and 7.1.2).
+func (s *subnet) parse(data []byte) bool {
+	if len(data) < 4 || data[3] != 0 || len(data)-4 != (int(data[2])+7)/8 {
+		return false
 	}
-	bits, raw := int(data[2]), data[4:]
-	var full [16]byte
-	width := 0
-	switch binary.BigEndian.Uint16(data) {
-	case 1:
-		width = 4
-	case 2:
-		width = 16
-	}
-	if bits > width*8 || len(raw) != (bits+7)/8 {
-		return rcodeFormat
-	}
-	copy(full[:], raw)
-	addr := netip.AddrFrom16(full)
-	if width == 4 {
-		addr = netip.AddrFrom4([4]byte(full[:4]))
-	}
+	var address [16]byte
+	copy(address[:], data[4:])
 	s.raw = data
-	if width == 0 {
-		return accept // family 0 with no bits: "do not use my address"
+	switch bits := int(data[2]); binary.BigEndian.Uint16(data) {
+	case 0:
+		return bits == 0 // the client asks the server not to use its address
+	case 1:
+		s.prefix = netip.PrefixFrom(netip.AddrFrom4([4]byte(address[:4])), bits)
+	case 2:
+		s.prefix = netip.PrefixFrom(netip.AddrFrom16(address), bits)
 	}
-	s.prefix = netip.PrefixFrom(addr, bits)
-	if s.prefix.Masked().Addr() != addr {
-		return rcodeFormat
-	}
-	return accept
+	return s.prefix.IsValid() && s.prefix.Masked() == s.prefix
 }

@@ -373,18 +373,10 @@ func FuzzPacket(f *testing.F) {
 		if !r.Response || out[0] != p[0] || out[1] != p[1] {
 			t.Fatalf("%x is no answer to %x", out, p)
 		}
-		if len(r.Question) > 0 {
-			n := len(s.newWorker(&stats{}).parsed(p))
-			if string(out[headerLen:headerLen+n]) != string(p[headerLen:headerLen+n]) {
-				t.Fatalf("%x does not echo the question of %x", out, p)
-			}
+		if m, _ := decode(p); len(r.Question) > 0 && len(m.Question) > 0 && r.Question[0] != m.Question[0] {
+			t.Fatalf("%x does not echo the question of %x", out, p)
 		}
 	})
-}
-
-func (w *worker) parsed(p []byte) []byte {
-	w.q.parse(p)
-	return w.q.question
 }
 
 func TestFuzzSeedsStayBelowTheClientsBuffer(t *testing.T) {

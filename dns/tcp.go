@@ -5,21 +5,21 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"io"
 	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	mdns "github.com/miekg/dns"
 )
 
 const (
-	tcpIdle       = 10 * time.Second // for the next query (RFC 7766 6.2.3)
-	tcpWrite      = 5 * time.Second
-	maxConns      = 1024
-	maxPerClient  = 64
-	maxQueryBytes = 4096 // bytes of one query over TCP
-	maxPipelined  = 10_000
+	tcpIdle      = 10 * time.Second // for the next query (RFC 7766 6.2.3)
+	tcpWrite     = 5 * time.Second
+	maxConns     = 1024
+	maxPerClient = 64
+	maxPipelined = 10_000 // queries on one connection
 )
 
 // conns counts TCP connections, in all and by client.
@@ -54,36 +54,117 @@ func (c *conns) remove(a netip.Addr) {
 	}
 }
 
-// serveTCP accepts connections until the listener closes, and returns when the
-// last one has ended.
-func (s *Server) serveTCP(ctx context.Context, l net.Listener, st *stats) error {
-	var wg sync.WaitGroup
-	defer wg.Wait()
+// serveTCP serves connections with miekg/dns until the listener closes, and returns when the last
+// one has ended. Canceling ctx closes the connections.
+func (s *Server) serveTCP(ctx context.Context, l net.Listener) error {
+	server := &mdns.Server{
+		Listener:      &tcpListener{Listener: l, ctx: ctx, s: s},
+		ReadTimeout:   tcpIdle,
+		IdleTimeout:   func() time.Duration { return tcpIdle },
+		MaxTCPQueries: maxPipelined,
+		// The default function sends errors that have no OPT record and are not counted.
+		MsgAcceptFunc:  func(mdns.Header) mdns.MsgAcceptAction { return mdns.MsgAccept },
+		DecorateReader: func(r mdns.Reader) mdns.Reader { return tcpReader{r, s} },
+		Handler: mdns.HandlerFunc(func(w mdns.ResponseWriter, m *mdns.Msg) {
+			response := s.newWorker(s.shared).answerMessage(m, tcpPeer(w.RemoteAddr(), w.LocalAddr()), make([]byte, 0, minUDP))
+			if _, err := w.Write(response); err != nil {
+				w.Close()
+			}
+		}),
+	}
+	return server.ActivateAndServe()
+}
+
+// tcpListener applies the connection limits.
+type tcpListener struct {
+	net.Listener
+	ctx context.Context
+	s   *Server
+}
+
+// Accept fails only when the listener is closed. After other errors, such as too many open files,
+// miekg/dns would either retry without a pause or stop serving.
+func (l *tcpListener) Accept() (net.Conn, error) {
 	for {
-		c, err := l.Accept()
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil && errors.Is(err, net.ErrClosed):
-			return err
-		case err != nil: // such as too many open files
-			s.log.Warn("DNS cannot accept a connection", "error", err)
-			pause(ctx, 100*time.Millisecond)
+		c, err := l.Listener.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return nil, err
+		}
+		if err != nil {
+			l.s.log.Warn("DNS cannot accept a connection", "error", err)
+			pause(l.ctx, 100*time.Millisecond)
 			continue
 		}
 		from := addrOf(c.RemoteAddr())
-		if !s.conns.add(from) {
+		if !l.s.conns.add(from) {
 			c.Close()
 			continue
 		}
-		wg.Go(func() {
-			defer s.conns.remove(from)
-			stop := context.AfterFunc(ctx, func() { c.Close() })
-			defer stop()
-			defer c.Close()
-			s.serveConn(c, st)
-		})
+		stop := context.AfterFunc(l.ctx, func() { c.Close() })
+		release := sync.OnceFunc(func() { stop(); l.s.conns.remove(from) })
+		return &tcpConn{Conn: c, in: bufio.NewReader(c), release: release}, nil
 	}
+}
+
+// tcpConn is an accepted connection.
+type tcpConn struct {
+	net.Conn
+	in      *bufio.Reader
+	release func()
+}
+
+func (c *tcpConn) Read(b []byte) (int, error) { return c.in.Read(b) }
+
+// Write sets a deadline, because miekg/dns does not apply its WriteTimeout.
+func (c *tcpConn) Write(b []byte) (int, error) {
+	c.SetWriteDeadline(time.Now().Add(tcpWrite))
+	return c.Conn.Write(b)
+}
+
+func (c *tcpConn) Close() error {
+	defer c.release()
+	return c.Conn.Close()
+}
+
+// tcpReader passes only well-formed queries to the server of miekg/dns.
+type tcpReader struct {
+	mdns.Reader
+	s *Server
+}
+
+// ReadTCP returns the next well-formed query. It answers the other queries as UDP does. miekg/dns
+// would send FORMERR without an OPT record, even for some valid options such as an empty
+// ZONEVERSION (RFC 9660). An error closes the connection.
+func (r tcpReader) ReadTCP(c net.Conn, timeout time.Duration) ([]byte, error) {
+	for deadline := time.Now().Add(timeout); ; {
+		c.SetReadDeadline(deadline)
+		length, err := c.(*tcpConn).in.Peek(2)
+		if err != nil {
+			return nil, err
+		}
+		if binary.BigEndian.Uint16(length) > maxQueryBytes {
+			return nil, errors.New("the query is too long")
+		}
+		packet, err := r.Reader.ReadTCP(c, time.Until(deadline))
+		if err != nil {
+			return nil, err
+		}
+		if !isQuery(packet) {
+			r.s.shared.dropped.Add(1)
+			return nil, errors.New("the message is not a query")
+		}
+		if _, ok := decode(packet); ok {
+			return packet, nil
+		}
+		response := r.s.newWorker(r.s.shared).answer(packet, tcpPeer(c.RemoteAddr(), c.LocalAddr()), nil)
+		if _, err := (&mdns.Conn{Conn: c}).Write(response); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func tcpPeer(remote, local net.Addr) peer {
+	return peer{from: addrOf(remote), local: addrOf(local), tcp: true}
 }
 
 func pause(ctx context.Context, d time.Duration) {
@@ -93,50 +174,6 @@ func pause(ctx context.Context, d time.Duration) {
 	case <-t.C:
 	case <-ctx.Done():
 	}
-}
-
-// serveConn answers the queries of one connection in order. Answers gather
-// while more queries wait.
-func (s *Server) serveConn(c net.Conn, st *stats) {
-	w := s.newWorker(st)
-	p := peer{from: addrOf(c.RemoteAddr()), local: addrOf(c.LocalAddr()), tcp: true}
-	in, packet := bufio.NewReaderSize(c, maxQueryBytes+2), make([]byte, maxQueryBytes)
-	var out []byte
-	for range maxPipelined {
-		if in.Buffered() == 0 {
-			c.SetReadDeadline(time.Now().Add(tcpIdle))
-		}
-		n, err := readQuery(in, packet)
-		if err != nil {
-			return
-		}
-		at := len(out)
-		out = w.answer(packet[:n], p, append(out, 0, 0))
-		if len(out) == at+2 {
-			return // not a query: nothing good comes after it
-		}
-		binary.BigEndian.PutUint16(out[at:], uint16(len(out)-at-2))
-		if in.Buffered() > 0 && len(out) < maxMessage {
-			continue
-		}
-		c.SetWriteDeadline(time.Now().Add(tcpWrite))
-		if _, err := c.Write(out); err != nil {
-			return
-		}
-		out = out[:0]
-	}
-}
-
-// readQuery reads one message with its length before it (RFC 1035 4.2.2).
-func readQuery(r io.Reader, b []byte) (int, error) {
-	if _, err := io.ReadFull(r, b[:2]); err != nil {
-		return 0, err
-	}
-	n := int(binary.BigEndian.Uint16(b))
-	if n > len(b) {
-		return 0, errors.New("query too long")
-	}
-	return io.ReadFull(r, b[:n])
 }
 
 func addrOf(a net.Addr) netip.Addr {

@@ -2,13 +2,35 @@
 
 package dns
 
-import (
-	"net/netip"
-	"syscall"
-)
+import "syscall"
 
 const canShare = false
 
 func controlUDP(bool) func(string, string, syscall.RawConn) error { return nil }
 
-func replyFrom([]byte) netip.Addr { return netip.Addr{} }
+// udpReader answers the queries of one socket, one at a time.
+type udpReader struct {
+	socket  *udpSocket
+	worker  *worker
+	in, out []byte
+}
+
+func newUDPReader(u *udpSocket, w *worker) (*udpReader, error) {
+	return &udpReader{socket: u, worker: w, in: make([]byte, maxQueryBytes)}, nil
+}
+
+// exchange waits for a query and answers it.
+func (r *udpReader) exchange() error {
+	n, from, err := r.socket.conn.ReadFromUDPAddrPort(r.in)
+	if err != nil {
+		return err
+	}
+	p := peer{from: from.Addr().Unmap().WithZone("")}
+	if !r.socket.local.IsUnspecified() {
+		p.local = r.socket.local
+	}
+	if r.out = r.worker.timed(r.in[:n], p, r.out[:0]); len(r.out) > 0 {
+		r.socket.conn.WriteToUDPAddrPort(r.out, from) // if this fails, the client retries
+	}
+	return nil
+}

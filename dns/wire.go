@@ -42,13 +42,14 @@ const (
 	optCookie = 10 // RFC 7873
 	optEDE    = 15 // RFC 8914
 
-	headerLen   = 12
-	minUDP      = 512
-	maxUDP      = 1232 // fits every path without fragments
-	maxMessage  = 65535
-	maxName     = 255
-	pointerMark = 0xc000
-	ownerAtQ    = pointerMark | headerLen // the name of the question
+	headerLen     = 12
+	minUDP        = 512
+	maxUDP        = 1232 // fits every path without fragments
+	maxMessage    = 65535
+	maxQueryBytes = 4096
+	maxName       = 255
+	pointerMark   = 0xc000
+	ownerAtQ      = pointerMark | headerLen // the name of the question
 )
 
 // Extended errors (RFC 8914).

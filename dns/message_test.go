@@ -1,0 +1,184 @@
+package dns
+
+import (
+	"bytes"
+	"fmt"
+	mathrand "math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	mdns "github.com/miekg/dns"
+)
+
+func packQuery(t testing.TB, name string, qtype uint16, changes ...func(*mdns.Msg)) []byte {
+	t.Helper()
+	m := new(mdns.Msg).SetQuestion(name, qtype)
+	for _, change := range changes {
+		change(m)
+	}
+	packet, err := m.Pack()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return packet
+}
+
+func rawOption(code uint16, data ...byte) mdns.EDNS0 {
+	return &mdns.EDNS0_LOCAL{Code: code, Data: data}
+}
+
+// FuzzFastPathAgreesWithMiekg checks that both paths accept the same ordinary queries, and answer
+// them with the same bytes.
+func FuzzFastPathAgreesWithMiekg(f *testing.F) {
+	cookie := rawOption(optCookie, 1, 2, 3, 4, 5, 6, 7, 8)
+	longest := strings.Repeat(strings.Repeat("a", 63)+".", 3) + strings.Repeat("b", 61) + "."
+	for _, name := range []string{svc, strings.ToUpper(svc), "_http._tcp." + svc, `a\.b\000.` + svc, ".", longest} {
+		for _, qtype := range []uint16{typeA, typeSRV} {
+			f.Add(packQuery(f, name, qtype), false)
+			f.Add(packQuery(f, name, qtype, edns(600, subnetOf("10.3.0.0/24"), cookie)), false)
+			f.Add(packQuery(f, name, qtype, edns(0, rawOption(mdns.EDNS0NSID), subnetOf("fd01::/33"))), true)
+			f.Add(packQuery(f, name, qtype, func(m *mdns.Msg) { m.SetEdns0(4096, true).CheckingDisabled = true }), true)
+		}
+	}
+	s := newFixture(f).server(func(c *Config) { c.Rate = -1 })
+	f.Fuzz(func(t *testing.T, packet []byte, tcp bool) {
+		if !isQuery(packet) || len(packet) > maxUnusualBytes {
+			return
+		}
+		fast := &worker{s: s, stats: &stats{}, rand: *mathrand.NewPCG(1, 2)}
+		general := &worker{s: s, stats: &stats{}, rand: *mathrand.NewPCG(1, 2)}
+		p := peer{from: netip.MustParseAddr("192.0.2.1"), local: netip.MustParseAddr("127.0.0.1"), tcp: tcp}
+		m, wellFormed := decode(packet)
+		scanned := fast.q.scan(packet)
+		switch {
+		case scanned && wellFormed:
+			if got, want := fast.respond(p, nil), general.answerMessage(m, p, nil); !bytes.Equal(got, want) {
+				t.Fatalf("query %x\nfast path %x\nmiekg/dns %x", packet, got, want)
+			}
+		case scanned:
+			// miekg/dns also checks the contents of options that the server ignores.
+			if !hasIgnoredOption(packet[headerLen+len(fast.q.question):]) {
+				t.Fatalf("only the fast path accepts %x", packet)
+			}
+		case wellFormed && general.q.rcode(m, general.q.read(m)) == rcodeOK:
+			ordinary := len(m.Question) == 1 && len(m.Answer)+len(m.Ns) == 0 && (len(m.Extra) == 0 || len(m.Extra) == 1 && m.IsEdns0() != nil)
+			if packed, _ := m.Pack(); ordinary && bytes.Equal(packed, packet) {
+				t.Fatalf("only miekg/dns accepts %x", packet)
+			}
+		}
+	})
+}
+
+// hasIgnoredOption reports whether a valid OPT record has more than one subnet and one cookie.
+func hasIgnoredOption(opt []byte) bool {
+	var q query
+	q.scanOPT(opt)
+	known := 11
+	for _, data := range [][]byte{q.ecs.raw, q.cookie} {
+		if data != nil {
+			known += 4 + len(data)
+		}
+	}
+	return len(opt) > known
+}
+
+func dialDNS(t *testing.T, network string, s *Server) *mdns.Conn {
+	t.Helper()
+	c, err := net.Dial(network, s.Addr()[0].String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	c.SetDeadline(time.Now().Add(time.Minute))
+	return &mdns.Conn{Conn: c, UDPSize: maxUDP}
+}
+
+func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
+	s := newFixture(t).run()
+	query := func(changes ...func(*mdns.Msg)) []byte { return packQuery(t, svc, typeA, changes...) }
+	plain, withOPT := query(), query(edns(1232))
+	version1 := func(m *mdns.Msg) { m.IsEdns0().SetVersion(1) }
+	addText := func(text ...string) func(*mdns.Msg) {
+		return func(m *mdns.Msg) {
+			m.Extra = append(m.Extra, &mdns.TXT{Hdr: mdns.RR_Header{Name: svc, Rrtype: typeTXT, Class: classIN}, Txt: text})
+		}
+	}
+	long := strings.Repeat("x", 255)
+	cases := []struct {
+		name   string
+		packet []byte
+		rcode  int
+		opt    bool
+	}{
+		{"empty ZONEVERSION option", query(edns(1232, rawOption(mdns.EDNS0ZONEVERSION))), rcodeOK, true},
+		{"long padding", query(edns(1232, rawOption(mdns.EDNS0PADDING, make([]byte, 2000)...))), rcodeOK, true},
+		{"another record after OPT", query(edns(1232), addText("x")), rcodeOK, true},
+		{"long additional record", query(addText(long, long)), rcodeFormat, false},
+		{"unknown subnet family", query(edns(1232, rawOption(optECS, 0, 9, 8, 0, 10))), rcodeFormat, true},
+		{"short subnet", query(edns(1232, rawOption(optECS, 0, 1, 24, 0, 10))), rcodeFormat, true},
+		{"long subnet", query(edns(1232, rawOption(optECS, 0, 1, 8, 0, 10, 0))), rcodeFormat, true},
+		{"short cookie", query(edns(1232, rawOption(optCookie, 1))), rcodeFormat, true},
+		{"EDNS version 1", query(edns(1232), version1), rcodeBadVers, true},
+		{"EDNS version 1 with an unreadable option", query(edns(1232, rawOption(optECS)), version1), rcodeBadVers, true},
+		{"UPDATE", query(edns(1232), func(m *mdns.Msg) { m.Opcode = mdns.OpcodeUpdate }), rcodeNotImp, true},
+		{"header only", plain[:headerLen], rcodeFormat, false},
+		{"no class", plain[:len(plain)-2], rcodeFormat, false},
+		{"missing record", withOPT[:len(plain)], rcodeFormat, false},
+		{"trailing byte", append(slices.Clone(withOPT), 0), rcodeFormat, true},
+		{"compression loop", append(slices.Clone(plain[:headerLen]), 0xc0, headerLen, 0, 1, 0, 1), rcodeFormat, false},
+	}
+	for _, network := range []string{"udp", "tcp"} {
+		conn := dialDNS(t, network, s)
+		for _, c := range cases {
+			if _, err := conn.Write(c.packet); err != nil {
+				t.Fatal(err)
+			}
+			r, err := conn.ReadMsg()
+			if err != nil {
+				t.Fatalf("%s over %s: %v", c.name, network, err)
+			}
+			if r.Rcode != c.rcode || (r.IsEdns0() != nil) != c.opt || (len(r.Answer) > 0) != (c.rcode == rcodeOK) {
+				t.Errorf("%s over %s: want response code %d and OPT %v, got\n%v", c.name, network, c.rcode, c.opt, r)
+			}
+		}
+	}
+}
+
+func TestTCPClosesAfterAResponseOrAnOversizedQuery(t *testing.T) {
+	s := newFixture(t).run()
+	for _, packet := range [][]byte{
+		packQuery(t, svc, typeA, func(m *mdns.Msg) { m.Response = true }),
+		packQuery(t, svc, typeA, edns(1232, rawOption(mdns.EDNS0PADDING, make([]byte, maxQueryBytes)...))),
+	} {
+		conn := dialDNS(t, "tcp", s)
+		conn.Write(packet)
+		conn.Write(packQuery(t, svc, typeA)) // may fail, because the server closes the connection
+		if r, err := conn.ReadMsg(); err == nil {
+			t.Errorf("the connection stayed open after a message of %d bytes: %v", len(packet), r)
+		}
+	}
+	eventually(t, "the connections are no longer counted", func() bool { return s.conns.open.Load() == 0 })
+}
+
+func TestAFloodOfUnusualMessagesIsDroppedAndOrdinaryQueriesAreNot(t *testing.T) {
+	s := newFixture(t).server()
+	w, p := s.newWorker(&stats{}), peer{from: netip.MustParseAddr("10.1.0.9")}
+	ordinary := packQuery(t, svc, typeA)
+	answered := func(packet []byte) (n int) {
+		for range maxUnusualPerSecond + 5 {
+			n += min(1, len(w.timed(packet, p, nil)))
+		}
+		return n
+	}
+	for range 2 {
+		got := fmt.Sprint(answered(ordinary[:headerLen]), answered(ordinary))
+		if want := fmt.Sprint(maxUnusualPerSecond, maxUnusualPerSecond+5); got != want {
+			t.Errorf("unusual and ordinary messages answered in one second: %s, want %s", got, want)
+		}
+		s.turn()
+	}
+}
