@@ -1,0 +1,51 @@
+package performance
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// CPUTime returns the time for which the current threads of a process have run. It reads the
+// scheduler's nanosecond counters, because clock ticks are too coarse for an idle process.
+func CPUTime(tb testing.TB, pid int) time.Duration {
+	tb.Helper()
+	paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+	if len(paths) == 0 {
+		tb.Fatalf("no /proc/%d/task/*/schedstat: the process has ended, or this is not Linux", pid)
+	}
+	var total time.Duration
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			continue // the thread has just ended
+		}
+		var ran int64
+		if _, err := fmt.Sscan(string(text), &ran); err != nil {
+			tb.Fatalf("%s: %v", path, err)
+		}
+		total += time.Duration(ran)
+	}
+	return total
+}
+
+// Memory returns the current and the highest resident memory of a process, in bytes.
+func Memory(tb testing.TB, pid int) (resident, peak float64) {
+	tb.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	field := func(name string) float64 {
+		_, rest, _ := strings.Cut(string(status), name+":")
+		var kibibytes float64
+		if _, err := fmt.Sscan(rest, &kibibytes); err != nil {
+			tb.Fatalf("read %s of process %d: %v", name, pid, err)
+		}
+		return kibibytes * 1024
+	}
+	return field("VmRSS"), field("VmHWM")
+}

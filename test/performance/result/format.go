@@ -1,0 +1,98 @@
+package result
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// Unit says how a value is printed. A unit other than the constants is printed after the number.
+type Unit string
+
+// The units that are scaled or have a symbol.
+const (
+	Seconds Unit = "s"
+	Bytes   Unit = "B"
+	Percent Unit = "%"
+	Count   Unit = ""
+)
+
+// Format prints a value with three significant digits, or more for a large count.
+func (u Unit) Format(value float64) string {
+	symbol := string(u)
+	switch u {
+	case Seconds:
+		for _, smaller := range []string{"ms", "µs", "ns"} {
+			if value != 0 && math.Abs(value) < 1 {
+				value, symbol = value*1000, smaller
+			}
+		}
+	case Bytes:
+		for _, larger := range []string{"KiB", "MiB", "GiB"} {
+			if math.Abs(value) >= 1024 {
+				value, symbol = value/1024, larger
+			}
+		}
+	}
+	return strings.TrimSpace(number(value) + " " + symbol)
+}
+
+func number(value float64) string {
+	if math.Abs(value) >= 100 {
+		return Thousands(int(math.Round(value)))
+	}
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(value, 'g', 3, 64), 64)
+	return strconv.FormatFloat(rounded, 'f', -1, 64)
+}
+
+// Thousands prints a number with commas, such as 200,000.
+func Thousands(n int) string {
+	switch {
+	case n < 0:
+		return "-" + Thousands(-n)
+	case n < 1000:
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", Thousands(n/1000), n%1000)
+}
+
+// Columns returns the headings of [Row.Cells].
+func Columns() []string {
+	return []string{"measurement", "result", "baseline", "ratio", "target", "met"}
+}
+
+// Cells returns the row as the page shows it.
+func (r Row) Cells() []string {
+	var baseline, ratio, met string
+	if r.BaselineName != "" {
+		baseline = fmt.Sprintf("%s (%s)", r.Unit.Format(r.Baseline), r.BaselineName)
+		if r.Baseline > 0 {
+			ratio = fmt.Sprintf("%.2f", r.Value/r.Baseline)
+		}
+	}
+	var targets []string
+	if r.MaxRatio > 0 {
+		targets = append(targets, fmt.Sprintf("%.1f times", r.MaxRatio))
+	}
+	if r.Max > 0 {
+		targets = append(targets, "under "+r.Unit.Format(r.Max))
+	}
+	if len(targets) > 0 {
+		met = "**no**"
+		if (r.MaxRatio == 0 || r.Value <= r.MaxRatio*r.Baseline) && (r.Max == 0 || r.Value < r.Max) {
+			met = "yes"
+		}
+	}
+	return []string{r.What, r.Unit.Format(r.Value), baseline, ratio, strings.Join(targets, ", and "), met}
+}
+
+// Markdown returns the table, ending in a line break.
+func (t Table) Markdown() string {
+	var text strings.Builder
+	text.WriteString("| " + strings.Join(t.Header, " | ") + " |\n|" + strings.Repeat("---|", len(t.Header)) + "\n")
+	for _, row := range t.Rows {
+		text.WriteString("| " + strings.Join(row, " | ") + " |\n")
+	}
+	return text.String()
+}
