@@ -25,6 +25,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/throttle"
 )
@@ -86,10 +87,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	defer server.Stop() // streams never end by themselves, and clients keep what they have
 	failed := make(chan error, 1)
 	s.readers.Go(func() { failed <- server.Serve(l) })
-	ramps := time.NewTicker(rampTick)
-	defer ramps.Stop()
-	review := rate.Sometimes{Interval: reviewPaceEvery}
-	for {
+	review := rate.Sometimes{Interval: reviewPaceEvery - rampTick/2} // ticks may be early
+	for tick := wait.NextPoll(ctx, rampTick); ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -100,7 +99,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 			return err
 		case <-watch.Changed():
 			s.take(watch.Take())
-		case <-ramps.C:
+		case <-tick:
+			tick = wait.NextPoll(ctx, rampTick)
 			s.cache.invalidate(s.view.stepRamps(time.Now()))
 			review.Do(func() { s.pacer.review(s.Catalog, time.Now()) })
 		}
@@ -133,12 +133,7 @@ func (s *Server) take(ch catalog.Changes) {
 }
 
 // Ramp returns the current ramp factors of a service, or nil if no locality is ramping up.
-func (s *Server) Ramp(name catalog.ServiceName) locality.Factors {
-	if service := s.view.service(name); service != nil {
-		return service.input.Ramp
-	}
-	return nil
-}
+func (s *Server) Ramp(name catalog.ServiceName) locality.Factors { return s.view.ramp(name) }
 
 func (s *Server) admit(conn Conn, delta bool) (*client, error) {
 	id, _ := conn.Peer()

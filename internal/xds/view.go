@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/follow"
+	"github.com/federator/federator/locality"
 )
 
 // topic is a part of the view that resources depend on. The zero topic never changes.
@@ -27,16 +28,18 @@ const (
 	anyTelemetry // the services with telemetry, their servers and their collectors
 )
 
-// view is the catalog as xDS needs it. One goroutine changes it, and all streams read it.
+// view is the catalog as xDS needs it. One goroutine updates it. All streams read it, and compile
+// the dormant services that they need.
 type view struct {
 	catalog     *catalog.Catalog
 	follower    *follow.Follower
 	trustDomain string
 	rebuildAt   map[catalog.ServiceName]time.Time // for the next step of a ramp, or when a policy expires
-	revisions   uint64
 
-	mu       sync.RWMutex
-	services map[catalog.ServiceName]*service
+	mu        sync.RWMutex
+	revisions uint64
+	services  map[catalog.ServiceName]*service
+	dormant   map[catalog.ServiceName]dormantService // none of them is in services
 	inboundView
 }
 
@@ -44,6 +47,7 @@ func newView(c *catalog.Catalog, trustDomain string) *view {
 	return &view{
 		catalog: c, follower: follow.New(c, follow.SameForClients), trustDomain: trustDomain,
 		rebuildAt: map[catalog.ServiceName]time.Time{}, services: map[catalog.ServiceName]*service{}, inboundView: newInboundView(),
+		dormant: map[catalog.ServiceName]dormantService{},
 	}
 }
 
@@ -59,9 +63,14 @@ func (v *view) take(ch catalog.Changes, now time.Time) (changed map[topic]bool, 
 // everyName lists the services and policies that there are or were.
 func (v *view) everyName() []catalog.ServiceName {
 	names := map[catalog.ServiceName]bool{}
+	v.mu.RLock()
 	for name := range v.services {
 		names[name] = true
 	}
+	for name := range v.dormant {
+		names[name] = true
+	}
+	v.mu.RUnlock()
 	for _, s := range v.catalog.Services() {
 		names[s.Name] = true
 	}
@@ -84,28 +93,42 @@ func (v *view) update(names []catalog.ServiceName, now time.Time) map[topic]bool
 	changed := map[topic]bool{}
 	for _, name := range names {
 		in, again := v.follower.Input(name, now)
-		var next *service
-		old := v.services[name]
-		if in.Service != nil {
-			next = nextService(in, old, v.trustDomain, now)
-			again = earliest(again, next.expires)
-		}
-		changed[topic{endpointsOf, name}] = true
-		switch {
-		case old != nil && next != nil && reflect.DeepEqual(&old.serviceConfig, &next.serviceConfig):
-			next.revision = old.revision
-		case old != next:
-			changed[topic{configOf, name}], changed[topic{aspect: anyConfig}] = true, true
-			if v.revisions++; next != nil {
-				next.revision = v.revisions
-			}
-		}
-		v.mu.Lock()
-		put(v.services, name, next)
-		v.mu.Unlock()
+		again = earliest(again, v.updateService(name, in, now, changed))
 		put(v.rebuildAt, name, earliest(again, v.updateInbound(name, in, now, changed)))
 	}
 	return changed
+}
+
+// updateService stores the latest state of a service, and adds the topics that this affects to
+// changed. It returns when a part of the service expires, or zero.
+func (v *view) updateService(name catalog.ServiceName, in locality.Input, now time.Time, changed map[topic]bool) (expires time.Time) {
+	v.mu.Lock()
+	dormant := v.keepDormant(name, in, changed)
+	v.mu.Unlock()
+	if dormant {
+		return expires
+	}
+	var next *service
+	old := v.compile(name)
+	if in.Service != nil {
+		next = nextService(in, old, v.trustDomain, now)
+		expires = next.expires
+	}
+	same := old != nil && next != nil && reflect.DeepEqual(&old.serviceConfig, &next.serviceConfig)
+	changed[topic{endpointsOf, name}] = true
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	switch {
+	case same:
+		next.revision = old.revision
+	case old != next:
+		changed[topic{configOf, name}], changed[topic{aspect: anyConfig}] = true, true
+		if v.revisions++; next != nil {
+			next.revision = v.revisions
+		}
+	}
+	put(v.services, name, next)
+	return expires
 }
 
 // earliest returns the earlier of two times. The zero time stands for never.
@@ -129,8 +152,13 @@ func put[K, V comparable](m map[K]V, key K, value V) {
 // service returns one service; nil if there is none.
 func (v *view) service(name catalog.ServiceName) *service {
 	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return v.services[name]
+	s := v.services[name]
+	_, dormant := v.dormant[name]
+	v.mu.RUnlock()
+	if dormant {
+		return v.compile(name)
+	}
+	return s
 }
 
 // matching returns, in order, the services that are listed as NAMESPACE/NAME, NAMESPACE/* or *.
@@ -139,12 +167,21 @@ func (v *view) matching(patterns []string) []*service {
 	for _, p := range patterns {
 		listed[p] = true
 	}
+	matches := func(name catalog.ServiceName) bool {
+		return listed[wildcard] || listed[name.Namespace+"/*"] || listed[name.String()]
+	}
 	v.mu.RLock()
-	all := slices.Collect(maps.Values(v.services))
+	all, dormant := slices.Collect(maps.Values(v.services)), slices.Collect(maps.Keys(v.dormant))
 	v.mu.RUnlock()
-	all = slices.DeleteFunc(all, func(s *service) bool {
-		return !listed[wildcard] && !listed[s.name.Namespace+"/*"] && !listed[s.name.String()]
-	})
+	all = slices.DeleteFunc(all, func(s *service) bool { return !matches(s.name) })
+	for _, name := range dormant {
+		if !matches(name) {
+			continue
+		}
+		if s := v.compile(name); s != nil {
+			all = append(all, s)
+		}
+	}
 	slices.SortFunc(all, func(a, b *service) int { return a.name.Compare(b.name) })
 	return all
 }
