@@ -27,7 +27,7 @@ func (r *Replica) openClock() {
 func (r *Replica) logClock(ctx context.Context) error {
 	const warnAfter = 8 // seconds; longer than a starting replica waits for the others
 	doubted := 0
-	for wait.For(ctx, time.Second) {
+	for wait.Poll(ctx, time.Second) {
 		err := r.clock.Err()
 		if err == nil {
 			if doubted >= warnAfter {

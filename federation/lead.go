@@ -37,7 +37,7 @@ func (r *Replica) lead(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-time.After(time.Second):
+		case <-wait.NextPoll(ctx, time.Second):
 		}
 	}
 }
@@ -58,23 +58,17 @@ func (r *Replica) runLeaderTasks(ctx context.Context, changed <-chan struct{}) {
 		return
 	case <-r.founded:
 	}
-	shared := &objects.Reconciler{Members: r.members, Region: r.region, Synced: r.importer.Synced, Distances: gossipView{r}.RTTs, Signer: r.untaintedCA, Log: r.log}
+	watch := r.catalog.Watch()
+	defer watch.Close()
+	r.startObjectTasks(ctx, &duties, &objectRevision{watch: watch})
 	duties.Go(func() { _ = r.region.MaintainVoters(ctx, r.voterHooks()) })
 	duties.Go(func() { r.every(ctx, leaseEvery, "grant leases", r.grantLeases) })
-	duties.Go(func() { r.every(ctx, dutyEvery, "copy the objects of other regions", shared.Adopt) })
-	duties.Go(func() { r.every(ctx, objects.SignEvery, "sign the region's objects", shared.Sign()) })
-	duties.Go(func() { r.every(ctx, dutyEvery, "drop objects that are no longer trusted", shared.DropUntrusted) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "seal the region's secrets", r.rotator.Reseal) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "publish the trust list", r.authority.PublishTrust) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "begin a new epoch", r.authority.RenewEpoch(time.Now())) })
-	duties.Go(func() {
-		r.every(ctx, objects.DistancesEvery, "publish the latencies to other regions", shared.PublishDistances())
-	})
 	duties.Go(func() { r.every(ctx, keyringEvery, "reconcile the gossip keys", r.rotator.KeepKeyring) })
 	duties.Go(func() { r.every(ctx, rotator.Tick, "rotate the certificate authorities", r.rotator.Lead()) })
 	duties.Go(func() { r.every(ctx, askTrustEvery, "find the authority region", r.rotator.FindAuthority) })
-	foreign := &federatedbundles.Fetcher{Members: r.members, Region: r.region, Certs: r.certs, Log: r.log}
-	duties.Go(func() { r.every(ctx, dutyEvery, "refresh the bundles of other trust domains", foreign.Refresh) })
 	duties.Go(func() { r.rollouts.Lead(ctx) })
 	duties.Go(func() { r.every(ctx, drillrun.RetireEvery, "delete old rollouts", r.rollouts.Retire) })
 	duties.Go(func() { r.drills.Lead(ctx) })
@@ -86,17 +80,32 @@ func (r *Replica) runLeaderTasks(ctx context.Context, changed <-chan struct{}) {
 		r.every(ctx, drillrun.ScheduleEvery, "collect the samples of drills", r.clock.Guard(r.drills.CollectSamples))
 	})
 	duties.Go(func() { r.every(ctx, drillrun.RetireEvery, "delete old drills", r.clock.Guard(r.drills.RetireDrills)) })
-	duties.Go(func() {
-		r.every(ctx, drillrun.RetireEvery, "delete the policies of removed clusters", shared.RetirePolicies)
-	})
 	for r.region.IsLeader() && ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-time.After(time.Second):
+		case <-wait.NextPoll(ctx, time.Second):
 		}
 	}
 	r.log.Info("this replica no longer leads its region")
+}
+
+// startObjectTasks starts the leader's tasks on replicated objects. Those that visit all objects do
+// so only after a change.
+func (r *Replica) startObjectTasks(ctx context.Context, duties *sync.WaitGroup, revision *objectRevision) {
+	shared := &objects.Reconciler{Members: r.members, Region: r.region, Synced: r.importer.Synced, Distances: gossipView{r}.RTTs, Signer: r.untaintedCA, Log: r.log}
+	foreign := &federatedbundles.Fetcher{Members: r.members, Region: r.region, Certs: r.certs, Log: r.log}
+	inputs := func() objectInputs { return objectInputs{revision.current(), r.region.About()} }
+	start := func(interval time.Duration, name string, task func(context.Context) error) {
+		duties.Go(func() { r.every(ctx, interval, name, task) })
+	}
+	start(dutyEvery, "copy the objects of other regions", onChange(inputs, shared.Adopt))
+	start(objects.SignEvery, "sign the region's objects", shared.Sign(revision.current))
+	start(dutyEvery, "drop objects that are no longer trusted", onChange(inputs, withoutDeadline(shared.DropUntrusted)))
+	start(objects.DistancesEvery, "publish the latencies to other regions", shared.PublishDistances())
+	start(dutyEvery, "delete the latencies of removed regions", onChange(inputs, withoutDeadline(shared.ForgetDistances)))
+	start(dutyEvery, "refresh the bundles of other trust domains", onChange(inputs, foreign.Refresh))
+	start(drillrun.RetireEvery, "delete the policies of removed clusters", onChange(inputs, withoutDeadline(shared.RetirePolicies)))
 }
 
 // every runs a task at an interval. It retries failures, and logs an error when it changes.
@@ -115,7 +124,7 @@ func (r *Replica) every(ctx context.Context, interval time.Duration, name string
 			last = err.Error()
 			r.log.Warn("could not "+name+"; trying again", "error", err)
 		}
-		if !wait.For(ctx, interval) {
+		if !wait.Poll(ctx, interval) {
 			return
 		}
 	}

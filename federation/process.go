@@ -114,7 +114,7 @@ func (r *Replica) reportReadiness(ctx context.Context) error {
 			r.process.Waiting(now)
 			told = now
 		}
-		if !wait.For(ctx, 100*time.Millisecond) {
+		if !wait.Poll(ctx, 100*time.Millisecond) {
 			return nil
 		}
 	}

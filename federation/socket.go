@@ -34,7 +34,7 @@ func (r *Replica) keepSocket(ctx context.Context, serve func(net.Listener)) {
 	if r.socket != nil {
 		serve(r.socket)
 	}
-	for wait.For(ctx, socketEvery) {
+	for wait.Poll(ctx, socketEvery) {
 		if r.socket != nil {
 			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 				continue

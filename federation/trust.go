@@ -73,7 +73,7 @@ const (
 // again.
 func (r *Replica) followRemoval(ctx context.Context) error {
 	removed := false
-	for wait.For(ctx, askTrustEvery) {
+	for wait.Poll(ctx, askTrustEvery) {
 		if _, led := r.region.Leader(); !led {
 			r.certs.AskTrust(ctx, r.info.Replica.Region)
 		}

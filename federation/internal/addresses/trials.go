@@ -114,7 +114,7 @@ func textOf(err error) string {
 func (w *Tracker) TryAddresses(ctx context.Context) error {
 	var going sync.WaitGroup
 	defer going.Wait()
-	for wait.For(ctx, trialEvery) {
+	for wait.Poll(ctx, trialEvery) {
 		for _, one := range w.Trials.due(time.Now()) {
 			going.Go(func() {
 				short, cancel := context.WithTimeout(ctx, trialTimeout)

@@ -41,7 +41,7 @@ type AnnounceHooks struct {
 // region's progress.
 func (r *Region) Announce(ctx context.Context, t AnnounceHooks) error {
 	unknown, behind := false, lag{}
-	for round := 0; wait.For(ctx, AnnounceEvery); round++ {
+	for round := 0; wait.Poll(ctx, AnnounceEvery); round++ {
 		leader, ok := r.Leader()
 		leads := leader == r.members.Self.RaftID()
 		unknown = unknown && !leads

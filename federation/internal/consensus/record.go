@@ -18,7 +18,7 @@ const (
 
 // KeepRecord keeps the region's record of this replica up to date.
 func (r *Region) KeepRecord(ctx context.Context) error {
-	for wait.For(ctx, recordEvery) {
+	for wait.Poll(ctx, recordEvery) {
 		record := r.Self()
 		_, led := r.Leader()
 		if record == nil && !led {

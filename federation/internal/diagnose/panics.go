@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// sampleInterval is how often all services are examined for panic mode.
+// sampleInterval is how often changed services are examined for panic mode.
 const sampleInterval = 5 * time.Second
 
 // Panic is a service for which health is ignored, because too few of its endpoints are available.
@@ -29,36 +29,59 @@ type Panics struct {
 	since map[catalog.ServiceName]time.Time
 }
 
-// Run samples the catalog until ctx ends.
+// Run samples the catalog until ctx ends. Only a change of the conditions makes it examine all services.
 func (p *Panics) Run(ctx context.Context, self catalog.Replica, c *catalog.Catalog) error {
-	for wait.For(ctx, sampleInterval) {
-		p.current(self, c, time.Now())
+	watch := c.Watch()
+	defer watch.Close()
+	for wait.Poll(ctx, sampleInterval) {
+		if ch := watch.Take(); ch.All || ch.Conditions {
+			p.current(self, c, time.Now())
+		} else {
+			p.update(self, c, ch.Services, time.Now())
+		}
 	}
 	return nil
+}
+
+// update examines the services that have changed.
+func (p *Panics) update(self catalog.Replica, c *catalog.Catalog, changed []catalog.ServiceName, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, name := range changed {
+		if found, ok := p.examine(self, c.Conditions(), c.Service(name), now); ok {
+			p.since[name] = found.Since
+		} else {
+			delete(p.since, name)
+		}
+	}
 }
 
 // current returns the services that are in panic mode now, and forgets those that have left it.
 func (p *Panics) current(self catalog.Replica, c *catalog.Catalog, now time.Time) []Panic {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	in := locality.Input{Conditions: c.Conditions(), Client: catalog.Locality{Region: self.Region, Zone: self.Zone}}
-	since := map[catalog.ServiceName]time.Time{}
+	conditions, since := c.Conditions(), map[catalog.ServiceName]time.Time{}
 	var out []Panic
-	for _, in.Service = range c.Services() {
-		if !hasUnavailableEndpoint(in.Service) {
-			continue
-		}
-		if res := locality.Resolve(in); res.Panic {
-			start, known := p.since[res.Service]
-			if !known {
-				start = now
-			}
-			since[res.Service] = start
-			out = append(out, Panic{Service: in.Service, Policy: res.Policy, Since: start})
+	for _, s := range c.Services() {
+		if found, ok := p.examine(self, conditions, s, now); ok {
+			since[s.Name], out = found.Since, append(out, found)
 		}
 	}
 	p.since = since
 	return out
+}
+
+// examine reports whether a service, which may be nil, is in panic mode. The caller holds the mutex.
+func (p *Panics) examine(self catalog.Replica, conditions *catalog.Conditions, s *catalog.Service, now time.Time) (Panic, bool) {
+	if s == nil || !hasUnavailableEndpoint(s) {
+		return Panic{}, false
+	}
+	res := locality.Resolve(locality.Input{Service: s, Conditions: conditions, Client: catalog.Locality{Region: self.Region, Zone: self.Zone}})
+	since, known := p.since[s.Name]
+	if !known {
+		since = now
+	}
+	return Panic{Service: s, Policy: res.Policy, Since: since}, res.Panic
 }
 
 func isUnavailable(h catalog.Health) bool { return h != catalog.Healthy && h != catalog.Degraded }

@@ -89,13 +89,12 @@ func (r *Runner) Lead(ctx context.Context) {
 	defer c.alarms.close()
 	watch := r.Catalog.Watch()
 	defer watch.Close()
-	tick := time.NewTicker(guardEvery)
-	defer tick.Stop()
-	for {
+	for tick := wait.NextPoll(ctx, guardEvery); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick:
+			tick = wait.NextPoll(ctx, guardEvery)
 		case <-watch.Changed():
 			if ch := watch.Take(); !ch.All && !ch.Conditions {
 				continue // the next tick looks at the services
@@ -110,12 +109,12 @@ func (c *leader) step(ctx context.Context) {
 	if !c.r.Understands() {
 		return
 	}
-	w := c.r.World(time.Now())
-	if len(w.drills) == 0 {
+	if len(c.r.Catalog.Drills()) == 0 {
 		clear(c.seen)
 		c.alarms.watch(ctx, nil)
 		return
 	}
+	w := c.r.World(time.Now())
 	c.note(w)
 	c.alarms.watch(ctx, w.alarming())
 	w.failing = c.alarms.failing

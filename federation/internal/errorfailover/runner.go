@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -44,41 +45,77 @@ type Runner struct {
 func (r *Runner) Lead(ctx context.Context) {
 	watch := r.Catalog.Watch()
 	defer watch.Close()
-	tick := time.NewTicker(stepEvery)
-	defer tick.Stop()
 	enabled := map[catalog.ServiceName]*State{}
-	r.follow(catalog.Changes{All: true}, enabled)
+	active := map[catalog.ServiceName]bool{} // may have a decision, or remember one
 	clean, warn := rate.Sometimes{Interval: cleanEvery}, rate.Sometimes{Interval: time.Minute}
-	for {
-		due, changed := tick.C, (<-chan struct{})(nil)
+	for decisions := true; ; {
+		ch := watch.Take()
+		r.follow(ch, enabled, active)
+		errs := r.stepActive(ctx, enabled, active)
+		if decisions = decisions || ch.All || ch.Conditions || len(active) > 0; decisions {
+			clean.Do(func() {
+				var err error
+				decisions, err = r.deleteUnused(ctx, enabled)
+				errs = append(errs, err)
+			})
+		}
+		if err := errors.Join(errs...); err != nil && ctx.Err() == nil {
+			warn.Do(func() { r.Log.Warn("could not store a decision of failover on errors; trying again", "error", err) })
+		}
+		interval, changed := stepEvery, (<-chan struct{})(nil)
 		if len(enabled) == 0 {
-			due, changed = time.After(cleanEvery), watch.Changed()
+			interval, changed = cleanEvery, watch.Changed()
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-due:
+		case <-wait.NextPoll(ctx, interval):
 		case <-changed:
-		}
-		r.follow(watch.Take(), enabled)
-		var errs []error
-		for name, s := range enabled {
-			errs = append(errs, r.step(ctx, name, s))
-		}
-		clean.Do(func() { errs = append(errs, r.deleteUnused(ctx, enabled)) })
-		if err := errors.Join(errs...); err != nil && ctx.Err() == nil {
-			warn.Do(func() { r.Log.Warn("could not store a decision of failover on errors; trying again", "error", err) })
 		}
 	}
 }
 
-// follow keeps an entry for each service that has failover on errors.
-func (r *Runner) follow(ch catalog.Changes, enabled map[catalog.ServiceName]*State) {
+// stepActive steps the services that have load reports or are active. The others cannot change, so
+// a policy costs nothing while its service has no traffic.
+func (r *Runner) stepActive(ctx context.Context, enabled map[catalog.ServiceName]*State, active map[catalog.ServiceName]bool) (errs []error) {
+	if len(enabled) > 0 {
+		for _, name := range r.Store.Services() {
+			if enabled[name] != nil {
+				active[name] = true
+			}
+		}
+	}
+	for name := range active {
+		s := enabled[name]
+		if s == nil {
+			delete(active, name)
+		} else if err := r.step(ctx, name, s); err != nil {
+			errs = append(errs, err)
+		} else if len(s.closed) == 0 && r.decision(name) == nil {
+			delete(active, name)
+		}
+	}
+	return errs
+}
+
+// decision returns this region's stored decision about a service, or nil.
+func (r *Runner) decision(name catalog.ServiceName) (d *catalog.BreakerDecision) {
+	r.Raft.Read(func(s *state.State) {
+		_, _, d = catalog.ReadBreakerDecision(s.Object(catalog.BreakerKey(r.Region, name)))
+	})
+	return d
+}
+
+// follow keeps an entry for each service that has failover on errors. A new entry is active,
+// because an earlier leader may have left a decision.
+func (r *Runner) follow(ch catalog.Changes, enabled map[catalog.ServiceName]*State, active map[catalog.ServiceName]bool) {
 	names := ch.Services
 	if ch.All {
 		names = nil
 		for _, s := range r.Catalog.Services() {
-			names = append(names, s.Name)
+			if s.Traffic != nil {
+				names = append(names, s.Name)
+			}
 		}
 		for name := range enabled {
 			names = append(names, name)
@@ -88,7 +125,7 @@ func (r *Runner) follow(ch catalog.Changes, enabled map[catalog.ServiceName]*Sta
 		if s := r.Catalog.Service(name); s == nil || s.Traffic.ServicePolicy().ErrorFailover == nil {
 			delete(enabled, name)
 		} else if enabled[name] == nil {
-			enabled[name] = &State{}
+			enabled[name], active[name] = &State{}, true
 		}
 	}
 }
@@ -100,9 +137,7 @@ func (r *Runner) step(ctx context.Context, name catalog.ServiceName, s *State) e
 	if service == nil || service.Traffic.ServicePolicy().ErrorFailover == nil {
 		return nil
 	}
-	key := catalog.BreakerKey(r.Region, name)
-	var current *catalog.BreakerDecision
-	r.Raft.Read(func(st *state.State) { _, _, current = catalog.ReadBreakerDecision(st.Object(key)) })
+	key, current := catalog.BreakerKey(r.Region, name), r.decision(name)
 	in := Input{Now: now, Service: name, Rule: service.Traffic.ServicePolicy().ErrorFailover.Rule(), Reports: r.reports(name)}
 	recent := in.Reports(now.Add(-in.Rule.Window))
 	if current == nil && recent.Total().Errors == 0 && len(s.closed) == 0 {
@@ -190,14 +225,14 @@ func (r *Runner) record(ctx context.Context, name catalog.ServiceName, changes [
 }
 
 // deleteUnused deletes this region's expired decisions for services that no longer have the policy.
-// The authority region also deletes those of removed regions.
-func (r *Runner) deleteUnused(ctx context.Context, enabled map[catalog.ServiceName]*State) error {
+// The authority region also deletes those of removed regions. It reports whether it found any decision.
+func (r *Runner) deleteUnused(ctx context.Context, enabled map[catalog.ServiceName]*State) (found bool, err error) {
 	var unused []catalog.ObjectKey
 	members := r.Catalog.Conditions().Reach
 	r.Raft.Read(func(s *state.State) {
 		for _, o := range s.Objects() {
 			region, name, d := catalog.ReadBreakerDecision(o)
-			if d == nil || time.Now().Before(d.Until()) {
+			if found = found || d != nil; d == nil || time.Now().Before(d.Until()) {
 				continue
 			}
 			if _, member := members[region]; region == r.Region && enabled[name] == nil || !member && s.About().Authority {
@@ -209,7 +244,7 @@ func (r *Runner) deleteUnused(ctx context.Context, enabled map[catalog.ServiceNa
 	for _, key := range unused {
 		errs = append(errs, r.store(ctx, key, catalog.BreakerDecision{}))
 	}
-	return errors.Join(errs...)
+	return found, errors.Join(errs...)
 }
 
 // String describes the change with its numbers.

@@ -42,8 +42,10 @@ func (h *history) compareRegions(before, after *catalog.Conditions, now time.Tim
 // compareEndpoints records the changes of the endpoints that both states of a service have. The
 // first health check of an endpoint is a change only if it fails.
 func (h *history) compareEndpoints(before, after *catalog.Service, now time.Time) {
-	for _, b := range after.Backends {
-		at := slices.IndexFunc(before.Backends, func(old catalog.Backend) bool { return old.Set.Cluster == b.Set.Cluster })
+	for at, b := range after.Backends {
+		if at >= len(before.Backends) || before.Backends[at].Set.Cluster != b.Set.Cluster {
+			at = slices.IndexFunc(before.Backends, func(old catalog.Backend) bool { return old.Set.Cluster == b.Set.Cluster })
+		}
 		if at < 0 {
 			continue
 		}

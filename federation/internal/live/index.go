@@ -67,7 +67,7 @@ func (x *index) update(c *catalog.Catalog, changes catalog.Changes, now time.Tim
 	if before != nil {
 		x.history.compareRegions(before, x.cond, now)
 	}
-	if before == nil || changes.All || !maps.Equal(before.Reach, x.cond.Reach) {
+	if before == nil || changes.All || !sameOutages(before, x.cond) {
 		x.rebuild(c.Services(), now)
 		return
 	}
@@ -76,12 +76,24 @@ func (x *index) update(c *catalog.Catalog, changes catalog.Changes, now time.Tim
 	}
 }
 
+// sameOutages reports whether the same regions are out. The counts depend on no other condition.
+func sameOutages(a, b *catalog.Conditions) bool {
+	for _, regions := range []map[string]catalog.Reach{a.Reach, b.Reach} {
+		for region := range regions {
+			if (a.Reach[region] == catalog.Out) != (b.Reach[region] == catalog.Out) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 func (x *index) rebuild(services []*catalog.Service, now time.Time) {
 	old := x.entries
 	x.entries, x.sorted = make(map[catalog.ServiceName]*entry, len(services)), nil
 	x.healthy, x.total = map[string]uint32{}, map[string]uint32{}
 	for _, s := range services {
-		if before := old[s.Name]; before != nil {
+		if before := old[s.Name]; before != nil && before.Service != s {
 			x.history.compareEndpoints(before.Service, s, now)
 		}
 		x.sorted = append(x.sorted, x.add(s))

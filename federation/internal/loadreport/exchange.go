@@ -145,7 +145,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 			running[from] = stop
 			pollers.Go(func() { x.poll(polling, from, ask) })
 		}
-		wait.For(ctx, time.Second)
+		wait.Poll(ctx, time.Second)
 	}
 	return nil
 }

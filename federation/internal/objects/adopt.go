@@ -9,42 +9,55 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
+// farAhead is longer than any tombstone is kept after all regions have acknowledged it.
+const farAhead = 100 * 365 * 24 * time.Hour
+
 // Adopt copies the objects that other regions wrote into the local Raft log, so that every region stores and
-// relays all of them.
-func (d *Reconciler) Adopt(ctx context.Context) error {
+// relays all of them. It returns when to call it again even if no object changes, or the zero time.
+func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 	self, members, synced := d.Members.Self.Region, d.Members.Regions(), d.allSynced()
 	epoch, now := d.Members.Catalog.Version(self).Epoch, time.Now()
 	merge := &state.MergeObjects{Regions: members}
-	var due, suspect bool
-	d.Region.Read(func(s *state.State) { due, suspect = s.SweepDue(members, now), s.About().ObjectsSuspect })
+	var due, dueLater, suspect, refused bool
+	d.Region.Read(func(s *state.State) {
+		dueLater, suspect = s.SweepDue(members, now.Add(farAhead)), s.About().ObjectsSuspect
+		due = dueLater && s.SweepDue(members, now)
+	})
 	switch {
 	case suspect && len(members) == 1:
 		merge.Trusted = true
 	case suspect && synced:
 		merge.Objects, merge.Replace = d.refill(), true
 	default:
-		changed := d.changedObjects(members, now)
+		var changed []catalog.Object
+		changed, refused = d.changedObjects(members, now)
 		if synced && !slices.ContainsFunc(changed, func(o catalog.Object) bool { return o.Version.Region == self }) {
 			d.complete.Store(epoch)
 		}
 		merge.Objects = firstObjects(changed) // the others next time
 	}
 	d.Region.Read(func(s *state.State) { merge.Protocol = s.ProtocolDue(merge.Objects) })
-	if len(merge.Objects) == 0 && merge.Protocol == 0 && !merge.Trusted && !merge.Replace && !due {
-		return nil
+	switch {
+	case len(merge.Objects) > 0 || merge.Protocol != 0 || merge.Trusted || merge.Replace || due:
+		return now, d.Region.Write(ctx, merge)
+	case dueLater || refused || !synced && (suspect || d.complete.Load() != epoch && epoch > 1):
+		return now, nil // waiting for the clock or for a stream, which the catalog does not report
 	}
-	return d.Region.Write(ctx, merge)
+	return time.Time{}, nil
 }
 
 // changedObjects returns the objects from other regions that change the local state and are allowed to.
-func (d *Reconciler) changedObjects(members []string, now time.Time) (changed []catalog.Object) {
+// It also reports whether the state refuses any, for example because their time is still ahead.
+func (d *Reconciler) changedObjects(members []string, now time.Time) (changed []catalog.Object, refused bool) {
 	for _, holder := range d.Members.Others() {
 		copies, trusted := d.Members.ObjectsOf(holder), d.Members.Catalog.Trusts(holder)
 		d.Region.Read(func(s *state.State) {
 			if !trusted {
 				ownAcksOnly(s, holder, copies)
 			}
-			copies, _ = s.Adoptable(copies, members, now)
+			var rejected []state.RefusedObject
+			copies, rejected = s.Adoptable(copies, members, now)
+			refused = refused || len(rejected) > 0
 		})
 		for _, o := range copies {
 			if d.mayAdopt(holder, o) {
@@ -52,7 +65,7 @@ func (d *Reconciler) changedObjects(members []string, now time.Time) (changed []
 			}
 		}
 	}
-	return changed
+	return changed, refused
 }
 
 // ownAcksOnly accepts only a region's acknowledgements for itself. By acknowledging for an absent region, it

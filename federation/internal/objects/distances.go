@@ -14,8 +14,7 @@ import (
 // DistancesEvery is how often the leader checks whether to publish its latencies.
 const DistancesEvery = time.Second
 
-// PublishDistances publishes this region's latencies to the other regions. In the authority region it also
-// deletes those of removed regions. It runs on the leader.
+// PublishDistances publishes this region's latencies to the other regions. It runs on the leader.
 func (d *Reconciler) PublishDistances() func(context.Context) error {
 	var filter reachability.DistanceFilter
 	return func(ctx context.Context) error {
@@ -23,9 +22,8 @@ func (d *Reconciler) PublishDistances() func(context.Context) error {
 		if about.ObjectsSuspect || about.NeedsEpoch {
 			return nil
 		}
-		others := d.Members.Others()
 		key := catalog.ObjectKey{Kind: catalog.KindDistances, Name: about.Region}
-		next, due := filter.Due(time.Now(), d.publishedDistances(key), d.Distances(), others)
+		next, due := filter.Due(time.Now(), d.publishedDistances(key), d.Distances(), d.Members.Others())
 		if due {
 			spec, err := json.Marshal(distancesSpec(next))
 			if err != nil {
@@ -36,10 +34,7 @@ func (d *Reconciler) PublishDistances() func(context.Context) error {
 			}
 			filter = reachability.DistanceFilter{}
 		}
-		if !about.Authority {
-			return nil
-		}
-		return d.forgetDistances(ctx, append(others, about.Region))
+		return nil
 	}
 }
 
@@ -61,8 +56,12 @@ func (d *Reconciler) publishedDistances(key catalog.ObjectKey) (out map[string]t
 	return out
 }
 
-// forgetDistances deletes the latencies that removed regions published.
-func (d *Reconciler) forgetDistances(ctx context.Context, members []string) error {
+// ForgetDistances deletes the latencies that removed regions published. It acts only in the authority region.
+func (d *Reconciler) ForgetDistances(ctx context.Context) error {
+	if about := d.Region.About(); !about.Authority || about.ObjectsSuspect || about.NeedsEpoch {
+		return nil
+	}
+	members := d.Members.Regions()
 	var gone []catalog.ObjectKey
 	d.Region.Read(func(s *state.State) {
 		for _, o := range s.Objects() {

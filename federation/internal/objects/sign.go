@@ -17,11 +17,12 @@ import (
 const SignEvery = 200 * time.Millisecond
 
 // Sign keeps the region's signatures up to date with its objects and its CA. It runs on the leader.
-func (d *Reconciler) Sign() func(context.Context) error {
-	var seen *catalog.Conditions // every write of an object makes new ones
+// revision returns a number that changes with every write of an object.
+func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
+	var seen uint64
 	var key identity.KeyID
 	return func(ctx context.Context) error {
-		now := d.Members.Catalog.Conditions()
+		now := revision()
 		ca, ok := d.Signer()
 		if !ok || now == seen && ca.KeyID() == key || !d.maySign() {
 			return nil

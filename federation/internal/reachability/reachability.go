@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/source/probe"
 )
 
@@ -50,14 +51,7 @@ func New(c *catalog.Catalog, p Gossip, once func(context.Context, probe.Target) 
 func (o *Observer) Run(ctx context.Context) error {
 	var investigations sync.WaitGroup
 	defer investigations.Wait()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for wait.Poll(ctx, 100*time.Millisecond) {
 		o.catalog.Tick(time.Now())
 		silent, isolated := o.gossip.Reach()
 		for region, is := range silent {
@@ -68,6 +62,7 @@ func (o *Observer) Run(ctx context.Context) error {
 		o.closeAnswered(silent)
 		o.tell(isolated, time.Now())
 	}
+	return nil
 }
 
 // open starts an investigation of an unreachable region, unless one is running.

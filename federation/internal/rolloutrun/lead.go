@@ -50,16 +50,18 @@ func (r *Runner) Lead(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			if !busy {
-				continue
-			}
 		case <-l.prepared.C:
 		case <-watch.Changed():
 			if ch := watch.Take(); !ch.All && !ch.Conditions {
 				continue // the next tick looks at the services
 			}
 		}
-		busy = l.round(ctx)
+		was := busy
+		if busy = l.round(ctx); !busy {
+			tick.Stop()
+		} else if !was {
+			tick.Reset(judgeEvery)
+		}
 	}
 }
 

@@ -122,7 +122,7 @@ func (p *Server) Replicas() []netip.Addr {
 }
 
 func (p *Server) followReplicas(ctx context.Context) error {
-	for wait.For(ctx, time.Second) {
+	for wait.Poll(ctx, time.Second) {
 		p.replicas.Store(new(p.lookAtReplicas()))
 	}
 	return nil

@@ -57,10 +57,11 @@ func (v *fetchState) schedule(now time.Time, interval time.Duration, succeeded b
 	v.at = now.Add(v.backoff)
 }
 
-// Refresh fetches the bundles that are due, and deletes orphaned ones.
-func (f *Fetcher) Refresh(ctx context.Context) error {
+// Refresh fetches the bundles that are due, and deletes orphaned ones. It returns when the next fetch
+// is due, or the zero time if there is nothing to fetch.
+func (f *Fetcher) Refresh(ctx context.Context) (again time.Time, err error) {
 	if about := f.Region.About(); about.ObjectsSuspect || about.NeedsEpoch {
-		return nil
+		return again, nil
 	}
 	objects, regions := f.Members.Catalog.Objects(), f.Members.Regions()
 	foreign := bundle.ForeignOf(f.Members.TrustDomain, objects, regions)
@@ -91,7 +92,12 @@ func (f *Fetcher) Refresh(ctx context.Context) error {
 		all.Wait()
 		f.due = due
 	}
-	return errors.Join(append(errs, f.sweep(ctx, objects, foreign, regions))...)
+	for _, d := range foreign {
+		if at := f.due[d.Name].at; d.Endpoint.URL != "" && (again.IsZero() || at.Before(again)) {
+			again = at
+		}
+	}
+	return again, errors.Join(append(errs, f.sweep(ctx, objects, foreign, regions))...)
 }
 
 // interval is the time between successful fetches, which follows the partner's hint.

@@ -3,6 +3,8 @@ package rotator
 import (
 	"context"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // FollowSecrets unseals the region's secrets when they change, and saves sealed copies for the next start.
@@ -12,8 +14,6 @@ func (r *Rotator) FollowSecrets(ctx context.Context) error {
 		return nil
 	case <-r.Founded:
 	}
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
 	warned := map[string]time.Time{}
 	warn := func(message string, err error) { // not five times a second
 		if now := time.Now(); now.Sub(warned[message]) > time.Minute {
@@ -21,12 +21,7 @@ func (r *Rotator) FollowSecrets(ctx context.Context) error {
 			r.Log.Error(message, "error", err)
 		}
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for wait.Poll(ctx, 200*time.Millisecond) {
 		secrets := r.Region.Secrets()
 		if err := r.Keystore.Refresh(secrets); err != nil {
 			warn("a secret of the region could not be unsealed", err)
@@ -41,4 +36,5 @@ func (r *Rotator) FollowSecrets(ctx context.Context) error {
 			}
 		}
 	}
+	return nil
 }

@@ -59,7 +59,7 @@ type Rotator struct {
 
 const (
 	// Tick is how often a replica acknowledges for a while after a change, and idleTick otherwise.
-	Tick, idleTick, busyFor = 250 * time.Millisecond, 2 * time.Second, 5 * time.Second
+	Tick, idleTick, busyFor = 200 * time.Millisecond, 2 * time.Second, 5 * time.Second
 	// validFor is how long an acknowledgement stays valid.
 	validFor = 10 * time.Second
 	// askWithin limits a call to one replica.
