@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"
@@ -23,7 +24,7 @@ import (
 // run runs all components until ctx ends or an essential component fails.
 func (r *Replica) run(ctx context.Context) error {
 	r.log.Info("replica starts", "cluster", r.info.Replica.Cluster, "peer", r.port.Addr(), "build", r.info.Replica.Build)
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := errgroup.WithContext(wait.WithSchedule(ctx))
 	follow := r.rotator.Follow() // before the record of this replica is brought up to date
 	g.Go(func() error {
 		r.every(ctx, rotator.Tick, "follow the rotations", follow)
@@ -115,8 +116,7 @@ func (r *Replica) followState(ctx context.Context) error {
 	watch := r.catalog.Watch()
 	defer watch.Close()
 	var known []catalog.Replica
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
+	tick := wait.NextPoll(ctx, time.Second)
 	members := true // may have changed; flips and sets are most of what comes, and change none
 	for {
 		if err := r.pull(); err != nil {
@@ -133,8 +133,8 @@ func (r *Replica) followState(ctx context.Context) error {
 		case <-watch.Changed():
 			ch := watch.Take()
 			members = ch.All || ch.Conditions
-		case <-tick.C:
-			members = true
+		case <-tick:
+			tick, members = wait.NextPoll(ctx, time.Second), true
 		}
 	}
 }
@@ -253,16 +253,10 @@ func (r *Replica) runKubernetes(ctx context.Context) error {
 
 // tick advances the catalog's clock.
 func (r *Replica) tick(ctx context.Context) error {
-	t := time.NewTicker(250 * time.Millisecond)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case now := <-t.C:
-			r.catalog.Advance(now)
-		}
+	for wait.Poll(ctx, 200*time.Millisecond) {
+		r.catalog.Advance(time.Now())
 	}
+	return nil
 }
 
 // answers reports whether a region's replicas are known to be reachable. It uses heartbeats, or the
