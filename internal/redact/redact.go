@@ -11,8 +11,15 @@ import (
 // Mark replaces what was removed.
 const Mark = "REDACTED"
 
-// url matches a URL up to its host, and all that follows. Webhooks have their secret in the path.
-var url = regexp.MustCompile(`(?i)\b([a-z][a-z0-9+.-]*://)(?:[^\s/"]*@)?([^\s/?#"]*)([^\s"]*)`)
+const scheme = `[a-zA-Z][a-zA-Z0-9+.-]*://`
+
+var (
+	// urlInText matches a URL up to the next space. One in quotes, as in the errors of net/http, can
+	// contain spaces, and ends at its closing quote.
+	urlInText = regexp.MustCompile(`"` + scheme + `(?:\\.|[^"\\])*|` + scheme + `\S*`)
+	// urlParts finds the scheme, the host and the rest. Webhooks have their secret in the path.
+	urlParts = regexp.MustCompile(`(?s)^("?` + scheme + `)(?:[^/?#]*@)?((?:\[[^\]]*\]|[\w.-]*)(?::\d+)?)(.*)`)
+)
 
 // JSON returns an indented copy of a document without the values of headers and query parameters,
 // and with every URL cut after its host. SPIFFE IDs are kept.
@@ -43,21 +50,27 @@ func walk(value any, key string) any {
 			v[i] = walk(v[i], key)
 		}
 	case string:
+		if key == "url" || key == "prometheus" {
+			return cutURL(v)
+		}
 		return Text(v)
 	}
 	return value
 }
 
 // Text cuts every URL after its host, and removes its user and password.
-func Text(text string) string {
-	return url.ReplaceAllStringFunc(text, func(found string) string {
-		parts := url.FindStringSubmatch(found)
-		switch {
-		case strings.EqualFold(parts[1], "spiffe://"):
-			return found
-		case len(parts[3]) > 1:
-			return parts[1] + parts[2] + "/" + Mark
-		}
-		return parts[1] + parts[2] + parts[3]
-	})
+func Text(text string) string { return urlInText.ReplaceAllStringFunc(text, cutURL) }
+
+// cutURL takes a text that is one URL, which may follow an opening quote.
+func cutURL(url string) string {
+	parts := urlParts.FindStringSubmatch(url)
+	switch {
+	case parts == nil:
+		return Text(url)
+	case strings.EqualFold(strings.TrimPrefix(parts[1], `"`), "spiffe://"):
+		return parts[1] + Text(url[len(parts[1]):]) // another URL may follow the ID
+	case len(parts[3]) > 1:
+		return parts[1] + parts[2] + "/" + Mark
+	}
+	return parts[1] + parts[2] + parts[3]
 }

@@ -3,6 +3,9 @@ package redact
 import (
 	"bytes"
 	"encoding/json"
+	"io"
+	"net/url"
+	"strings"
 	"testing"
 )
 
@@ -19,6 +22,38 @@ func TestJSON(t *testing.T) {
 		var got bytes.Buffer
 		if err != nil || json.Compact(&got, redacted) != nil || got.String() != want {
 			t.Errorf("%s: got %s and error %v, want %s", document, &got, err, want)
+		}
+	}
+}
+
+// An alarm's URL appears in its object, and in the error that ends a drill.
+func FuzzNothingAfterTheHostOfAURLRemains(f *testing.F) {
+	for _, middle := range []string{"/hook/", `/query?q=up{job="web"}&token=`, "?user=ann@example.org&token=", "/alerts?name=high load&token=", `/a?b=\"`, "/?id=spiffe://a/"} {
+		f.Add(middle)
+	}
+	f.Fuzz(func(t *testing.T, middle string) {
+		const secret = "hunter2"
+		address := "https://host" + middle + secret
+		if parsed, err := url.Parse(address); err != nil || parsed.Host != "host" {
+			return
+		}
+		failure := &url.Error{Op: "Get", URL: address, Err: io.ErrUnexpectedEOF}
+		document, _ := json.Marshal(map[string]string{"url": address, "prometheus": address, "detail": "alarm a: " + failure.Error()})
+		redacted, err := JSON(document)
+		if err != nil || strings.Contains(string(redacted), secret) || !strings.Contains(string(redacted), failure.Err.Error()) {
+			t.Errorf("got %s and error %v, want the reason of the failure without the secret", redacted, err)
+		}
+	})
+}
+
+func TestText(t *testing.T) {
+	for text, want := range map[string]string{
+		`Get "https://user:cut-off-passw`:                  `Get "https://user/REDACTED`,
+		`spiffe://acme/web,https://host/s is silent`:       `spiffe://acme/web,https://host/REDACTED is silent`,
+		`found "spiffe://acme/web" at http://[::1]:80: no`: `found "spiffe://acme/web" at http://[::1]:80: no`,
+	} {
+		if got := Text(text); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }
