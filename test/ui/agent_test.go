@@ -72,9 +72,14 @@ func TestThePageOfOneAgent(t *testing.T) {
 	b.has(".view[inert]")
 	b.until("(delete document.hidden, document.dispatchEvent(new Event('visibilitychange')))")
 	b.lacks(".view[inert]")
+	b.checkResumingAwaitsEveryTopic()
 	if logged := b.takeConsole(); len(logged) > 0 {
 		t.Errorf("the console shows %q", logged)
 	}
+
+	t.Log("a view that cannot be drawn does not freeze the page")
+	b.until("(import('/static/views/operations.js').then(view => view.default.render = () => null.field), true)")
+	b.sees("This view cannot be shown")
 
 	t.Log("a stopped command")
 	stop()
@@ -117,6 +122,18 @@ func TestAnUnsafeDrillStartsOnlyByForce(t *testing.T) {
 	b.sees("the safety rules will not stop the drill")
 	b.click("#confirm")
 	b.until("document.querySelector('iframe')?.contentDocument?.body?.innerText.includes('solo')") // it has ended by itself
+}
+
+// checkResumingAwaitsEveryTopic uses a second connection, one of whose topics is never sent again.
+func (b *tab) checkResumingAwaitsEveryTopic() {
+	b.until(`(import('/static/connection.js').then(({Connection}) => {
+		window.second = new Connection(() => {});
+		second.watch({overview: {}});
+		second.topics.slow = {data: {}};
+		document.dispatchEvent(new Event('visibilitychange'));
+	}), true)`)
+	b.until("window.second?.updated && second.resuming")
+	b.until("(delete second.topics.slow, !second.resuming)")
 }
 
 // checkUnusualGraph draws load reports that the demo's clients do not send.

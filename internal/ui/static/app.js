@@ -12,6 +12,7 @@ import problems from './views/problems.js';
 import rollout from './views/rollout.js';
 import service from './views/service.js';
 import services from './views/services.js';
+import {notice} from './widgets.js';
 
 // A view has a section of the navigation, a title, the topics that it needs, and a render function.
 // The server has the same list of paths.
@@ -53,7 +54,14 @@ function draw() {
   const page = currentPage();
   connection.watch({overview: {}, ...page.view.topics(page)}, samePath);
   document.title = `${connection.problem ? '(not live) ' : ''}${page.view.title(page)} · federator`;
-  render(document.getElementById('app'), shell(page));
+  const root = document.getElementById('app');
+  try {
+    render(root, shell(page));
+  } catch (error) {
+    // Otherwise the last data that could be drawn would stay, and would be called live.
+    render(root, shell({...page, view: {section: page.view.section, render: () => notice('bad', 'This view cannot be shown', String(error))}}));
+    reportError(error);
+  }
 }
 
 function update() {

@@ -32,9 +32,8 @@ export async function call(name, request) {
 
 export class Connection {
   session = {};
-  topics = {}; // the latest {data, error} by name; data is kept while the agent is lost
+  topics = {}; // the latest {data, error, outdated} by name; data is kept while the agent is lost
   failure = null; // why the server does not answer
-  resuming = false; // the data is from before the tab was hidden
   updated = 0;
   #wanted = '';
   #abort = null;
@@ -42,7 +41,7 @@ export class Connection {
   constructor(onChange) {
     this.onChange = onChange;
     document.addEventListener('visibilitychange', () => {
-      this.resuming = true;
+      this.#markOutdated();
       this.restart();
       onChange();
     });
@@ -74,11 +73,21 @@ export class Connection {
     return this.failure ?? this.topics.overview?.error ?? Object.values(this.topics).find(t => t.error?.code === 'lost')?.error;
   }
 
+  // resuming is true while any data is from before the tab was hidden or the stream was lost.
+  get resuming() {
+    return Object.values(this.topics).some(t => t.outdated);
+  }
+
+  #markOutdated() {
+    for (const topic of Object.values(this.topics)) topic.outdated = true;
+  }
+
   async #keepOpen(signal) {
     while (!signal.aborted) {
       const failure = await this.#read(signal).catch(() => STOPPED);
       if (signal.aborted) return;
       this.failure = failure;
+      this.#markOutdated();
       this.onChange();
       if (failure.code === 'token') return;
       await new Promise(resolve => setTimeout(resolve, RETRY_MS));
@@ -114,7 +123,6 @@ export class Connection {
     this.topics[topic] = error?.code === 'lost' ? {data: this.topics[topic]?.data, error} : {data, error};
     if (topic !== 'overview') return;
     this.failure = null;
-    this.resuming = false;
     if (data) this.updated = Date.now();
   }
 }
