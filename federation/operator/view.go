@@ -25,6 +25,37 @@ func (s *Server) snapshot() *diagnose.View {
 	v.Rollouts = s.Catalog.Rollouts()
 	v.RegionTrust, v.UnsignedCopies = s.regionTrust(), s.Catalog.UnsignedCopies()
 	v.TrafficStatuses, v.AccessStatuses = s.Catalog.TrafficStatuses(), s.Catalog.AccessStatuses(s.TrustDomain)
+	s.addOptionalParts(v)
+	foreign := s.Known.ForeignObjects()
+	s.Raft.Read(func(st *state.State) {
+		v.About, v.CommonProtocol = st.About(), st.CommonProtocol()
+		v.Conflicts, v.Secrets = st.Conflicts(), st.Secrets()
+		_, v.Refused = st.Adoptable(foreign, nil, v.Now)
+	})
+	v.LockedSecrets = map[string]error{}
+	for _, secret := range v.Secrets {
+		v.LockedSecrets[secret.Name] = s.LockedOut(secret.Name)
+	}
+	for _, der := range s.Chain() {
+		if c, err := identity.ParseCertificate(der); err == nil {
+			v.Chain = append(v.Chain, c)
+		}
+	}
+	s.Catalog.Records(s.Known.Authority(), catalog.RecordTrust, func(rec *catalog.Record) bool {
+		if list, err := identity.ReadList(rec.Trust.List); err == nil {
+			v.PublishedTrustSequence = list.Sequence
+		}
+		return true
+	})
+	v.Members = s.members(v.Stats)
+	v.Unreached = slices.DeleteFunc(v.Unreached, v.LacksOnlyUDP)
+	s.addRegions(v)
+	v.CountServices()
+	return v
+}
+
+// addOptionalParts adds the state of the components that not every replica has.
+func (s *Server) addOptionalParts(v *diagnose.View) {
 	if s.Provenance != nil {
 		v.Tainted = s.Provenance.Findings()
 	}
@@ -53,32 +84,6 @@ func (s *Server) snapshot() *diagnose.View {
 			v.MissingRights = append(v.MissingRights, diagnose.MissingRight(r))
 		}
 	}
-	foreign := s.Known.ForeignObjects()
-	s.Raft.Read(func(st *state.State) {
-		v.About, v.CommonProtocol = st.About(), st.CommonProtocol()
-		v.Conflicts, v.Secrets = st.Conflicts(), st.Secrets()
-		_, v.Refused = st.Adoptable(foreign, nil, v.Now)
-	})
-	v.LockedSecrets = map[string]error{}
-	for _, secret := range v.Secrets {
-		v.LockedSecrets[secret.Name] = s.LockedOut(secret.Name)
-	}
-	for _, der := range s.Chain() {
-		if c, err := identity.ParseCertificate(der); err == nil {
-			v.Chain = append(v.Chain, c)
-		}
-	}
-	s.Catalog.Records(s.Known.Authority(), catalog.RecordTrust, func(rec *catalog.Record) bool {
-		if list, err := identity.ReadList(rec.Trust.List); err == nil {
-			v.PublishedTrustSequence = list.Sequence
-		}
-		return true
-	})
-	v.Members = s.members(v.Stats)
-	v.Unreached = slices.DeleteFunc(v.Unreached, v.LacksOnlyUDP)
-	s.addRegions(v)
-	v.CountServices()
-	return v
 }
 
 // registry returns the entries of the region registry, by name.
