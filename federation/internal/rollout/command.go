@@ -40,6 +40,8 @@ func (c Command) Apply(v *canary.View, region string, now time.Time) (*Decision,
 		return nil, fmt.Errorf("rollout %s has already ended as %s: %s", v.ID, v.State, v.Abort.Reason)
 	case !slices.Contains(v.Members, region):
 		return nil, fmt.Errorf("region %s joined after rollout %s started; run the command in one of %s", region, v.ID, strings.Join(v.Members, ", "))
+	case c.Verb == Resume && !v.Pause.Paused:
+		return nil, fmt.Errorf("rollout %s is not paused; \"federator rollout status %s\" shows what it waits for", v.ID, v.ID)
 	}
 	d := &Decision{Ballot: *v.Ballot(region)}
 	event, reason := "", truncate(c.Reason)

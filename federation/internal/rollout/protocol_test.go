@@ -139,7 +139,9 @@ func TestNothingRaisesTheShareWhileTheRolloutMustWait(t *testing.T) {
 		if v := f.view("b"); v.Percent("b") != 10 || v.Ballot("b").Hold.Code == "" {
 			t.Errorf("%s: expected a hold at 10 %%, found %+v", name, v.Ballot("b"))
 		}
-		f.must(t, "c", Command{Verb: Resume})
+		if err := f.command("c", Command{Verb: Resume}); (err == nil) != (name == "pause") {
+			t.Errorf("%s: expected that only an operator's pause can be resumed, found the error %v", name, err)
+		}
 		f.run(10, passes, members...)
 		f.expect(t, "finished 100, finished 100, finished 100")
 	}
