@@ -25,8 +25,25 @@ func (s *Server) Services(_ context.Context, r *pb.ServicesRequest) (*pb.Service
 		asked = append(asked, service)
 	}
 	part, next, err := list(r.GetPage(), asked, func(s *catalog.Service) string { return s.Name.String() },
-		func(one *catalog.Service) *pb.ServiceSummary { return summary(one, cond, s.Zone) })
+		func(one *catalog.Service) *pb.ServiceSummary {
+			out := summary(one, cond, s.Zone)
+			out.ActiveBackend = s.activeBackend(one)
+			return out
+		})
 	return &pb.ServicesResponse{Services: part, NextPage: next}, err
+}
+
+// activeBackend names the other service that a finished rollout made answer for a service. It returns
+// "" if there is none, or if that service is not exported.
+func (s *Server) activeBackend(service *catalog.Service) string {
+	if len(service.Backends) == 0 {
+		return ""
+	}
+	answering := service.Backends[0].Set.Service
+	if answering == service.Name || answering != catalog.ServiceName(s.Catalog.RolloutsOf(service.Name).Active.Backend) {
+		return ""
+	}
+	return answering.String()
 }
 
 func summary(s *catalog.Service, cond *catalog.Conditions, zone string) *pb.ServiceSummary {

@@ -1640,8 +1640,11 @@ type ServiceSummary struct {
 	Healthy   uint32            `protobuf:"varint,6,opt,name=healthy,proto3" json:"healthy,omitempty"`
 	Conflicts []string          `protobuf:"bytes,7,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
 	// The policy in force, "" if the built-in one.
-	Policy        string   `protobuf:"bytes,8,opt,name=policy,proto3" json:"policy,omitempty"`
-	DnsNames      []string `protobuf:"bytes,9,rep,name=dns_names,json=dnsNames,proto3" json:"dns_names,omitempty"`
+	Policy   string   `protobuf:"bytes,8,opt,name=policy,proto3" json:"policy,omitempty"`
+	DnsNames []string `protobuf:"bytes,9,rep,name=dns_names,json=dnsNames,proto3" json:"dns_names,omitempty"`
+	// The service whose endpoints answer for this one since a rollout, as "namespace/name".
+	// It is empty if the service answers with its own endpoints.
+	ActiveBackend string `protobuf:"bytes,10,opt,name=active_backend,json=activeBackend,proto3" json:"active_backend,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1737,6 +1740,13 @@ func (x *ServiceSummary) GetDnsNames() []string {
 		return x.DnsNames
 	}
 	return nil
+}
+
+func (x *ServiceSummary) GetActiveBackend() string {
+	if x != nil {
+		return x.ActiveBackend
+	}
+	return ""
 }
 
 // ServicePort is a port of a service.
@@ -10330,7 +10340,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x04page\x18\x03 \x01(\v2\x12.federator.v1.PageR\x04page\"i\n" +
 	"\x10ServicesResponse\x128\n" +
 	"\bservices\x18\x01 \x03(\v2\x1c.federator.v1.ServiceSummaryR\bservices\x12\x1b\n" +
-	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"\xb6\x02\n" +
+	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"\xdd\x02\n" +
 	"\x0eServiceSummary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bheadless\x18\x02 \x01(\bR\bheadless\x12/\n" +
@@ -10340,7 +10350,9 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\ahealthy\x18\x06 \x01(\rR\ahealthy\x12\x1c\n" +
 	"\tconflicts\x18\a \x03(\tR\tconflicts\x12\x16\n" +
 	"\x06policy\x18\b \x01(\tR\x06policy\x12\x1b\n" +
-	"\tdns_names\x18\t \x03(\tR\bdnsNames\"x\n" +
+	"\tdns_names\x18\t \x03(\tR\bdnsNames\x12%\n" +
+	"\x0eactive_backend\x18\n" +
+	" \x01(\tR\ractiveBackend\"x\n" +
 	"\vServicePort\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x12\x16\n" +

@@ -44,7 +44,11 @@ func showServices(p *output.Printer, services []*pb.ServiceSummary) {
 			}
 		}
 		healthy := fmt.Sprintf("%d/%d", s.GetHealthy(), s.GetEndpoints())
-		p.Row(s.GetName(), serviceKind(s), output.Remark(output.PortList(s.GetPorts())), healthy, strings.Join(where, " "), s.GetPolicy(), output.Remark(strings.Join(s.GetConflicts(), "; ")))
+		notes := s.GetConflicts()
+		if backend := s.GetActiveBackend(); backend != "" {
+			notes = append([]string{"active backend: " + backend}, notes...)
+		}
+		p.Row(s.GetName(), serviceKind(s), output.Remark(output.PortList(s.GetPorts())), healthy, strings.Join(where, " "), s.GetPolicy(), output.Remark(strings.Join(notes, "; ")))
 	}
 }
 

@@ -50,6 +50,9 @@ func showService(p *output.Printer, s *pb.ServiceSummary) {
 		p.Line("DNS name\t%s", name)
 	}
 	p.Line("policy\t%s", output.Or(s.GetPolicy(), "built-in"))
+	if backend := s.GetActiveBackend(); backend != "" {
+		p.Line("active backend\t%s", backend)
+	}
 	p.Line("healthy\t%d of %d endpoints", s.GetHealthy(), s.GetEndpoints())
 	for _, conflict := range s.GetConflicts() {
 		p.Line("conflict\t%s", conflict)
