@@ -124,10 +124,21 @@ func TestAccessPolicyGuide(t *testing.T) {
 	frontend, billing, stranger := s.callerTLS("frontend"), s.callerTLS("billing/invoices"), s.callerTLS("other/stranger")
 	s.awaitStatus(stranger, behindEnvoy, "GET", "/orders/1", 200)
 
-	s.apply("east", defaultDeny+"---\n"+checkout+"  dryRun: true\n")
+	// The policies arrive one by one, and the default deny alone would log the allowed requests too.
+	s.apply("east", checkout+"  dryRun: true\n")
+	s.apply("east", defaultDeny)
+	// Each of them may close the connection that is open when it arrives. A denial closes all three.
+	served := func(caller *tls.Config, method, target string) bool {
+		for range 3 {
+			if found := rawStatus(caller, behindEnvoy.address(), method, target); found != 0 {
+				return found == 200
+			}
+		}
+		return false
+	}
 	for _, want := range []string{`"caller":"spiffe://[^"]*/ns/other/sa/stranger","federator":"dry run would deny"`, `/ns/billing/sa/invoices".*"method":"DELETE","path":"/orders/1"`} {
 		s.await("Envoy to log "+want, func() error {
-			if rawStatus(stranger, behindEnvoy.address(), "GET", "/orders/1") != 200 || rawStatus(billing, behindEnvoy.address(), "DELETE", "/orders/1?token=secret") != 200 {
+			if !served(stranger, "GET", "/orders/1") || !served(billing, "DELETE", "/orders/1?token=secret") {
 				s.Fatal("a dry run denied a request")
 			}
 			rawStatus(billing, behindEnvoy.address(), "GET", "/orders/2")
@@ -279,6 +290,7 @@ func TestAPolicyWithoutMTLSWarnsAndFailsClosed(t *testing.T) {
 	behindEnvoy, _ := s.sidecar("west", "shop", "sidecar")
 	proxyless, unaware := s.xdsServer("west", "shop", "grpc"), s.server("without xDS")
 	s.export("west", "shop", proxyless, behindEnvoy, unaware)
+	s.run("west", "services", "get", "$NS/shop") // the warnings need the service in the catalog
 	r := s.apply("west", accessYAML("shop", "allow: [{callers: [$NS/client]}, {grpcMethods: [test.Echo/Public]}]"))
 	if !strings.Contains(r.Out+r.Err, "does not require mTLS") || !strings.Contains(r.Out+r.Err, "enforce nothing: "+unaware.address()+";") {
 		t.Errorf("apply did not warn: %+v", r)

@@ -74,7 +74,7 @@ func TestASupportBundleHoldsNoSecret(t *testing.T) {
 	secrets := append(keys, token[len(token)-24:], token[len(token)/2:][:24], "hunter2", "PRIVATE KEY", "AGE-SECRET-KEY")
 
 	path := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	s.run("west", "debug", path, "--cpu-profile", "100ms")
+	s.run("west", "debug", path, "--cpu-profile", "100ms", "--timeout", patience.String()) // a slow part would be left out
 	files := readBundle(s, path)
 	for name, want := range map[string]string{
 		"status.json": "east", "check.json": "{", "config.json": "dataDir", "metrics.txt": "federator_state_leader 1", "audit.json": "token",

@@ -320,7 +320,8 @@ func faultsDelayAndAbortTheirShare(c *policyCase) {
 	}
 	c.policy("fault: {delay: {fixedDelay: 150ms, percentage: 100}" + expiry)
 	for _, client := range clients {
-		client.await(request{}, "an answer", served)
+		// Envoy sends the earlier gRPC status with the HTTP status 200, so that is not enough.
+		client.await(request{}, "the server's answer", func(r response) bool { return r.Server == "west" })
 		for range 2 {
 			if start := time.Now(); client.call(request{}).err != nil || time.Since(start) < 140*time.Millisecond {
 				c.Errorf("%s: expected an answer after the delay, found one after %s", client.kind, time.Since(start))

@@ -186,6 +186,8 @@ func TestGoodRolloutFinishesDespiteNotFoundAndOutlivesTheOldVersion(t *testing.T
 		server.setBehavior(nil)
 	}
 	s.reach("v2")
+	s.awaitOutput("west", `(?m)^$NS/shop .*active backend: $NS/shop-v2\n$NS/shop-v2 .*:1/1 +default[ -]*$`, "services", "-n", "$NS")
+	s.awaitOutput("west", `active backend +$NS/shop-v2\n`, "services", "get", "$NS/shop")
 
 	s.apply("south", rolloutYAML)
 	s.run("south", "delete", "rollout", "$NS/second")
