@@ -43,7 +43,7 @@ func (p *plan) blend(rest *plan, levels []level) {
 		at := &places[i]
 		whole += at.share.sum()
 		mine, then := at.drilledShare(), shares{}
-		if j := find(others, at.Region, at.Zone, at.own); j >= 0 {
+		if j := find(others, 0, at.Region, at.Zone, at.own); j >= 0 {
 			then = others[j].share
 			at.panic = at.panic || others[j].panic && then.sum() > 0
 		}

@@ -227,7 +227,7 @@ func (m *mixer) rank(groups []*group) *plan {
 		r.out = !slices.ContainsFunc(groups, func(g *group) bool { return g.Region == r.name })
 	}
 	p.rank()
-	position := func(g *group) int { return find(p.places, g.Region, g.Zone, g.OwnCluster) }
+	position := func(g *group) int { return find(p.places, 0, g.Region, g.Zone, g.OwnCluster) }
 	for _, g := range groups {
 		g.level = p.places[position(g)].level
 	}

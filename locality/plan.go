@@ -58,6 +58,7 @@ func (p *plan) apply(o setOptions) {
 // region is one region that has endpoints of the service.
 type region struct {
 	name           string
+	firstPlace     int    // where its places begin in plan.places, until those are ranked
 	total, serving uint64 // endpoints, and those not known to be dead
 	out            bool   // left out of the priority order
 	stale          bool
@@ -183,12 +184,12 @@ func (p *plan) gather() {
 }
 
 func (p *plan) regionIndex(name string) int {
-	for i := range p.regions {
+	for i := len(p.regions) - 1; i >= 0; i-- { // backends are ordered by region
 		if p.regions[i].name == name {
 			return i
 		}
 	}
-	p.regions = append(p.regions, region{name: name, stale: p.unconfirmed(name)})
+	p.regions = append(p.regions, region{name: name, stale: p.unconfirmed(name), firstPlace: len(p.places)})
 	return len(p.regions) - 1
 }
 
@@ -199,7 +200,7 @@ func (p *plan) unconfirmed(name string) bool {
 }
 
 func (p *plan) placeIndex(r int, zone string, own bool) int {
-	for i := range p.places {
+	for i := p.regions[r].firstPlace; i < len(p.places); i++ {
 		if p.places[i].region == r && p.places[i].Zone == zone && p.places[i].own == own {
 			return i
 		}

@@ -2,6 +2,7 @@ package locality
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -42,21 +43,24 @@ type rampState struct {
 	admitted uint32
 	from     uint32    // admitted when the ramp began
 	since    time.Time // zero when not ramping
-	present  bool
 }
 
 // Step advances the ramp. target is the current availability of each locality in parts per million
 // (see [Availability]), and over is the duration of a ramp, or 0 for none. Step returns the factors
 // for [Input] and the time of the next step. Both are zero if no locality is ramping.
 func (r *Ramp) Step(now time.Time, over time.Duration, target map[catalog.Locality]uint32) (Factors, time.Time) {
-	for i := range r.entries {
-		r.entries[i].present = false
+	// A locality that is gone is forgotten, so that it starts from zero if it comes back.
+	r.entries = slices.DeleteFunc(r.entries, func(c rampState) bool {
+		_, present := target[c.at]
+		return !present
+	})
+	if len(r.entries) < len(target) {
+		r.addNew(target)
 	}
-	for at, t := range target {
-		r.entry(at, min(t, Unit)).step(now, over, min(t, Unit))
+	for i := range r.entries {
+		r.entries[i].step(now, over, min(target[r.entries[i].at], Unit))
 	}
 	r.seen = true
-	r.forget()
 	return r.factors(now, over)
 }
 
@@ -80,39 +84,23 @@ func (r *Ramp) factors(now time.Time, over time.Duration) (Factors, time.Time) {
 	return factors, next
 }
 
-// entry returns the state of a locality, a new one if there is none.
-func (r *Ramp) entry(at catalog.Locality, target uint32) *rampState {
-	for i := range r.entries {
-		if r.entries[i].at == at {
-			return &r.entries[i]
+// addNew adds the localities that have no state yet.
+func (r *Ramp) addNew(target map[catalog.Locality]uint32) {
+	known := len(r.entries)
+	r.entries = slices.Grow(r.entries, min(len(target), maxRamp)-known)
+	for at, t := range target {
+		if len(r.entries) == maxRamp || slices.ContainsFunc(r.entries[:known], func(c rampState) bool { return c.at == at }) {
+			continue
 		}
-	}
-	if len(r.entries) >= maxRamp {
-		return &rampState{admitted: target}
-	}
-	c := rampState{at: at}
-	if !r.seen {
-		c.admitted = target
-	}
-	r.entries = append(r.entries, c)
-	return &r.entries[len(r.entries)-1]
-}
-
-// forget drops the localities that are gone: if they come back, they come from
-// nothing.
-func (r *Ramp) forget() {
-	kept := r.entries[:0]
-	for _, c := range r.entries {
-		if c.present {
-			kept = append(kept, c)
+		c := rampState{at: at}
+		if !r.seen {
+			c.admitted = min(t, Unit)
 		}
+		r.entries = append(r.entries, c)
 	}
-	clear(r.entries[len(kept):])
-	r.entries = kept
 }
 
 func (c *rampState) step(now time.Time, over time.Duration, target uint32) {
-	c.present = true
 	rise := target > c.target
 	c.target = target
 	switch {

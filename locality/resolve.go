@@ -183,6 +183,10 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 		if b.Set == nil {
 			continue
 		}
+		first := 0
+		for first < len(places) && places[first].Region != b.Region {
+			first++
+		}
 		at, own := -1, p.isPreferred(b)
 		var port catalog.Port
 		if p.in.Port != 0 {
@@ -191,7 +195,7 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
 			if at < 0 || places[at].Zone != ep.Zone || places[at].Region != b.Region {
-				if at = find(places, b.Region, ep.Zone, own); at < 0 {
+				if at = find(places, first, b.Region, ep.Zone, own); at < 0 {
 					continue
 				}
 			}
@@ -209,8 +213,9 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 	}
 }
 
-func find(places []place, region, zone string, own bool) int {
-	for i := range places {
+// find returns the index of a place, or -1. It begins to search at first.
+func find(places []place, first int, region, zone string, own bool) int {
+	for i := first; i < len(places); i++ {
 		if places[i].Zone == zone && places[i].Region == region && places[i].own == own {
 			return i
 		}

@@ -1,11 +1,12 @@
 package catalog
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -30,10 +31,9 @@ type Catalog struct {
 	overlays map[string]*overlay // by cluster
 	probed   map[SetKey]map[string]Health
 	reach    Reachability
-	behind   bool                              // see [Catalog.SetBehind]
-	byName   map[ServiceName]map[SetKey]string // the region of each set of a service
-	// published has all accepted sets, also unexported ones. services has what clients see.
-	published, services map[ServiceName]*Service
+	behind   bool // see [Catalog.SetBehind]
+	entries  map[ServiceName]*serviceEntry
+	ordered  atomic.Pointer[[]*serviceEntry] // see [Catalog.orderedEntries]
 
 	traffic  trafficIndex
 	rollouts rolloutIndex
@@ -63,8 +63,8 @@ type regionState struct {
 	places  map[Locality]int
 }
 
-func newRegionState(v Version) *regionState {
-	return &regionState{version: v, records: map[RecordKey]*Record{}, facts: map[RecordKind]map[RecordKey]*Record{}, places: map[Locality]int{}}
+func newRegionState(v Version, records int) *regionState {
+	return &regionState{version: v, records: make(map[RecordKey]*Record, records), facts: map[RecordKind]map[RecordKey]*Record{}, places: map[Locality]int{}}
 }
 
 // Reachability is the result of this replica's failure detection for the other regions.
@@ -72,6 +72,11 @@ type Reachability struct {
 	Regions  map[string]Reach
 	RTT      map[string]time.Duration
 	Isolated bool
+}
+
+// cannotConfirm reports whether the services of another region are stale.
+func (r *Reachability) cannotConfirm(region string) bool {
+	return r.Isolated || r.Regions[region] == ControlPlaneLost || r.Regions[region] == Out
 }
 
 // New returns an empty catalog for a replica in the given region. Registry and trust records
@@ -84,9 +89,7 @@ func New(region, authority string) *Catalog {
 		regions:   map[string]*regionState{},
 		overlays:  map[string]*overlay{},
 		probed:    map[SetKey]map[string]Health{},
-		byName:    map[ServiceName]map[SetKey]string{},
-		published: map[ServiceName]*Service{},
-		services:  map[ServiceName]*Service{},
+		entries:   map[ServiceName]*serviceEntry{},
 		traffic:   newTrafficIndex(),
 		rollouts:  newRolloutIndex(),
 		breakers:  breakerIndex{},
@@ -98,7 +101,7 @@ func New(region, authority string) *Catalog {
 		seen:      map[objectVersionKey]time.Time{},
 		watches:   map[*Watch]struct{}{},
 	}
-	c.cond = c.buildConditions()
+	c.cond = c.buildConditions(&dirty{everyObject: true})
 	return c
 }
 
@@ -111,43 +114,24 @@ func (c *Catalog) advanceTime(now time.Time) {
 	}
 }
 
-// Reset replaces everything known of a region with a complete snapshot. A
-// snapshot that is not newer than the known state is ignored, see [Snapshot.Replaces].
-func (c *Catalog) Reset(s Snapshot, now time.Time) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.advanceTime(now)
-	old := c.regions[s.Region]
-	if old != nil && !s.Replaces(old.version, old.partial) {
-		return nil
-	}
-	dirty := newDirty()
-	dirty.conditions, dirty.ownership, dirty.everyObject = true, s.Region == c.authority, true
-	next := newRegionState(s.Version)
-	next.partial = s.Partial
-	if old != nil {
-		next.places = old.places
-	}
-	c.regions[s.Region] = next
-	for i := range s.Records {
-		r := &s.Records[i]
-		c.replace(s.Region, r.Key(), old.take(r.Key()), r, dirty)
-	}
-	if old != nil {
-		for k, r := range old.records {
-			c.replace(s.Region, k, r, nil, dirty)
-		}
-	}
-	c.settle(dirty)
-	return nil
-}
-
 // record returns a record; nil if there is none.
 func (st *regionState) record(k RecordKey) *Record {
 	if st == nil {
 		return nil
 	}
 	return st.records[k]
+}
+
+// setRecord returns the record of a kind that belongs to a set, or nil. It does not allocate the key.
+func (st *regionState) setRecord(kind RecordKind, k SetKey) *Record {
+	if st == nil {
+		return nil
+	}
+	b := append(make([]byte, 0, 272), kind...)
+	for _, part := range [...]string{k.Cluster, k.Service.Namespace, k.Service.Name} {
+		b = append(append(b, '/'), part...)
+	}
+	return st.records[RecordKey(b)]
 }
 
 // take removes and returns a record; nil if there is none.
@@ -183,8 +167,8 @@ func (c *Catalog) Apply(d Delta, now time.Time) error {
 		}
 	}
 	for i := range d.Upserts {
-		r := &d.Upserts[i]
-		c.replace(d.Region, r.Key(), st.records[r.Key()], r, dirty)
+		r, k := new(d.Upserts[i]), d.Upserts[i].Key() // a copy, so that the delta can be freed
+		c.replace(d.Region, k, st.records[k], r, dirty)
 	}
 	st.version = d.Version
 	c.settle(dirty)
@@ -217,9 +201,12 @@ func (c *Catalog) SetReachability(r Reachability, now time.Time) {
 	old := c.reach
 	c.reach = Reachability{Regions: maps.Clone(r.Regions), RTT: maps.Clone(r.RTT), Isolated: r.Isolated}
 	dirty := newDirty()
-	dirty.conditions = true
+	dirty.roundTrips, dirty.conditions = true, old.Isolated != r.Isolated
 	for name := range c.regions {
-		if old.Regions[name] != r.Regions[name] || old.Isolated != r.Isolated {
+		if old.Regions[name] != r.Regions[name] {
+			dirty.conditions = true
+		}
+		if old.cannotConfirm(name) != r.cannotConfirm(name) && name != c.region {
 			c.touchRegion(name, dirty)
 		}
 	}
@@ -254,7 +241,7 @@ func (c *Catalog) SetProbed(k SetKey, health map[string]Health) {
 		c.probed[k] = maps.Clone(health)
 	}
 	dirty := newDirty()
-	dirty.services[k.Service] = struct{}{}
+	c.touchSet(k, dirty)
 	c.settle(dirty)
 }
 
@@ -296,14 +283,20 @@ func (c *Catalog) Partial(region string) bool {
 func (c *Catalog) Service(name ServiceName) *Service {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.services[name]
+	return c.served(name)
 }
 
 // Services returns all merged services ordered by name.
 func (c *Catalog) Services() []*Service {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return slices.SortedFunc(maps.Values(c.services), func(a, b *Service) int { return a.Name.Compare(b.Name) })
+	services := slices.Grow([]*Service(nil), len(c.entries))
+	for _, e := range c.orderedEntries() {
+		if e.served != nil {
+			services = append(services, e.served)
+		}
+	}
+	return services
 }
 
 // Conditions returns the current inputs of resolutions other than the services.
@@ -318,24 +311,37 @@ func (c *Catalog) Conditions() *Conditions {
 func (c *Catalog) Records(region string, kind RecordKind, yield func(*Record) bool) {
 	c.mu.RLock()
 	st := c.regions[region]
-	var records []*Record
+	var records []keyedRecord
 	if st != nil {
-		if kind == RecordSet || kind == RecordHealth {
-			for k, r := range st.records {
-				if k.Kind() == kind {
-					records = append(records, r)
-				}
-			}
-		}
-		records = slices.AppendSeq(records, maps.Values(st.facts[kind]))
+		records = st.ofKind(kind)
 	}
 	c.mu.RUnlock()
-	slices.SortFunc(records, func(a, b *Record) int { return strings.Compare(string(a.Key()), string(b.Key())) })
+	slices.SortFunc(records, func(a, b keyedRecord) int { return cmp.Compare(a.key, b.key) })
 	for _, r := range records {
-		if !yield(r) {
+		if !yield(r.record) {
 			return
 		}
 	}
+}
+
+type keyedRecord struct {
+	key    RecordKey
+	record *Record
+}
+
+// ofKind returns the records of one kind, in no order.
+func (st *regionState) ofKind(kind RecordKind) []keyedRecord {
+	among := st.facts[kind]
+	records := make([]keyedRecord, 0, len(among))
+	if kind == RecordSet || kind == RecordHealth {
+		among = st.records
+	}
+	for k, r := range among {
+		if k.Kind() == kind {
+			records = append(records, keyedRecord{k, r})
+		}
+	}
+	return records
 }
 
 // Known returns the names of the regions whose state is held, in order.

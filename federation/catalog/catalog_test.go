@@ -2,8 +2,8 @@ package catalog
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
+	"reflect"
 	"testing"
 	"time"
 
@@ -287,8 +287,8 @@ func TestAnyOrderLossAndRepetitionConverges(t *testing.T) {
 		for _, i := range rapid.Permutation(indexes(len(h.health))).Draw(t, "order") {
 			c.ApplyHealth(h.health[i], t0)
 		}
-		if diff := cmp.Diff(fmt.Sprint(reference.Service(checkout)), fmt.Sprint(c.Service(checkout))); diff != "" {
-			t.Fatalf("views differ:\n%s", diff)
+		if want, got := reference.Service(checkout), c.Service(checkout); !reflect.DeepEqual(got, want) {
+			t.Fatalf("views differ: %+v, want %+v", got, want)
 		}
 		if diff := cmp.Diff(healthOf(reference), healthOf(c)); diff != "" {
 			t.Fatalf("health differs:\n%s", diff)

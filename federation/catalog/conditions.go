@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-func (c *Catalog) buildConditions() *Conditions {
+// buildConditions returns new conditions. They share the policies with the current ones, unless the
+// change affects those.
+func (c *Catalog) buildConditions(d *dirty) *Conditions {
 	cond := &Conditions{
 		Region:        c.region,
 		Isolated:      c.reach.Isolated,
 		Reach:         map[string]Reach{c.region: Reachable},
 		RTT:           maps.Clone(c.reach.RTT),
-		Policies:      map[string]Policy{},
 		Evacuations:   map[string]Evacuation{},
 		Prefixes:      map[netip.Prefix]Locality{},
 		Networks:      map[string][]ClientPrefix{},
@@ -35,14 +36,20 @@ func (c *Catalog) buildConditions() *Conditions {
 	}
 	cond.Reach[c.region] = Reachable
 	cond.Localities = slices.SortedFunc(maps.Keys(places), Locality.Compare)
-	objects := c.objects.all
-	for _, o := range objects {
-		c.noteObject(o, cond)
-	}
 	cond.Distances = c.distances()
-	c.noteClusterPolicies(objects, cond)
-	c.noteAccess(objects, cond)
-	c.noteDrills(objects, cond)
+	if d.affectsKinds(KindPolicy, KindClusterPolicy) {
+		c.notePolicies(cond)
+	} else {
+		cond.Policies, cond.PolicyOrigins = c.cond.Policies, c.cond.PolicyOrigins
+	}
+	if d.affectsKinds(KindMTLS, KindClusterMTLS, KindAccessPolicy, KindClusterAccessPolicy) {
+		c.noteMTLS(cond)
+		c.noteAccess(slices.Concat(c.objects.ofKind(KindAccessPolicy), c.objects.ofKind(KindClusterAccessPolicy), c.objects.ofKind(KindClusterMTLS)), cond)
+	} else {
+		cond.MTLS, cond.Access = c.cond.MTLS, c.cond.Access
+	}
+	c.noteEvacuations(cond)
+	c.noteDrills(slices.Concat(c.objects.ofKind(KindDrill), c.objects.ofKind(KindBallot)), cond)
 	return cond
 }
 
@@ -80,23 +87,36 @@ func (c *Catalog) nearer(a, b Locality) bool {
 	return a.Compare(b) < 0
 }
 
-func (c *Catalog) noteObject(o *Object, cond *Conditions) {
-	if o.Deleted {
-		return
-	}
-	switch o.Kind {
-	case KindPolicy:
+func (c *Catalog) notePolicies(cond *Conditions) {
+	policies, fromClusters := c.objects.ofKind(KindPolicy), c.objects.ofKind(KindClusterPolicy)
+	cond.Policies = make(map[string]Policy, len(policies)+len(fromClusters))
+	for _, o := range policies {
+		if o.Deleted {
+			continue
+		}
 		if p := c.objects.policy(o); p != nil {
 			cond.Policies[o.Name] = *p
 		}
-	case KindMTLS:
+	}
+	c.noteClusterPolicies(fromClusters, cond)
+}
+
+func (c *Catalog) noteMTLS(cond *Conditions) {
+	for _, o := range c.objects.ofKind(KindMTLS) {
+		if o.Deleted {
+			continue
+		}
 		if cond.MTLS == nil {
 			cond.MTLS = map[string]*MTLS{}
 		}
 		cond.MTLS[o.Name] = ReadMTLS(o)
-	case KindEvacuation:
+	}
+}
+
+func (c *Catalog) noteEvacuations(cond *Conditions) {
+	for _, o := range c.objects.ofKind(KindEvacuation) {
 		var e Evacuation
-		if json.Unmarshal(o.Spec, &e) == nil && c.evacuating(o, e) {
+		if !o.Deleted && json.Unmarshal(o.Spec, &e) == nil && c.evacuating(o, e) {
 			cond.Evacuations[e.Region] = e
 		}
 	}

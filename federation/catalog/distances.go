@@ -38,7 +38,7 @@ func (all *objects) published() map[string]map[string]time.Duration {
 		return all.distances
 	}
 	out := map[string]map[string]time.Duration{}
-	for _, o := range all.all {
+	for _, o := range all.ofKind(KindDistances) {
 		if d := o.Distances(); len(d) > 0 {
 			out[o.Name] = d
 		}
@@ -82,6 +82,13 @@ func (o *Object) Distances() map[string]time.Duration {
 		}
 	}
 	return out
+}
+
+// withRoundTrips returns the conditions with the round-trip times that were measured last.
+func (c *Catalog) withRoundTrips(cond *Conditions) *Conditions {
+	next := *cond
+	next.RTT, next.Distances = maps.Clone(c.reach.RTT), c.distances()
+	return &next
 }
 
 // distances returns the distances of all regions. This replica's own measurements fill in

@@ -288,9 +288,12 @@ func (c *Catalog) Schedules() map[string]Schedule {
 // specsOf decodes the objects of a kind that are not deleted, and returns those that keep
 // accepts, ordered by name.
 func specsOf[T any](c *Catalog, kind ObjectKind, keep func(*Object, *T) bool) (out []T) {
-	for _, o := range c.Objects() {
+	c.mu.RLock()
+	objects := c.objects.ofKind(kind)
+	c.mu.RUnlock()
+	for _, o := range objects {
 		var spec T
-		if o.Kind == kind && !o.Deleted && json.Unmarshal(o.Spec, &spec) == nil && keep(o, &spec) {
+		if !o.Deleted && json.Unmarshal(o.Spec, &spec) == nil && keep(o, &spec) {
 			out = append(out, spec)
 		}
 	}

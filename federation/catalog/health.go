@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,6 +30,10 @@ type overlay struct {
 	confirmed HealthVersion
 	newest    HealthVersion // of all that were ever laid over or confirmed
 	changes   map[overlayKey]overlayEntry
+	// due is a time before which no change lapses or is dropped. It is zero if none will.
+	due time.Time
+	// digest is nil after a change, until a reader computes it.
+	digest atomic.Pointer[HealthDigest]
 }
 
 type overlayKey struct {
@@ -70,7 +75,9 @@ func (c *Catalog) ApplyHealth(d HealthDelta, now time.Time) (fresh []HealthChang
 		o.changes[overlayKey{ch.Service, ch.Endpoint}] = overlayEntry{change: ch, received: now}
 		o.note(ch.Version)
 		fresh = append(fresh, ch)
-		dirty.services[ch.Service] = struct{}{}
+		o.digest.Store(nil)
+		o.dueBy(now.Add(HealthLapse))
+		c.touchSet(SetKey{d.Cluster, ch.Service}, dirty)
 	}
 	c.rebuildExisting(dirty)
 	return fresh
@@ -99,7 +106,7 @@ func (o *overlay) note(v HealthVersion) {
 // them.
 func (c *Catalog) rebuildExisting(d *dirty) {
 	for name := range d.services {
-		if c.services[name] == nil && c.published[name] == nil {
+		if c.served(name) == nil && c.published(name) == nil {
 			delete(d.services, name)
 		}
 	}
@@ -115,25 +122,54 @@ func (c *Catalog) confirm(region string, cl *Cluster, d *dirty) {
 	}
 	o.region, o.confirmed = region, cl.Confirmed
 	o.note(cl.Confirmed)
+	o.digest.Store(nil)
+	before := len(o.changes)
 	for k, e := range o.changes {
 		if e.change.Version.Compare(cl.Confirmed) <= 0 {
 			delete(o.changes, k)
-			d.services[k.service] = struct{}{}
+			c.touchSet(SetKey{cl.Name, k.service}, d)
 		}
+	}
+	if before > smallMap && len(o.changes) <= before/2 {
+		o.changes = maps.Collect(maps.All(o.changes)) // a map never shrinks by itself
 	}
 }
 
+// dropOverlay forgets the changes of a deleted cluster.
+func (c *Catalog) dropOverlay(cluster string, d *dirty) {
+	if o := c.overlays[cluster]; o != nil {
+		for k := range o.changes {
+			c.touchSet(SetKey{cluster, k.service}, d)
+		}
+	}
+	delete(c.overlays, cluster)
+}
+
 // lapse expires the changes that were not confirmed in time.
-func (o *overlay) lapse(now time.Time, d *dirty) {
+func (c *Catalog) lapse(cluster string, o *overlay, now time.Time, d *dirty) {
+	o.due = time.Time{}
 	for k, e := range o.changes {
 		switch age := now.Sub(e.received); {
 		case age >= HealthLapse && !e.lapsed:
 			e.lapsed = true
 			o.changes[k] = e
-			d.services[k.service] = struct{}{}
+			o.digest.Store(nil)
+			c.touchSet(SetKey{cluster, k.service}, d)
 		case age >= healthRetention:
 			delete(o.changes, k)
+			continue
 		}
+		if e.lapsed {
+			o.dueBy(e.received.Add(healthRetention))
+		} else {
+			o.dueBy(e.received.Add(HealthLapse))
+		}
+	}
+}
+
+func (o *overlay) dueBy(t time.Time) {
+	if o.due.IsZero() || t.Before(o.due) {
+		o.due = t
 	}
 }
 
@@ -144,8 +180,10 @@ func (c *Catalog) Advance(now time.Time) {
 	defer c.mu.Unlock()
 	c.advanceTime(now)
 	dirty := newDirty()
-	for _, o := range c.overlays {
-		o.lapse(now, dirty)
+	for cluster, o := range c.overlays {
+		if !o.due.IsZero() && !now.Before(o.due) {
+			c.lapse(cluster, o, now, dirty)
+		}
 	}
 	c.breakers.expire(now, dirty.services)
 	for _, e := range c.cond.Evacuations {
@@ -226,14 +264,23 @@ func (c *Catalog) HealthDigests() []HealthDigest {
 	defer c.mu.RUnlock()
 	out := make([]HealthDigest, 0, len(c.overlays))
 	for _, name := range slices.Sorted(maps.Keys(c.overlays)) {
-		d := HealthDigest{Cluster: name, Confirmed: c.overlays[name].confirmed, Highest: c.overlays[name].confirmed}
-		if pending := c.pending(name); len(pending) > 0 {
-			d.Highest = pending[len(pending)-1].Version
-			d.Hash = hashChanges(pending)
-		}
-		out = append(out, d)
+		out = append(out, *c.healthDigest(name))
 	}
 	return out
+}
+
+// healthDigest returns the digest of a known cluster. The read lock is enough.
+func (c *Catalog) healthDigest(cluster string) *HealthDigest {
+	o := c.overlays[cluster]
+	if d := o.digest.Load(); d != nil {
+		return d
+	}
+	d := &HealthDigest{Cluster: cluster, Confirmed: o.confirmed, Highest: o.confirmed}
+	if pending := c.pending(cluster); len(pending) > 0 {
+		d.Highest, d.Hash = pending[len(pending)-1].Version, hashChanges(pending)
+	}
+	o.digest.Store(d)
+	return d
 }
 
 func hashChanges(changes []HealthChange) uint64 {

@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/federator/federator/internal/traffic"
 )
@@ -12,6 +11,8 @@ import (
 type dirty struct {
 	services   map[ServiceName]struct{}
 	conditions bool
+	// roundTrips is set when the measured round-trip times may have changed.
+	roundTrips bool
 	// ownership is set when the registry may give clusters to other regions.
 	ownership bool
 	// rules is set when the export rules may be others.
@@ -26,7 +27,7 @@ func newDirty() *dirty {
 	return &dirty{services: map[ServiceName]struct{}{}, objects: map[ObjectKey]struct{}{}}
 }
 
-// affectsConditions reports whether the conditions must be rebuilt, which visits every object. Routes,
+// affectsConditions reports whether the conditions must be rebuilt. Routes,
 // grants and traffic policies affect only services. A signature marks the objects that depend on it.
 func (d *dirty) affectsConditions() bool {
 	for k := range d.objects {
@@ -35,6 +36,16 @@ func (d *dirty) affectsConditions() bool {
 		}
 	}
 	return d.conditions || d.everyObject
+}
+
+// affectsKinds reports whether the objects of some kinds, or the right to write them, may have changed.
+func (d *dirty) affectsKinds(kinds ...ObjectKind) bool {
+	for k := range d.objects {
+		if slices.Contains(kinds, k.Kind) {
+			return true
+		}
+	}
+	return d.everyObject || d.ownership || d.rules
 }
 
 // replace replaces a region's record and marks what it affects as dirty. A nil old is an
@@ -46,7 +57,7 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 	case RecordSet:
 		c.replaceSet(region, st, old, next, d)
 	case RecordHealth:
-		d.services[cmp.Or(next, old).Health.Service] = struct{}{}
+		c.touchSet(cmp.Or(next, old).Health.SetKey, d)
 	case RecordCluster:
 		c.replaceCluster(region, old, next, d)
 	case RecordReplica:
@@ -87,8 +98,9 @@ func (st *regionState) put(k RecordKey, r *Record) {
 }
 
 func (st *regionState) place(l Locality, d *dirty) {
+	known := len(st.places)
 	st.places[l]++
-	d.conditions = d.conditions || st.places[l] == 1
+	d.conditions = d.conditions || len(st.places) > known
 }
 
 func (st *regionState) unplace(l Locality, d *dirty) {
@@ -99,37 +111,29 @@ func (st *regionState) unplace(l Locality, d *dirty) {
 }
 
 func (c *Catalog) replaceSet(region string, st *regionState, old, next *Record, d *dirty) {
+	k := cmp.Or(next, old).Set.SetKey
+	d.services[k.Service] = struct{}{}
 	if next != nil {
 		for i := range next.Set.Endpoints {
 			st.place(Locality{Region: region, Zone: next.Set.Endpoints[i].Zone}, d)
 		}
-		c.indexSet(region, next.Set)
-		d.services[next.Set.Service] = struct{}{}
 	}
 	if old != nil {
 		for i := range old.Set.Endpoints {
 			st.unplace(Locality{Region: region, Zone: old.Set.Endpoints[i].Zone}, d)
 		}
-		if sets := c.byName[old.Set.Service]; next == nil && sets[old.Set.SetKey] == region {
-			delete(sets, old.Set.SetKey)
-		}
-		d.services[old.Set.Service] = struct{}{}
 	}
-}
-
-func (c *Catalog) indexSet(region string, set *EndpointSet) {
-	if !c.mayWrite(region, set.Cluster) {
-		return
+	switch accepted := c.accepted(region, k) != nil; {
+	case next != nil && (accepted || c.mayWrite(region, k.Cluster)):
+		c.entry(k.Service).put(region, next.Set)
+	case accepted:
+		c.entries[k.Service].remove(k.Cluster)
 	}
-	if c.byName[set.Service] == nil {
-		c.byName[set.Service] = map[SetKey]string{}
-	}
-	c.byName[set.Service][set.SetKey] = region
 }
 
 func (c *Catalog) replaceCluster(region string, old, next *Record, d *dirty) {
 	if next == nil {
-		delete(c.overlays, old.Cluster.Name)
+		c.dropOverlay(old.Cluster.Name, d)
 		c.touchCluster(region, old.Cluster.Name, d)
 		d.conditions = true
 		return
@@ -154,58 +158,28 @@ func (c *Catalog) settle(d *dirty) {
 		c.reloadExportRules(d)
 	}
 	for name := range d.services {
-		s, refused := c.buildService(name)
-		c.refusals.replace(name, refused)
-		c.places.move(c.published[name], s)
-		if s != nil {
-			c.published[name] = s
-		} else {
-			delete(c.published, name)
-			if len(c.byName[name]) == 0 {
-				delete(c.byName, name)
-			}
+		if e := c.entries[name]; e != nil {
+			c.publish(e)
 		}
 	}
 	before := c.cond
 	if d.affectsConditions() {
-		c.cond = c.buildConditions()
+		c.cond = c.buildConditions(d)
+	} else if d.roundTrips {
+		c.cond = c.withRoundTrips(c.cond)
 	}
-	d.conditions = d.conditions || len(d.objects) > 0 // watches report objects as conditions
+	d.conditions = d.conditions || d.roundTrips || len(d.objects) > 0 // watches report objects as conditions
 	c.serve(d, before)
 	if d.conditions || len(d.services) > 0 {
 		for w := range c.watches {
-			w.note(d)
+			w.note(d, max(maxNoted, len(c.entries)/2))
 		}
 	}
-}
-
-// buildService merges a service's sets from all clusters that may export it, and also returns
-// the rejected sets. The service is nil if no set is allowed.
-func (c *Catalog) buildService(name ServiceName) (*Service, []Refusal) {
-	refused := c.judge(name)
-	s := &Service{Name: name}
-	for k, region := range c.byName[name] {
-		if !isAmong(refused, k.Cluster) {
-			s.Backends = append(s.Backends, c.backend(region, k))
-		}
-	}
-	if len(s.Backends) == 0 {
-		return nil, refused
-	}
-	slices.SortFunc(s.Backends, func(a, b Backend) int {
-		if n := strings.Compare(a.Region, b.Region); n != 0 {
-			return n
-		}
-		return strings.Compare(a.Set.Cluster, b.Set.Cluster)
-	})
-	mergeProperties(s)
-	return s, refused
 }
 
 // backend is one cluster's part of a service.
-func (c *Catalog) backend(region string, k SetKey) Backend {
-	set := c.regions[region].records[key(RecordSet, k.String())].Set
-	b := Backend{Region: region, Set: set, Stale: c.isStale(region, k.Cluster)}
+func (c *Catalog) backend(region string, set *EndpointSet) Backend {
+	b := Backend{Region: region, Set: set, Stale: c.isStale(region, set.Cluster)}
 	b.Health, b.said = c.effectiveHealth(region, set)
 	return b
 }
@@ -217,7 +191,7 @@ func (c *Catalog) backend(region string, k SetKey) Backend {
 // said holds that value when a local probe overrides it.
 func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, said []Health) {
 	var table map[string]Health
-	if r := c.regions[region].records[key(RecordHealth, set.SetKey.String())]; r != nil {
+	if r := c.regions[region].setRecord(RecordHealth, set.SetKey); r != nil {
 		table = r.Health.Health
 	}
 	over := c.overlays[set.Cluster]
@@ -254,7 +228,7 @@ func (c *Catalog) isStale(region, cluster string) bool {
 	if region == c.region && c.behind {
 		return true
 	}
-	if region != c.region && (c.reach.Isolated || c.reach.Regions[region] == ControlPlaneLost || c.reach.Regions[region] == Out) {
+	if region != c.region && c.reach.cannotConfirm(region) {
 		return true
 	}
 	rec := c.regions[region].records[key(RecordCluster, cluster)]

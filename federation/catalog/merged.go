@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 )
@@ -36,6 +37,14 @@ func (all *objects) find(k ObjectKey) *Object {
 		return all.all[n]
 	}
 	return nil
+}
+
+// ofKind returns the objects of a kind, ordered by name. The caller must not change the result.
+func (all *objects) ofKind(kind ObjectKind) []*Object {
+	first, _ := slices.BinarySearchFunc(all.all, ObjectKey{Kind: kind}, (*Object).compare)
+	rest := all.all[first:]
+	n := sort.Search(len(rest), func(i int) bool { return rest[i].Kind != kind })
+	return rest[:n:n]
 }
 
 // Objects returns the winning version of every object, deleted ones included,
@@ -137,6 +146,9 @@ func (all *objects) policy(o *Object) *Policy {
 func (k ObjectKey) compare(other ObjectKey) int {
 	if k.Kind == other.Kind {
 		return strings.Compare(k.Name, other.Name)
+	}
+	if n := min(len(k.Kind), len(other.Kind)); k.Kind[:n] != other.Kind[:n] {
+		return strings.Compare(string(k.Kind), string(other.Kind))
 	}
 	return strings.Compare(k.String(), other.String())
 }

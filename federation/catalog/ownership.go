@@ -1,9 +1,6 @@
 package catalog
 
-import (
-	"maps"
-	"slices"
-)
+import "slices"
 
 // Authority returns the region whose registry is in effect.
 func (c *Catalog) Authority() string {
@@ -64,23 +61,19 @@ func sameOwnership(a, b *Record) bool {
 
 // reindex recomputes which region's sets are accepted, after a change of the registry.
 func (c *Catalog) reindex(d *dirty) {
-	before := c.byName
-	c.byName = make(map[ServiceName]map[SetKey]string, len(before))
+	for name, e := range c.entries {
+		before := len(e.sets)
+		e.sets = slices.DeleteFunc(e.sets, func(s acceptedSet) bool { return !c.mayWrite(s.region, s.Cluster) })
+		if len(e.sets) < before {
+			d.services[name] = struct{}{}
+		}
+	}
 	for region, st := range c.regions {
 		for _, r := range st.records {
-			if r.Set != nil {
-				c.indexSet(region, r.Set)
+			if set := r.Set; set != nil && c.entries[set.Service].find(set.Cluster) == nil && c.mayWrite(region, set.Cluster) {
+				c.entry(set.Service).put(region, set)
+				d.services[set.Service] = struct{}{}
 			}
-		}
-	}
-	for name, sets := range c.byName {
-		if !maps.Equal(sets, before[name]) {
-			d.services[name] = struct{}{}
-		}
-	}
-	for name := range before {
-		if c.byName[name] == nil {
-			d.services[name] = struct{}{}
 		}
 	}
 }

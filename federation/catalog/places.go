@@ -6,24 +6,25 @@ import "slices"
 // found without a full scan.
 type places map[string]map[string]map[ServiceName]struct{}
 
-// move notes that a service has changed from old to next; nil is none.
-func (p places) move(old, next *Service) {
-	if old != nil && next != nil && slices.EqualFunc(old.Backends, next.Backends, samePlace) {
-		return
-	}
-	if old != nil {
-		for _, b := range old.Backends {
-			p.remove(b.Region, b.Set.Cluster, old.Name)
+// move notes that the backends of a service have changed from old to next.
+func (p places) move(name ServiceName, old, next []Backend) {
+	for len(old) > 0 || len(next) > 0 {
+		order := len(next) - len(old)
+		if len(old) > 0 && len(next) > 0 {
+			order = comparePlaces(old[0].Region, old[0].Set.Cluster, next[0].Region, next[0].Set.Cluster)
 		}
-	}
-	if next != nil {
-		for _, b := range next.Backends {
-			p.add(b.Region, b.Set.Cluster, next.Name)
+		switch {
+		case order < 0:
+			p.remove(old[0].Region, old[0].Set.Cluster, name)
+			old = old[1:]
+		case order > 0:
+			p.add(next[0].Region, next[0].Set.Cluster, name)
+			next = next[1:]
+		default:
+			old, next = old[1:], next[1:]
 		}
 	}
 }
-
-func samePlace(a, b Backend) bool { return a.Region == b.Region && a.Set.Cluster == b.Set.Cluster }
 
 func (p places) add(region, cluster string, name ServiceName) {
 	if p[region] == nil {
@@ -56,7 +57,7 @@ func (c *Catalog) backends(region, cluster string) []Backend {
 	names := c.places[region][cluster]
 	out := make([]Backend, 0, len(names))
 	for name := range names {
-		for _, b := range c.published[name].Backends {
+		for _, b := range c.published(name).Backends {
 			if b.Region == region && b.Set.Cluster == cluster {
 				out = append(out, b)
 			}
@@ -79,13 +80,13 @@ func (c *Catalog) Exporting(region string) []string {
 
 // exports reports whether an endpoint is known.
 func (c *Catalog) exports(region, cluster string, service ServiceName, endpoint string) bool {
-	r := c.regions[region].record(key(RecordSet, SetKey{Cluster: cluster, Service: service}.String()))
+	r := c.regions[region].setRecord(RecordSet, SetKey{Cluster: cluster, Service: service})
 	return r != nil && slices.ContainsFunc(r.Set.Endpoints, func(e Endpoint) bool { return e.ID == endpoint })
 }
 
 func (c *Catalog) touchCluster(region, cluster string, d *dirty) {
 	for name := range c.places[region][cluster] {
-		d.services[name] = struct{}{}
+		c.touchSet(SetKey{cluster, name}, d)
 	}
 }
 

@@ -46,9 +46,9 @@ func (k RecordKey) Kind() RecordKind {
 func (r *Record) Key() RecordKey {
 	switch {
 	case r.Set != nil:
-		return key(RecordSet, r.Set.SetKey.String())
+		return r.Set.recordKey(RecordSet)
 	case r.Health != nil:
-		return key(RecordHealth, r.Health.SetKey.String())
+		return r.Health.recordKey(RecordHealth)
 	case r.Cluster != nil:
 		return key(RecordCluster, r.Cluster.Name)
 	case r.Replica != nil:
@@ -64,6 +64,10 @@ func (r *Record) Key() RecordKey {
 }
 
 func key(kind RecordKind, name string) RecordKey { return RecordKey(string(kind) + "/" + name) }
+
+func (k SetKey) recordKey(kind RecordKind) RecordKey {
+	return RecordKey(string(kind) + "/" + k.Cluster + "/" + k.Service.Namespace + "/" + k.Service.Name)
+}
 
 // Snapshot is the complete state of one region at a version.
 type Snapshot struct {

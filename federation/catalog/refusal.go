@@ -48,20 +48,24 @@ func (r *refusals) replace(name ServiceName, next []Refusal) {
 	}
 }
 
+func sameRefusal(a, b Refusal) bool {
+	return a.Region == b.Region && a.SetKey == b.SetKey && slices.Equal(a.Rules, b.Rules)
+}
+
 func isAmong(refused []Refusal, cluster string) bool {
 	return slices.ContainsFunc(refused, func(r Refusal) bool { return r.Cluster == cluster })
 }
 
 // judge returns which of a service's sets the rules refuse, by cluster.
-func (c *Catalog) judge(name ServiceName) []Refusal {
-	naming := c.rules.naming(name)
+func (c *Catalog) judge(e *serviceEntry) []Refusal {
+	naming := c.rules.naming(e.name)
 	if len(naming) == 0 {
 		return nil
 	}
 	var out []Refusal
-	for k, region := range c.byName[name] {
-		if rules := c.rules.refusing(naming, region, k.Cluster); rules != nil && !c.regions[region].records[key(RecordSet, k.String())].Set.Unexported {
-			out = append(out, Refusal{region, k, rules})
+	for _, s := range e.sets {
+		if rules := c.rules.refusing(naming, s.region, s.Cluster); rules != nil && !s.Unexported {
+			out = append(out, Refusal{s.region, s.SetKey, rules})
 		}
 	}
 	slices.SortFunc(out, func(a, b Refusal) int { return strings.Compare(a.Cluster, b.Cluster) })
@@ -72,8 +76,8 @@ func (c *Catalog) judge(name ServiceName) []Refusal {
 // cluster ownership affects.
 func (c *Catalog) reloadExportRules(d *dirty) {
 	rules := map[string]ExportRule{}
-	for _, o := range c.objects.all {
-		if o.Kind != KindExportRule || o.Deleted {
+	for _, o := range c.objects.ofKind(KindExportRule) {
+		if o.Deleted {
 			continue
 		}
 		if r, err := ReadExportRule(o); err == nil {
@@ -82,8 +86,8 @@ func (c *Catalog) reloadExportRules(d *dirty) {
 	}
 	if d.ownership || !reflect.DeepEqual(rules, c.written) {
 		c.rules, c.written = NewExportRules(rules), rules
-		for name := range c.byName {
-			if !reflect.DeepEqual(c.judge(name), c.refusals.byName[name]) {
+		for name, e := range c.entries {
+			if !slices.EqualFunc(c.judge(e), c.refusals.byName[name], sameRefusal) {
 				d.services[name] = struct{}{}
 			}
 		}
@@ -140,8 +144,8 @@ func (c *Catalog) Published(region, cluster string) []Backend {
 	defer c.mu.RUnlock()
 	out := c.backends(region, cluster)
 	for name := range c.refusals.byCluster[cluster] {
-		if k := (SetKey{cluster, name}); c.byName[name][k] == region {
-			out = append(out, c.backend(region, k))
+		if set := c.accepted(region, SetKey{cluster, name}); set != nil {
+			out = append(out, c.backend(region, set))
 		}
 	}
 	return out
@@ -152,10 +156,11 @@ func (c *Catalog) Published(region, cluster string) []Backend {
 func (c *Catalog) Part(region string, k SetKey) (Backend, bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if of, ok := c.byName[k.Service][k]; !ok || of != region {
+	set := c.accepted(region, k)
+	if set == nil {
 		return Backend{}, false
 	}
-	return c.backend(region, k), true
+	return c.backend(region, set), true
 }
 
 // Set returns what a cluster of a region published of a service, refused or not;
@@ -163,10 +168,7 @@ func (c *Catalog) Part(region string, k SetKey) (Backend, bool) {
 func (c *Catalog) Set(region string, k SetKey) *EndpointSet {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if of, ok := c.byName[k.Service][k]; !ok || of != region {
-		return nil
-	}
-	return c.regions[region].records[key(RecordSet, k.String())].Set
+	return c.accepted(region, k)
 }
 
 // Exports calls yield for the sets of all clusters, refused or not, in no order,
@@ -175,9 +177,9 @@ func (c *Catalog) Set(region string, k SetKey) *EndpointSet {
 func (c *Catalog) Exports(yield func(region string, k SetKey) bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for _, sets := range c.byName {
-		for k, region := range sets {
-			if !yield(region, k) {
+	for _, e := range c.entries {
+		for _, s := range e.sets {
+			if !yield(s.region, s.SetKey) {
 				return
 			}
 		}

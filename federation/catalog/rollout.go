@@ -90,7 +90,7 @@ func (c *Catalog) withRollout(name ServiceName, s *Service) *Service {
 			out.Traffic.Splits = append(out.Traffic.Splits, rolloutSplits(v, p.Number)...)
 		}
 	}
-	if old := c.services[name]; old != nil && old.Traffic.Equal(out.Traffic) {
+	if old := c.served(name); old != nil && old.Traffic.Equal(out.Traffic) {
 		out.Traffic = old.Traffic // so that readers can compare pointers
 	}
 	return &out

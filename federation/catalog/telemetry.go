@@ -40,8 +40,8 @@ func (c *Catalog) addStaleNamespaces(d *dirty) {
 	if len(n.stale) == 0 {
 		return
 	}
-	for name := range c.services {
-		if n.stale[name.Namespace] {
+	for name, e := range c.entries {
+		if e.served != nil && n.stale[name.Namespace] {
 			d.services[name] = struct{}{}
 		}
 	}

@@ -40,11 +40,7 @@ func (c *Catalog) serve(d *dirty, before *Conditions) {
 	}
 	c.addStaleNamespaces(d)
 	for name := range d.services {
-		if s := c.withRollout(name, c.withTraffic(name, c.answering(name))); s != nil {
-			c.services[name] = s
-		} else {
-			delete(c.services, name)
-		}
+		c.setServed(name, c.withRollout(name, c.withTraffic(name, c.answering(name))))
 	}
 }
 
@@ -55,7 +51,7 @@ func (c *Catalog) changedBackends(d *dirty, before *Conditions) []ServiceName {
 		return nil
 	}
 	names := slices.Collect(maps.Keys(d.services))
-	if before == c.cond {
+	if before == c.cond || !d.affectsKinds(KindMTLS, KindClusterMTLS) {
 		return names
 	}
 	for _, pair := range [][2]map[string]*MTLS{{before.MTLS, c.cond.MTLS}, {c.cond.MTLS, before.MTLS}} {
@@ -74,7 +70,7 @@ func (c *Catalog) changedBackends(d *dirty, before *Conditions) []ServiceName {
 
 // exported returns a service without its unexported sets, or nil if no set remains.
 func (c *Catalog) exported(name ServiceName) *Service {
-	s := c.published[name]
+	s := c.published(name)
 	unexported := func(b Backend) bool { return b.Set.Unexported }
 	if s == nil || !slices.ContainsFunc(s.Backends, unexported) {
 		return s
@@ -124,7 +120,7 @@ func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
 	}
 	routed := *s
 	routed.Traffic, routed.Versions = config, map[traffic.Target]*Service{}
-	if old := c.services[name]; old != nil && old.Traffic.Equal(config) {
+	if old := c.served(name); old != nil && old.Traffic.Equal(config) {
 		routed.Traffic = old.Traffic // so that readers can compare pointers
 	}
 	routed.Breakers = c.breakers.inEffect(&routed)
@@ -137,7 +133,7 @@ func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
 // version returns the endpoints of a backend that may serve on behalf of a parent, or nil.
 func (c *Catalog) version(parent *Service, t traffic.Target) *Service {
 	name := ServiceName(t.Service)
-	all := cmp.Or(c.activeBackend(name), c.published[name])
+	all := cmp.Or(c.activeBackend(name), c.published(name))
 	if name == parent.Name {
 		all = parent
 	}

@@ -1,9 +1,18 @@
 package catalog
 
-import "sync"
+import (
+	"maps"
+	"sync"
+)
 
-// maxNoted is how many changed services a watch lists before it reports "all".
-const maxNoted = 4096
+const (
+	// maxNoted is how many changed services a watch lists before it reports "all". In a large catalog
+	// it lists up to half of the services, so that a reader's work stays in proportion to the change.
+	maxNoted = 4096
+	// smallMap is the size up to which a map is reused. A map never shrinks, and a loop over it takes
+	// time in proportion to its largest size.
+	smallMap = 8
+)
 
 // Changes says what changed since the watch was last read.
 type Changes struct {
@@ -47,8 +56,15 @@ func (w *Watch) Take() Changes {
 		ch.Services = append(ch.Services, name)
 	}
 	w.all, w.cond = false, false
-	clear(w.pending)
+	w.forgetServices()
 	return ch
+}
+
+func (w *Watch) forgetServices() {
+	if len(w.pending) > smallMap {
+		w.pending = map[ServiceName]struct{}{}
+	}
+	clear(w.pending)
 }
 
 // Close ends the watch.
@@ -58,15 +74,15 @@ func (w *Watch) Close() {
 	w.c.mu.Unlock()
 }
 
-func (w *Watch) note(d *dirty) {
+func (w *Watch) note(d *dirty, limit int) {
 	w.mu.Lock()
 	w.cond = w.cond || d.conditions
-	for name := range d.services {
-		w.pending[name] = struct{}{}
+	if len(d.services) <= limit {
+		maps.Copy(w.pending, d.services)
 	}
-	if len(w.pending) > maxNoted {
+	if len(d.services) > limit || len(w.pending) > limit {
 		w.all = true
-		clear(w.pending)
+		w.forgetServices()
 	}
 	w.mu.Unlock()
 	select {

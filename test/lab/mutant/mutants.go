@@ -53,7 +53,7 @@ func KeepsDeleted() Mutant {
 // KeepsDeletedInSnapshots keeps what a complete snapshot of a region leaves out.
 func KeepsDeletedInSnapshots() Mutant {
 	return Mutant{
-		Name: "keeps-deleted-in-snapshots", File: "federation/catalog/catalog.go",
+		Name: "keeps-deleted-in-snapshots", File: "federation/catalog/reset.go",
 		Old: "\tc.regions[s.Region] = next\n\tfor i := range s.Records {",
 		New: "\tc.regions[s.Region] = next\n\tif MUTATED && old != nil {\n\t\thas := map[RecordKey]bool{}\n\t\tfor i := range s.Records {\n\t\t\thas[s.Records[i].Key()] = true\n\t\t}\n" +
 			"\t\tfor k, r := range old.records {\n\t\t\tif !has[k] {\n\t\t\t\ts.Records = append(s.Records, *r)\n\t\t\t}\n\t\t}\n\t}\n\tfor i := range s.Records {",

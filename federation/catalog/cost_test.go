@@ -1,0 +1,153 @@
+package catalog
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+)
+
+// sizedCatalog has the same services and policies in every cluster of region east.
+type sizedCatalog struct {
+	*Catalog
+	clusters, services, policies int
+	sequence                     uint64
+}
+
+func sizedName(i int) ServiceName { return ServiceName{"shop", fmt.Sprint("service-", i)} }
+
+func newSizedCatalog(tb testing.TB, clusters, services, policies int) *sizedCatalog {
+	c := &sizedCatalog{Catalog: New("west", "west"), clusters: clusters, services: services, policies: policies}
+	if err := c.Reset(c.snapshot(), t0); err != nil {
+		tb.Fatal(err)
+	}
+	return c
+}
+
+// snapshot returns the next version of the region, with the same content in new memory.
+func (c *sizedCatalog) snapshot() Snapshot {
+	c.sequence++
+	s := Snapshot{Region: "east", Version: Version{1, c.sequence}}
+	for i := range c.clusters {
+		cluster := fmt.Sprint("e", i)
+		s.Records = append(s.Records, Record{Cluster: &Cluster{Name: cluster}})
+		for j := range c.services {
+			one := set(cluster, "a", "b")
+			one.Service = sizedName(j)
+			s.Records = append(s.Records, Record{Set: one})
+		}
+	}
+	for i := range c.policies {
+		s.Records = append(s.Records, jsonRecord(string(KindPolicy), sizedName(i).String(), Policy{}), jsonRecord(string(KindMTLS), sizedName(i).String(), MTLS{}))
+	}
+	return s
+}
+
+func (c *sizedCatalog) upsert(records ...Record) {
+	c.sequence++
+	if err := c.Apply(Delta{Region: "east", Version: Version{1, c.sequence}, Upserts: records}, t0); err != nil {
+		panic(err)
+	}
+}
+
+// changeHealth gossips a health change, and confirms it.
+func (c *sizedCatalog) changeHealth() {
+	change := HealthChange{sizedName(0), "a", []Health{Healthy, Unhealthy}[c.sequence%2], HealthVersion{1, 1, c.sequence}}
+	c.ApplyHealth(HealthDelta{Cluster: "e0", Changes: []HealthChange{change}}, t0)
+	c.upsert(Record{Cluster: &Cluster{Name: "e0", Confirmed: change.Version}},
+		Record{Health: &HealthTable{SetKey{"e0", change.Service}, map[string]Health{"a": change.Health}}})
+}
+
+// sizedOperations change the same, however large the catalog is.
+var sizedOperations = map[string]func(*sizedCatalog){
+	"health change": (*sizedCatalog).changeHealth,
+	"set change": func(c *sizedCatalog) {
+		one := set("e0", "a")
+		one.Service = sizedName(0)
+		c.upsert(Record{Set: one})
+	},
+	"round-trip time": func(c *sizedCatalog) {
+		c.SetReachability(Reachability{RTT: map[string]time.Duration{"east": time.Millisecond}}, t0)
+	},
+	"silent region": func(c *sizedCatalog) {
+		c.SetReachability(Reachability{Regions: map[string]Reach{"east": Silent}}, t0)
+		c.SetReachability(Reachability{}, t0)
+	},
+	"unrelated object": func(c *sizedCatalog) { c.upsert(jsonRecord(string(KindGate), "gate", Gate{})) },
+	"advance":          func(c *sizedCatalog) { c.Advance(t0) },
+}
+
+func TestAllocationsDoNotGrowWithTheCatalog(t *testing.T) {
+	small, large := newSizedCatalog(t, 1, 10, 10), newSizedCatalog(t, 1, 500, 500)
+	for name, operation := range sizedOperations {
+		base := testing.AllocsPerRun(20, func() { operation(small) })
+		if got := testing.AllocsPerRun(20, func() { operation(large) }); got > 1.2*base+5 {
+			t.Errorf("%s: %v allocations among 500 services and policies, %v among 10", name, got, base)
+		}
+	}
+}
+
+func TestAChangeInOneClusterReusesTheOtherBackends(t *testing.T) {
+	single, shared := newSizedCatalog(t, 1, 1, 0), newSizedCatalog(t, 100, 1, 0)
+	for _, name := range []string{"health change", "set change"} {
+		base := testing.AllocsPerRun(20, func() { sizedOperations[name](single) })
+		if got := testing.AllocsPerRun(20, func() { sizedOperations[name](shared) }); got > base+10 {
+			t.Errorf("%s: %v allocations in a service of 100 clusters, %v in a service of one", name, got, base)
+		}
+	}
+}
+
+func TestResetReportsOnlyTheServicesThatChanged(t *testing.T) {
+	c := newSizedCatalog(t, 2, 20, 5)
+	w, before := c.Watch(), c.Service(sizedName(1))
+	defer w.Close()
+	w.Take()
+	s := c.snapshot()
+	s.Records[1].Set.Endpoints[0].Address = netip.MustParseAddr("192.0.2.1")
+	if err := c.Reset(s, t0); err != nil {
+		t.Fatal(err)
+	}
+	if got := w.Take(); got.All || len(got.Services) != 1 || got.Services[0] != sizedName(0) {
+		t.Errorf("the watch reports %+v, want only %s", got, sizedName(0))
+	}
+	if c.Service(sizedName(1)) != before {
+		t.Error("an unchanged service was rebuilt")
+	}
+}
+
+func TestAWatchListsUpToHalfOfALargeCatalog(t *testing.T) {
+	c := newSizedCatalog(t, 1, 2*maxNoted+100, 0)
+	w := c.Watch()
+	defer w.Close()
+	w.Take()
+	c.upsert(c.snapshotOfSets()[:maxNoted+1]...)
+	if got := w.Take(); got.All || len(got.Services) != maxNoted+1 {
+		t.Errorf("the watch reports %d services (all: %v), want %d", len(got.Services), got.All, maxNoted+1)
+	}
+	c.upsert(c.snapshotOfSets()...)
+	if got := w.Take(); !got.All {
+		t.Errorf("the watch lists %d services, want all", len(got.Services))
+	}
+}
+
+func (c *sizedCatalog) snapshotOfSets() []Record {
+	s, _ := c.Snapshot("east")
+	return s.Records[c.clusters:]
+}
+
+func BenchmarkOperations(b *testing.B) {
+	for _, size := range [][3]int{{1, 1000, 0}, {1, 100_000, 2000}, {100, 10, 0}} {
+		if testing.Short() && size[1] > 1000 {
+			continue
+		}
+		c := newSizedCatalog(b, size[0], size[1], size[2])
+		for name, operation := range sizedOperations {
+			b.Run(fmt.Sprintf("%s/clusters=%d/services=%d", name, size[0], size[1]), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					operation(c)
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package catalog
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// serviceEntry is everything that the catalog holds under one service name.
+type serviceEntry struct {
+	name ServiceName
+	// sets are those whose regions own their clusters, ordered like [Service.Backends]. A cluster
+	// has at most one.
+	sets []acceptedSet
+	// published has the sets that the export rules allow, also unexported ones. served is what
+	// clients see. Either may be nil.
+	published, served *Service
+}
+
+// acceptedSet is an endpoint set with the region that published it.
+type acceptedSet struct {
+	region string
+	*EndpointSet
+	// outdated is true if the set's health or staleness may differ from that of its [Backend].
+	outdated bool
+}
+
+func (a acceptedSet) compare(b acceptedSet) int {
+	return comparePlaces(a.region, a.Cluster, b.region, b.Cluster)
+}
+
+func comparePlaces(region, cluster, otherRegion, otherCluster string) int {
+	if n := strings.Compare(region, otherRegion); n != 0 {
+		return n
+	}
+	return strings.Compare(cluster, otherCluster)
+}
+
+// find returns the set of a cluster, or nil. e may be nil.
+func (e *serviceEntry) find(cluster string) *acceptedSet {
+	for i := 0; e != nil && i < len(e.sets); i++ {
+		if e.sets[i].Cluster == cluster {
+			return &e.sets[i]
+		}
+	}
+	return nil
+}
+
+// put adds a set, or replaces that of its cluster.
+func (e *serviceEntry) put(region string, set *EndpointSet) {
+	next := acceptedSet{region: region, EndpointSet: set, outdated: true}
+	i, found := slices.BinarySearchFunc(e.sets, next, acceptedSet.compare)
+	if found {
+		e.sets[i] = next
+		return
+	}
+	e.sets = slices.Insert(e.sets, i, next)
+	e.sets = slices.DeleteFunc(e.sets, func(s acceptedSet) bool { return s.Cluster == set.Cluster && s.region != region })
+}
+
+func (e *serviceEntry) remove(cluster string) {
+	e.sets = slices.DeleteFunc(e.sets, func(s acceptedSet) bool { return s.Cluster == cluster })
+}
+
+// entry returns the entry of a name, and creates it if there is none.
+func (c *Catalog) entry(name ServiceName) *serviceEntry {
+	e := c.entries[name]
+	if e == nil {
+		e = &serviceEntry{name: name}
+		c.entries[name] = e
+		c.ordered.Store(nil)
+	}
+	return e
+}
+
+// accepted returns a set if it belongs to the region, and nil otherwise.
+func (c *Catalog) accepted(region string, k SetKey) *EndpointSet {
+	if s := c.entries[k.Service].find(k.Cluster); s != nil && s.region == region {
+		return s.EndpointSet
+	}
+	return nil
+}
+
+func (c *Catalog) published(name ServiceName) *Service {
+	if e := c.entries[name]; e != nil {
+		return e.published
+	}
+	return nil
+}
+
+func (c *Catalog) served(name ServiceName) *Service {
+	if e := c.entries[name]; e != nil {
+		return e.served
+	}
+	return nil
+}
+
+// setServed sets what clients see under a name. It drops an entry that has become empty.
+func (c *Catalog) setServed(name ServiceName, s *Service) {
+	e := c.entries[name]
+	switch {
+	case s != nil && e == nil:
+		c.entry(name).served = s
+	case e == nil:
+	case s != nil || len(e.sets) > 0:
+		e.served = s
+	default:
+		delete(c.entries, name)
+		c.ordered.Store(nil)
+	}
+}
+
+// orderedEntries returns the entries ordered by name. The read lock is enough. The order is kept
+// until a name is added or removed.
+func (c *Catalog) orderedEntries() []*serviceEntry {
+	if ordered := c.ordered.Load(); ordered != nil {
+		return *ordered
+	}
+	ordered := slices.AppendSeq(make([]*serviceEntry, 0, len(c.entries)), maps.Values(c.entries))
+	slices.SortFunc(ordered, func(a, b *serviceEntry) int { return a.name.Compare(b.name) })
+	c.ordered.Store(&ordered)
+	return ordered
+}
+
+// touchSet marks a set whose health or staleness may have changed.
+func (c *Catalog) touchSet(k SetKey, d *dirty) {
+	d.services[k.Service] = struct{}{}
+	if s := c.entries[k.Service].find(k.Cluster); s != nil {
+		s.outdated = true
+	}
+}
+
+// publish rebuilds the published service of an entry from its sets.
+func (c *Catalog) publish(e *serviceEntry) {
+	refused := c.judge(e)
+	c.refusals.replace(e.name, refused)
+	old := cmp.Or(e.published, &Service{})
+	backends := c.mergeBackends(e, refused, old.Backends)
+	switch {
+	case !slices.EqualFunc(backends, old.Backends, sameSet):
+		c.places.move(e.name, old.Backends, backends)
+		e.published = serviceOf(e.name, backends)
+	case !slices.EqualFunc(backends, old.Backends, sameState):
+		next := *old // the properties depend only on the sets
+		next.Backends, e.published = backends, &next
+	}
+}
+
+// mergeBackends returns the backends of the sets that are not refused. It reuses those of old
+// whose sets are not outdated.
+func (c *Catalog) mergeBackends(e *serviceEntry, refused []Refusal, old []Backend) []Backend {
+	backends := make([]Backend, 0, len(e.sets)-len(refused))
+	for i := range e.sets {
+		s := &e.sets[i]
+		for len(old) > 0 && old[0].Set != s.EndpointSet && comparePlaces(old[0].Region, old[0].Set.Cluster, s.region, s.Cluster) < 0 {
+			old = old[1:]
+		}
+		switch {
+		case isAmong(refused, s.Cluster):
+		case len(old) > 0 && old[0].Set == s.EndpointSet && !s.outdated:
+			backends, old = append(backends, old[0]), old[1:]
+		default:
+			backends = append(backends, c.backend(s.region, s.EndpointSet))
+		}
+		s.outdated = false
+	}
+	return backends
+}
+
+func sameSet(a, b Backend) bool { return a.Set == b.Set && a.Region == b.Region }
+
+func sameState(a, b Backend) bool {
+	return a.Stale == b.Stale && slices.Equal(a.Health, b.Health) && slices.Equal(a.said, b.said)
+}
