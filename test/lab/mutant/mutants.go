@@ -95,9 +95,9 @@ func DropsConnections() Mutant {
 func LeaksGoroutines() Mutant {
 	return Mutant{
 		Name: "leaks-goroutines", File: "federation/run.go",
-		Old: "\t\t\tr.catalog.Advance(now)\n",
-		New: "\t\t\tr.catalog.Advance(now)\n\t\t\tif MUTATED {\n\t\t\t\tgo func() { <-ctx.Done() }()\n\t\t\t}\n",
-		Why: "four goroutines a second stay until the replica stops",
+		Old: "\t\tr.catalog.Advance(time.Now())\n",
+		New: "\t\tr.catalog.Advance(time.Now())\n\t\t\tif MUTATED {\n\t\t\t\tgo func() { <-ctx.Done() }()\n\t\t\t}\n",
+		Why: "five goroutines a second stay until the replica stops",
 	}
 }
 
