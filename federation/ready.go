@@ -39,7 +39,7 @@ func (r *Replica) answer(ctx context.Context) error {
 		if since.IsZero() {
 			since = time.Now()
 		}
-		if r.importsKnown() && r.observer.Knows(r.members.Others()) && r.sourceKnown() && r.vipsKnown() && r.region.IsCurrent() || time.Since(since) > startupWait {
+		if r.region.IsCurrent() && r.importsKnown() && r.observer.Knows(r.members.Others()) && r.vipsKnown() && r.sourceKnown() || time.Since(since) > startupWait {
 			break
 		}
 	}

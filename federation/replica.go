@@ -173,15 +173,10 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 
 // open builds the components in dependency order, starting with the data directory.
 func (r *Replica) open(ctx context.Context, log *slog.Logger) error {
-	for _, step := range []func() error{
-		r.openDirectory, func() error { return r.openIdentity(log) }, r.openCatalog, func() error { return r.openPort(ctx) },
-		r.openRaft, r.openImports, func() error { return r.openGossip(ctx) }, r.openHealth, r.openLoad, r.openXDS, r.openServers, func() error { return r.openListeners(ctx) },
-	} {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return inOrder(
+		r.openDirectory, func() error { return r.openIdentity(log) }, func() error { return r.openPort(ctx) },
+		r.openStorage, r.openImports, func() error { return r.openGossip(ctx) }, r.openHealth, r.openLoad, r.openXDS, r.openServers, func() error { return r.openListeners(ctx) },
+	)
 }
 
 // close stops what open started, in reverse.

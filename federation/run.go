@@ -168,14 +168,16 @@ func (r *Replica) forgetRemoved() {
 func (r *Replica) pull() error {
 	region := r.info.Replica.Region
 	held := r.catalog.Version(region)
+	var stored catalog.Version
+	r.region.Read(func(s *state.State) { stored = s.Version() })
 	if deltas, ok := r.region.DeltasSince(held); ok {
 		for _, d := range deltas {
 			if err := r.tee.Apply(d); err != nil {
 				return err
 			}
 		}
-	} else if own := r.region.Own(); own.Region != "" && own.Version.Compare(held) > 0 {
-		if err := r.tee.Reset(own); err != nil {
+	} else if stored.Compare(held) > 0 { // during the replay of the log, the cached catalog is newer
+		if err := r.tee.Reset(r.region.Own()); err != nil {
 			return err
 		}
 	}

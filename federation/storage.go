@@ -95,11 +95,41 @@ func (r *Replica) checkConsistent() error {
 	return nil
 }
 
-// openCatalog loads the cached catalog of the previous run.
-func (r *Replica) openCatalog() (err error) {
-	if r.cache, err = replication.OpenCache(r.dir.Imports(), replication.CacheConfig{Logger: r.log}); err != nil {
+// openStorage starts Raft and loads the cached catalog. At a restart it reads both files at the same time, and
+// builds the catalog while Raft waits for its first election.
+func (r *Replica) openStorage() error {
+	if !state.Used(r.dir.Raft()) { // the catalog tells a first start from a lost log
+		return inOrder(r.openCache, r.openCatalog, r.renewMembership, r.openRaft)
+	}
+	release := r.region.HoldConnections()
+	defer release()
+	raftOpened := make(chan error, 1)
+	go func() { raftOpened <- r.openRaft() }()
+	cacheErr := r.openCache()
+	if err := cmp.Or(cacheErr, <-raftOpened); err != nil {
 		return err
 	}
+	return r.openCatalog()
+}
+
+// inOrder runs the steps until one fails.
+func inOrder(steps ...func() error) error {
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// openCache reads the cached catalog of the previous run.
+func (r *Replica) openCache() (err error) {
+	r.cache, err = replication.OpenCache(r.dir.Imports(), replication.CacheConfig{Logger: r.log})
+	return err
+}
+
+// openCatalog fills the catalog from the cache.
+func (r *Replica) openCatalog() (err error) {
 	r.feed = replication.NewFeed(r.catalog)
 	r.load = loadreport.NewStore()
 	r.rollouts = &rolloutrun.Runner{Region: r.region, Members: r.members, Catalog: r.catalog, Load: r.load, Log: r.log}
@@ -114,7 +144,8 @@ func (r *Replica) openCatalog() (err error) {
 		return err
 	}
 	r.tee = &replication.Tee{View: r.catalog, Feed: r.feed, Cache: r.cache, Now: time.Now}
-	regions, err := r.tee.Restore()
+	loader := &replication.Tee{View: sharingView{r.catalog, r}, Feed: r.feed, Cache: r.cache, Now: time.Now}
+	regions, err := loader.Restore()
 	if err != nil {
 		return err
 	}
@@ -123,6 +154,21 @@ func (r *Replica) openCatalog() (err error) {
 	}
 	r.drills.CutOff("") // a drill may go on
 	return nil
+}
+
+// sharingView loads cached regions into the catalog. The local region shares its endpoint sets with the Raft
+// state, as it does when it is not loaded from the cache.
+type sharingView struct {
+	*catalog.Catalog
+	r *Replica
+}
+
+// Reset implements [replication.View].
+func (v sharingView) Reset(s catalog.Snapshot, now time.Time) error {
+	if s.Region == v.r.info.Replica.Region && v.r.region.Node != nil {
+		v.r.region.Read(func(stored *state.State) { stored.ShareSets(s.Records) })
+	}
+	return v.Catalog.Reset(s, now)
 }
 
 // refusedExports returns a gauge of the exports that export rules refuse.
@@ -137,9 +183,6 @@ const snapshotEvery = 10 * time.Second
 
 // openRaft starts the region's Raft node.
 func (r *Replica) openRaft() (err error) {
-	if err := r.renewMembership(); err != nil {
-		return err
-	}
 	err = r.region.Open(state.Options{
 		Dir: r.dir.Raft(), Clock: r.clock.Now, Logger: r.log, Registerer: r.metrics,
 		SnapshotThreshold: r.cfg.Raft.SnapshotThreshold, SnapshotInterval: snapshotEvery, TrailingLogs: r.cfg.Raft.SnapshotThreshold,

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -137,6 +136,7 @@ func (c *change) commit() *catalog.Delta {
 			continue
 		}
 		delete(c.facts[key.Kind()], key)
+		delete(c.tombstones, key)
 		delta.Deletes = append(delta.Deletes, key)
 	}
 	if c.reset {
@@ -154,6 +154,11 @@ func (s *State) store(r catalog.Record) {
 		s.facts[key.Kind()] = records
 	}
 	records[key] = r
+	if r.Object != nil && r.Object.Deleted {
+		s.tombstones[key] = struct{}{}
+	} else {
+		delete(s.tombstones, key)
+	}
 }
 
 // log writes the audit entry of an accepted command.
@@ -182,10 +187,6 @@ func clip(s string, n int) string {
 	}
 	return s[:n]
 }
-
-// sameRecord compares records as they are published, so that a replica that
-// read its state from a snapshot agrees with one that replayed the log.
-func sameRecord(a, b catalog.Record) bool { return bytes.Equal(encodeValue(a), encodeValue(b)) }
 
 // encodeValue writes a value of our own types, which always encode.
 func encodeValue(v any) []byte {

@@ -157,6 +157,7 @@ func (s *State) resetForNewEpoch(opts OfflineOptions) error {
 	clear(s.tokens)
 	if opts.DropObjects {
 		delete(s.facts, catalog.RecordObject)
+		clear(s.tombstones)
 		clear(s.acked)
 	}
 	s.about.NeedsEpoch, s.about.ObjectsSuspect = true, true
@@ -188,5 +189,5 @@ func seed(dir string, s *State, raftID string) (err error) {
 	if err != nil {
 		return err
 	}
-	return (&saved{state: s, done: func(error) {}}).Persist(sink)
+	return (&saved{state: s, done: func(error) {}, stored: func(int64) {}}).Persist(sink)
 }

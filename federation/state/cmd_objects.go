@@ -281,9 +281,9 @@ func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.T
 // SweepDue reports whether a [MergeObjects] command with these regions, even without objects,
 // would drop a tombstone or start its grace period.
 func (s *State) SweepDue(regions []string, now time.Time) bool {
-	for _, r := range s.facts[catalog.RecordObject] {
-		o := r.Object
-		if !o.Deleted || !covers(o.Acks, regions) {
+	for key := range s.tombstones {
+		o := s.facts[catalog.RecordObject][key].Object
+		if !covers(o.Acks, regions) {
 			continue
 		}
 		if since, ok := s.acked[o.ObjectKey]; !ok || now.Sub(since) >= tombstoneGrace {
@@ -296,12 +296,12 @@ func (s *State) SweepDue(regions []string, now time.Time) bool {
 // dropTombstones drops the tombstones that all regions have acknowledged for a while.
 func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 	var dropped []catalog.ObjectKey
-	for _, o := range c.Objects() {
-		r, ok := c.get(objectKey(o.ObjectKey))
+	for _, candidate := range c.tombstoneCandidates() {
+		r, ok := c.get(candidate)
 		if !ok || !r.Object.Deleted {
 			continue
 		}
-		o, key := r.Object, o.ObjectKey
+		o, key := r.Object, r.Object.ObjectKey
 		since, noted := c.acked[key]
 		if !covers(o.Acks, regions) {
 			if noted && len(regions) > 0 { // a region came since

@@ -80,8 +80,8 @@ func (p *PutSets) apply(c *change) (any, error) {
 	if err := fence(cluster, p.Term); err != nil {
 		return nil, err
 	}
-	for i := range p.Upserts {
-		if err := c.putSet(&p.Upserts[i]); err != nil {
+	for _, set := range p.Upserts { // a copy, so that one set does not retain all sets of its command
+		if err := c.putSet(&set); err != nil {
 			return nil, err
 		}
 	}

@@ -183,8 +183,7 @@ func (d *disk) checkEntry(index uint64) (err error) {
 	if entry.Type != raft.LogCommand {
 		return nil
 	}
-	_, err = DecodeEnvelope(entry.Data)
-	return err
+	return verifyEnvelope(entry.Data)
 }
 
 // usableSnapshot returns the index of the newest snapshot that can be read, 0 if

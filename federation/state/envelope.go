@@ -114,18 +114,38 @@ func (e Envelope) Encode() ([]byte, error) {
 // fields and trailing bytes are errors. The body is not looked at.
 func DecodeEnvelope(b []byte) (Envelope, error) {
 	var env Envelope
-	switch {
-	case len(b) < 4:
-		return env, ErrCorrupt.withf("command of %d bytes: expected at least 4", len(b))
-	case len(b) > 4+MaxCommandBytes:
-		return env, ErrInvalid.withf("command of %d bytes exceeds the bound of %d", len(b), MaxCommandBytes)
-	case checksum(b[4:]) != binary.BigEndian.Uint32(b):
-		return env, ErrCorrupt.withf("command of %d bytes: the checksum does not match", len(b))
+	if err := verifyEnvelope(b); err != nil {
+		return env, err
 	}
 	if err := strictJSON(b[4:], &env); err != nil {
 		return Envelope{}, ErrInvalid.withf("command: %v", err)
 	}
 	return env, env.check()
+}
+
+// verifyEnvelope checks the size and the checksum of an encoded envelope.
+func verifyEnvelope(b []byte) error {
+	switch {
+	case len(b) < 4:
+		return ErrCorrupt.withf("command of %d bytes: expected at least 4", len(b))
+	case len(b) > 4+MaxCommandBytes:
+		return ErrInvalid.withf("command of %d bytes exceeds the bound of %d", len(b), MaxCommandBytes)
+	case checksum(b[4:]) != binary.BigEndian.Uint32(b):
+		return ErrCorrupt.withf("command of %d bytes: the checksum does not match", len(b))
+	}
+	return nil
+}
+
+// decodeLogEntry is like [DecodeEnvelope], for a caller that decodes the body next. The body
+// may point into b, and its syntax is checked only when it is decoded.
+func decodeLogEntry(b []byte) (Envelope, error) {
+	if err := verifyEnvelope(b); err != nil {
+		return Envelope{}, err
+	}
+	if env, ok := scanEnvelope(b[4:]); ok {
+		return env, env.check()
+	}
+	return DecodeEnvelope(b)
 }
 
 // Command decodes and validates the body. An unknown type or a version above
@@ -144,6 +164,9 @@ func (e *Envelope) Command() (Command, error) {
 func (e *Envelope) decode(protocol int) (Command, error) {
 	if e.Version > protocol {
 		return nil, ErrProtocol.withf("command %q needs protocol %d, this build understands %d: upgrade this replica", e.Type, e.Version, protocol)
+	}
+	if cmd := decodeCommand(e.Type, e.Body); cmd != nil {
+		return cmd, nil
 	}
 	cmd := newCommand(e.Type)
 	if cmd == nil {

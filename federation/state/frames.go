@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/federator/federator/federation/catalog"
 )
 
 // Snapshots and backups consist of a magic string followed by frames. Each frame is a length
@@ -31,6 +33,8 @@ const maxFrame = 16 << 20
 type frame struct {
 	Kind  string          `json:"k"`
 	Value json.RawMessage `json:"v"`
+
+	set *catalog.EndpointSet // replaces Value for a record that [decoder] has decoded
 }
 
 // The kinds of frame that every stream has.
@@ -43,6 +47,7 @@ type frameWriter struct {
 	w     *bufio.Writer
 	count int
 	err   error
+	buf   bytes.Buffer // the payload of the current frame
 }
 
 func newFrameWriter(w io.Writer, magic string) *frameWriter {
@@ -57,17 +62,18 @@ func (f *frameWriter) put(kind string, value any) {
 	if f.err != nil {
 		return
 	}
-	raw, err := json.Marshal(value)
+	f.buf.Reset()
+	err := json.NewEncoder(&f.buf).Encode(struct {
+		Kind  string `json:"k"`
+		Value any    `json:"v"`
+	}{kind, value})
 	if err != nil {
 		f.err = fmt.Errorf("encode %s: %w", kind, err)
 		return
 	}
-	payload, err := json.Marshal(frame{Kind: kind, Value: raw})
-	if err == nil && len(payload) > maxFrame {
-		err = ErrInvalid.withf("a %s of %d bytes exceeds the bound of %d", kind, len(payload), maxFrame)
-	}
-	if err != nil {
-		f.err = err
+	payload := bytes.TrimSuffix(f.buf.Bytes(), []byte("\n"))
+	if len(payload) > maxFrame {
+		f.err = ErrInvalid.withf("a %s of %d bytes exceeds the bound of %d", kind, len(payload), maxFrame)
 		return
 	}
 	head := binary.BigEndian.AppendUint32(nil, uint32(len(payload)))
@@ -88,8 +94,10 @@ func (f *frameWriter) close() error {
 }
 
 type frameReader struct {
-	r     *bufio.Reader
-	count int
+	r       *bufio.Reader
+	count   int
+	buf     bytes.Buffer // the payload of the current frame
+	decoder decoder
 }
 
 // newFrameReader checks the magic and the format version. what names the stream
@@ -114,15 +122,20 @@ func newFrameReader(r io.Reader, magic, what string) (*frameReader, error) {
 	return f, nil
 }
 
-// next returns the next frame; io.EOF after a complete stream.
+// next returns the next frame; io.EOF after a complete stream. The frame's value is valid until
+// the next call.
 func (f *frameReader) next() (frame, error) {
-	var out frame
 	payload, err := f.payload()
 	if err != nil {
-		return out, err
+		return frame{}, err
 	}
-	if err := strictJSON(payload, &out); err != nil {
-		return out, ErrCorrupt.withf("frame %d: %v", f.count, err)
+	out, ok := f.decoder.frame(payload)
+	if !ok {
+		var plain frame
+		if err := strictJSON(payload, &plain); err != nil {
+			return frame{}, ErrCorrupt.withf("frame %d: %v", f.count, err)
+		}
+		out = plain
 	}
 	if out.Kind == frameEnd {
 		var want int
@@ -145,14 +158,14 @@ func (f *frameReader) payload() ([]byte, error) {
 		return nil, ErrCorrupt.withf("frame %d: %d bytes exceed the bound of %d", f.count, size, maxFrame)
 	}
 	// Grow with what arrives, not with what a hostile length announces.
-	var buf bytes.Buffer
-	if _, err := io.CopyN(&buf, f.r, int64(size)); err != nil {
+	f.buf.Reset()
+	if _, err := io.CopyN(&f.buf, f.r, int64(size)); err != nil {
 		return nil, f.cut(err)
 	}
-	if checksum(buf.Bytes()) != binary.BigEndian.Uint32(head[4:]) {
+	if checksum(f.buf.Bytes()) != binary.BigEndian.Uint32(head[4:]) {
 		return nil, ErrCorrupt.withf("frame %d: the checksum does not match", f.count)
 	}
-	return buf.Bytes(), nil
+	return f.buf.Bytes(), nil
 }
 
 func (f *frameReader) cut(err error) error {

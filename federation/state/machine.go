@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +15,7 @@ import (
 type machine struct {
 	mu    sync.RWMutex
 	state *State
+	cost  *replayCost
 
 	protocol int
 	onHalt   func(error)
@@ -28,7 +30,7 @@ type machine struct {
 
 func newMachine(protocol int) *machine {
 	return &machine{
-		state: NewState(), protocol: protocol,
+		state: NewState(), cost: newReplayCost(), protocol: protocol,
 		onHalt: func(error) {}, onStep: func(Type, Result) {}, onSave: func(error) {},
 		wake: map[chan struct{}]struct{}{}, applied: make(chan struct{}),
 	}
@@ -42,7 +44,7 @@ func (m *machine) Apply(entry *raft.Log) any {
 	if m.halted != nil {
 		return m.halted
 	}
-	env, err := DecodeEnvelope(entry.Data)
+	env, err := decodeLogEntry(entry.Data)
 	if err != nil {
 		return m.halt(fmt.Sprintf("log entry %d", entry.Index), err)
 	}
@@ -51,6 +53,7 @@ func (m *machine) Apply(entry *raft.Log) any {
 		return m.halt(fmt.Sprintf("log entry %d", entry.Index), err)
 	}
 	m.state.applied, result.Index = entry.Index, entry.Index
+	m.cost.add(len(entry.Data))
 	m.advance()
 	if delta != nil || env.Type == TypeSetEpoch {
 		m.signal()
@@ -93,14 +96,15 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.halted != nil {
 		return nil, m.halted
 	}
-	return &saved{state: m.state.clone(), done: m.onSave}, nil
+	return &saved{state: m.state.clone(), done: m.onSave, stored: m.cost.mark()}, nil
 }
 
 // Restore replaces the state with a snapshot, or leaves it unchanged on error. It halts if the
 // snapshot requires a newer release, because the leader would resend it forever.
 func (m *machine) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	s, err := ReadSnapshot(r)
+	source := &io.LimitedReader{R: r, N: math.MaxInt64} // counts the bytes
+	s, err := ReadSnapshot(source)
 	if err == nil {
 		err = s.understoodBy(m.protocol)
 	}
@@ -113,6 +117,7 @@ func (m *machine) Restore(r io.ReadCloser) error {
 		return err
 	}
 	m.state = s
+	m.cost.mark()(math.MaxInt64 - source.N)
 	m.advance()
 	m.signal()
 	return nil
@@ -161,19 +166,23 @@ func (m *machine) subscribe() (<-chan struct{}, func()) {
 
 // saved is the immutable copy that becomes a snapshot on disk.
 type saved struct {
-	state *State
-	done  func(error)
+	state  *State
+	done   func(error)
+	stored func(bytes int64) // called if the snapshot was written
 }
 
 // Persist writes the copy.
 func (s *saved) Persist(sink raft.SnapshotSink) error {
-	err := s.state.WriteSnapshot(sink)
+	counted := &countingSink{SnapshotSink: sink}
+	err := s.state.WriteSnapshot(counted)
 	if err == nil {
 		err = sink.Close()
 	}
 	if err != nil {
 		err = fmt.Errorf("write snapshot %s: %w", sink.ID(), err)
 		_ = sink.Cancel() // the write error is the one that matters
+	} else {
+		s.stored(counted.bytes)
 	}
 	s.done(err)
 	return err

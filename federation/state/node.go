@@ -80,6 +80,7 @@ func (n *Node) start() error {
 	n.wg.Go(func() { n.transport.pass(n.configuration, n.closing) })
 	n.wg.Go(func() { n.leading.follow(notify, n.closing) })
 	n.wg.Go(func() { n.watchHalt(halt) })
+	n.wg.Go(n.limitReplay)
 	return nil
 }
 

@@ -46,7 +46,8 @@ type Options struct {
 	// SnapshotThreshold is the number of log entries that triggers a snapshot (default 8192).
 	// SnapshotInterval is how often that is checked (default 2 min). TrailingLogs is how many
 	// entries are kept before a snapshot, for slow followers (default 10240). If it is twice
-	// the threshold, the previous snapshot can replace a corrupt latest one.
+	// the threshold, the previous snapshot can replace a corrupt latest one. A snapshot is
+	// also written before the threshold is reached, when the log has become slow to replay.
 	SnapshotThreshold uint64
 	SnapshotInterval  time.Duration
 	TrailingLogs      uint64

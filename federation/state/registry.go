@@ -1,5 +1,10 @@
 package state
 
+import (
+	"reflect"
+	"sync"
+)
+
 // The types of the commands, as they are written in the log.
 const (
 	TypeFound            Type = "found"
@@ -49,13 +54,21 @@ const (
 
 // newCommand returns an empty command of the type, or nil if it is unknown.
 func newCommand(t Type) Command {
-	for _, cmd := range allCommands() {
-		if cmd.kind() == t {
-			return cmd
-		}
+	known, ok := commandTypes()[t]
+	if !ok {
+		return nil
 	}
-	return nil
+	return reflect.New(known).Interface().(Command)
 }
+
+// commandTypes returns the struct of each type of command.
+var commandTypes = sync.OnceValue(func() map[Type]reflect.Type {
+	types := map[Type]reflect.Type{}
+	for _, cmd := range allCommands() {
+		types[cmd.kind()] = reflect.TypeOf(cmd).Elem()
+	}
+	return types
+})
 
 // allCommands returns an empty command of every type.
 func allCommands() []Command {

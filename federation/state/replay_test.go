@@ -123,6 +123,7 @@ func TestReplayRestoreAndStreamAgree(t *testing.T) {
 				continue
 			}
 			delta := run(full, env)
+			checkTombstoneIndex(t, full)
 			if late == nil {
 				continue
 			}

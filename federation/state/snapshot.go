@@ -149,6 +149,10 @@ func (s *State) read(fr frame) error {
 			return nil
 		})
 	case "record":
+		if fr.set != nil {
+			s.store(catalog.Record{Set: fr.set})
+			return nil
+		}
 		return into(fr.Value, func(r catalog.Record) error {
 			if r.Key() == "" {
 				return errors.New("a record without a value")

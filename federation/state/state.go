@@ -58,6 +58,8 @@ type State struct {
 	seq     uint64
 	applied uint64 // the log index of the last command
 	facts   map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record
+	// tombstones has the keys of the deleted objects in facts.
+	tombstones map[catalog.RecordKey]struct{}
 
 	history  map[catalog.ObjectKey][]Overwritten
 	graves   fifo[catalog.ObjectKey, catalog.ObjectVersion]
@@ -99,6 +101,7 @@ func NewState() *State {
 		registry: map[string]registryNote{},
 		seen:     newFIFO[string, Result](dedupeLimit),
 
+		tombstones: map[catalog.RecordKey]struct{}{},
 		formerKeys: map[string][]identity.KeyID{},
 	}
 }
@@ -111,6 +114,7 @@ func (s *State) clone() *State {
 	for kind, records := range s.facts {
 		c.facts[kind] = maps.Clone(records)
 	}
+	c.tombstones = maps.Clone(s.tombstones)
 	c.history = make(map[catalog.ObjectKey][]Overwritten, len(s.history))
 	for key, lost := range s.history {
 		c.history[key] = slices.Clone(lost)

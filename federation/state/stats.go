@@ -54,6 +54,9 @@ func (n *Node) Stats() Stats {
 	return st
 }
 
+// AppliedIndex returns [Stats].Applied, without the cost of the other figures.
+func (n *Node) AppliedIndex() uint64 { return n.raft.AppliedIndex() }
+
 // Health returns the current problems of this replica's Raft: a halt, a full or failing disk,
 // a missing epoch, or no leader.
 func (n *Node) Health() []error {

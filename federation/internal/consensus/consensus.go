@@ -34,6 +34,8 @@ type Region struct {
 	reached map[string]string   // where the Raft of each replica was last found
 
 	freshness freshness
+	// catalogLoaded is closed once the catalog has the replicas' addresses; nil if it always had.
+	catalogLoaded chan struct{}
 }
 
 // New returns a Region. Call [Region.Open] before using it.

@@ -120,8 +120,21 @@ func (r *Region) NoteAddresses() {
 	}
 }
 
+// HoldConnections keeps Raft from connecting to other replicas until release is called. Call it before
+// [Region.Open], to start Raft while the catalog with their addresses is still being loaded.
+func (r *Region) HoldConnections() (release func()) {
+	r.catalogLoaded = make(chan struct{})
+	return func() { close(r.catalogLoaded) }
+}
+
 // addressOf returns the Raft address of a replica.
 func (r *Region) addressOf(raftID string) (string, bool) {
+	if self := r.members.Self; raftID == self.RaftID() { // Raft puts it into its requests
+		return raftAddress(self.Name, self.PeerAddress), true
+	}
+	if r.catalogLoaded != nil {
+		<-r.catalogLoaded
+	}
 	r.NoteAddresses()
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,0 +1,69 @@
+package state
+
+import (
+	"bytes"
+	"reflect"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+func TestOnlyEqualSetsAreShared(t *testing.T) {
+	s := NewState()
+	own := ptr(completeSet(t))
+	s.store(catalog.Record{Set: own})
+	shared := func(other catalog.EndpointSet) bool {
+		records := []catalog.Record{{Cluster: &catalog.Cluster{}}, {Set: &other}}
+		s.ShareSets(records)
+		return records[1].Set == own
+	}
+	if !shared(completeSet(t)) {
+		t.Error("an equal set is not shared")
+	}
+	for field := range reflect.TypeFor[catalog.EndpointSet]().Fields() {
+		other := completeSet(t)
+		reflect.ValueOf(&other).Elem().FieldByIndex(field.Index).SetZero()
+		if shared(other) {
+			t.Errorf("a set with another %s is shared", field.Name)
+		}
+	}
+	for field := range reflect.TypeFor[catalog.Endpoint]().Fields() {
+		other := completeSet(t)
+		reflect.ValueOf(&other.Endpoints[0]).Elem().FieldByIndex(field.Index).SetZero()
+		if shared(other) {
+			t.Errorf("a set whose endpoint has another %s is shared", field.Name)
+		}
+	}
+}
+
+// Replicas of earlier releases compare the encodings, and must produce the same deltas.
+func TestRecordsAreTheSameIfTheirEncodingsAre(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		r := &rig{t: t, s: NewState(), now: epoch0}
+		r.ok(foundUSWest())
+		for range 30 {
+			before := r.s.clone()
+			_, _, _ = r.do(drawCommand(t, r.now)) // many are rejected
+			for _, now := range r.s.Own().Records {
+				old, _ := before.Record(now.Key())
+				if want := bytes.Equal(encodeValue(old), encodeValue(now)); sameRecord(old, now) != want {
+					t.Fatalf("%s and %s: expected the same: %v", encodeValue(old), encodeValue(now), want)
+				}
+			}
+		}
+	})
+}
+
+func checkTombstoneIndex(t *rapid.T, s *State) {
+	want := map[catalog.RecordKey]struct{}{}
+	for _, o := range s.Objects() {
+		if o.Deleted {
+			want[objectKey(o.ObjectKey)] = struct{}{}
+		}
+	}
+	if !reflect.DeepEqual(s.tombstones, want) {
+		t.Fatalf("the index has the tombstones %v, the state has %v", s.tombstones, want)
+	}
+}

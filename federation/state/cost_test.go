@@ -1,0 +1,222 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/netip"
+	"runtime"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// putServices writes count services of ten endpoints, as a services file does.
+func putServices(first, count int) *PutSets {
+	cmd := &PutSets{Cluster: "west-1", Source: "file"}
+	for i := first; i < first+count; i++ {
+		s := set("west-1", "file", fmt.Sprint("s", i))
+		for j := range 10 {
+			address := netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), byte(j)})
+			s.Endpoints = append(s.Endpoints, catalog.Endpoint{ID: address.String(), Address: address, Weight: 1})
+		}
+		cmd.Upserts = append(cmd.Upserts, s)
+	}
+	return cmd
+}
+
+// testLog drives a machine as Raft would.
+type testLog struct {
+	t     testing.TB
+	m     *machine
+	index uint64
+}
+
+func newLog(t testing.TB) *testLog {
+	l := &testLog{t: t, m: newMachine(Protocol)}
+	l.apply(l.entry(foundUSWest()))
+	return l
+}
+
+func (l *testLog) entry(cmd Command) *raft.Log {
+	l.index++
+	return &raft.Log{Index: l.index, Data: encodeEnvelope(l.t, Meta{ID: fmt.Sprint(l.index), Time: epoch0}, cmd)}
+}
+
+func (l *testLog) apply(entry *raft.Log) {
+	if result, ok := l.m.Apply(entry).(Result); !ok || result.Err() != nil {
+		l.t.Fatalf("entry %d: %+v, %v", entry.Index, result, l.m.haltedErr())
+	}
+}
+
+// allocated returns the fewest allocations and bytes among some runs, which leaves out the
+// occasional growth of a map. prepare returns the function to measure.
+func allocated(runs int, prepare func(run int) func()) (count, size uint64) {
+	count, size = 1<<63, 1<<63
+	for run := range runs {
+		var before, after runtime.MemStats
+		f := prepare(run)
+		runtime.ReadMemStats(&before)
+		f()
+		runtime.ReadMemStats(&after)
+		count, size = min(count, after.Mallocs-before.Mallocs), min(size, after.TotalAlloc-before.TotalAlloc)
+	}
+	return count, size
+}
+
+func TestACommandCostsTheSameInALargeState(t *testing.T) {
+	states := map[int]*testLog{}
+	for _, size := range []int{10, 1000} {
+		l := newLog(t)
+		l.apply(l.entry(putServices(0, size)))
+		for i := range size {
+			l.apply(l.entry(&PutObject{ObjectKey: policy(fmt.Sprint("p", i)), Spec: spec("1")}))
+		}
+		states[size] = l
+	}
+	for name, command := range map[string]func(run int) Command{
+		"service": func(run int) Command { return putSet("west-1", "file", "s1", fmt.Sprint("e", run)) },
+		"object":  func(run int) Command { return &PutObject{ObjectKey: policy("p1"), Spec: spec(fmt.Sprint(run))} },
+		"adoption": func(run int) Command {
+			return &MergeObjects{Objects: []catalog.Object{object("adopted", "eu-central", uint64(run+1), epoch0)}, Regions: three}
+		},
+		"health": func(run int) Command {
+			v := catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(run + 1)}
+			change := catalog.HealthChange{Service: service("s2"), Endpoint: "10.0.2.0", Health: catalog.Health(run % 4), Version: v}
+			return &FoldHealth{Cluster: "west-1", Owner: "a", UpTo: v, Changes: []catalog.HealthChange{change}}
+		},
+	} {
+		bytesIn := func(l *testLog) uint64 {
+			_, size := allocated(20, func(run int) func() {
+				entry := l.entry(command(run))
+				return func() { l.apply(entry) }
+			})
+			return size
+		}
+		if small, large := bytesIn(states[10]), bytesIn(states[1000]); large > 2*small {
+			t.Errorf("%s: %d bytes allocated among 1,000 services and objects, %d among 10", name, large, small)
+		}
+	}
+}
+
+func TestReplayAndRestoreAllocateLessThanEncodingJSON(t *testing.T) {
+	cmd := putServices(0, 200)
+	body := encodeValue(cmd)
+	_, plain := allocated(3, func(int) func() {
+		return func() { _ = strictJSON(body, new(PutSets)) }
+	})
+	var l *testLog
+	_, replay := allocated(3, func(int) func() {
+		l = newLog(t)
+		entry := l.entry(cmd)
+		return func() { l.apply(entry) }
+	})
+	snapshot := snapshotOf(t, l.m.state)
+	_, restore := allocated(3, func(int) func() {
+		return func() { _, _ = ReadSnapshot(bytes.NewReader(snapshot)) }
+	})
+	if replay > plain || restore > plain {
+		t.Errorf("a replay allocates %d bytes and a restore %d; expected less than the %d that encoding/json needs for the sets alone", replay, restore, plain)
+	}
+}
+
+// discardSink discards a snapshot.
+type discardSink struct{ raft.SnapshotSink }
+
+func (discardSink) Write(b []byte) (int, error) { return len(b), nil }
+func (discardSink) Close() error                { return nil }
+
+func TestSnapshotsLimitTheReplayAndWriteAtMostTwiceTheLog(t *testing.T) {
+	for _, snapshotBytes := range []int64{0, 1 << 20, 100 << 20} {
+		for _, entryBytes := range []int{200, 500_000} {
+			c, written := newReplayCost(), int64(0)
+			c.mark()(snapshotBytes)
+			for c.total < 200<<20 {
+				if c.add(entryBytes); c.isDue() {
+					c.mark()(snapshotBytes)
+					written += snapshotBytes
+				}
+				if replay := c.total - c.covered; replay > max(minReplayCost, snapshotBytes/2) {
+					t.Fatalf("snapshot of %d bytes: the replay costs %d", snapshotBytes, replay)
+				}
+			}
+			if written > 2*c.total {
+				t.Errorf("snapshot of %d bytes: %d bytes were written for a log of %d", snapshotBytes, written, c.total)
+			}
+		}
+	}
+}
+
+func TestTheReplayCostCountsFromTheNewestSnapshot(t *testing.T) {
+	l := newLog(t)
+	snapshot, err := l.m.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := int64(len(snapshotOf(t, l.m.state)))
+	later := l.entry(putServices(0, 1))
+	l.apply(later)
+	if err := snapshot.Persist(discardSink{}); err != nil {
+		t.Fatal(err)
+	}
+	c := l.m.cost
+	if c.total-c.covered != entryCost+int64(len(later.Data)) || c.snapshotBytes != want {
+		t.Errorf("expected the cost of the later entry and a snapshot of %d bytes, found %d and %d", want, c.total-c.covered, c.snapshotBytes)
+	}
+	received := snapshotOf(t, l.m.state)
+	if err := l.m.Restore(io.NopCloser(bytes.NewReader(received))); err != nil {
+		t.Fatal(err)
+	}
+	if c.total != c.covered || c.snapshotBytes != int64(len(received)) {
+		t.Errorf("after a restore of %d bytes, found the cost %d and a snapshot of %d bytes", len(received), c.total-c.covered, c.snapshotBytes)
+	}
+}
+
+func TestAFewLargeEntriesCauseASnapshot(t *testing.T) {
+	r := newTestRegion(t, nil)
+	n := r.start("a", true)
+	r.do(foundUSWest())
+	var last Result
+	for !n.machine.cost.isDue() && n.Stats().Snapshot == 0 {
+		if last = r.do(putServices(0, 500)); last.Index > 100 {
+			t.Fatal("no snapshot is due")
+		}
+	}
+	r.until("a snapshot", func() bool { return n.Stats().Snapshot > 0 })
+	r.stop("a")
+	if got := services(r.start("a", false)); got != 500 {
+		t.Errorf("the snapshot has %d services", got)
+	}
+}
+
+// BenchmarkRestart decodes 200,000 endpoints from the log and from a snapshot.
+func BenchmarkRestart(b *testing.B) {
+	commands := 40
+	if testing.Short() {
+		commands = 1
+	}
+	l := newLog(b)
+	var entries []*raft.Log
+	for i := range commands {
+		entries = append(entries, l.entry(putServices(500*i, 500)))
+		l.apply(entries[i])
+	}
+	b.Run("replay", func(b *testing.B) {
+		for b.Loop() {
+			fresh := newLog(b)
+			for _, entry := range entries {
+				fresh.apply(entry)
+			}
+		}
+	})
+	snapshot := snapshotOf(b, l.m.state)
+	b.Run("restore", func(b *testing.B) {
+		for b.Loop() {
+			if _, err := ReadSnapshot(bytes.NewReader(snapshot)); err != nil {
+				b.Fatal(err)
+			}
+		}
+	})
+}

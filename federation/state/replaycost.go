@@ -1,0 +1,110 @@
+package state
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// The cost of replaying the log is counted in bytes. A count of entries alone says little,
+// because one entry holds between a hundred bytes and four megabytes.
+const (
+	// entryCost is the fixed cost of one entry.
+	entryCost = 512
+	// minReplayCost is the cost below which a replay is too short to justify a snapshot.
+	minReplayCost = 2 << 20
+	// snapshotDelay lets a burst of commands end before its snapshot is written.
+	snapshotDelay = time.Second
+)
+
+// snapshotDue reports whether the log since the last snapshot costs enough to replace it with
+// a new one. A large state waits for more, so that the bytes of all snapshots stay
+// proportional to the cost of the log.
+func snapshotDue(logCost, snapshotBytes int64) bool {
+	return logCost >= max(minReplayCost, snapshotBytes/2)
+}
+
+// replayCost tracks how much a restart would have to replay.
+type replayCost struct {
+	due chan struct{} // signalled when a snapshot may be due
+
+	mu            sync.Mutex
+	total         int64 // of all entries that this process has applied
+	covered       int64 // the part of total that the newest snapshot contains
+	snapshotBytes int64
+}
+
+func newReplayCost() *replayCost { return &replayCost{due: make(chan struct{}, 1)} }
+
+// add counts an applied entry.
+func (c *replayCost) add(bytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.total += entryCost + int64(bytes)
+	if snapshotDue(c.total-c.covered, c.snapshotBytes) {
+		c.signal()
+	}
+}
+
+func (c *replayCost) signal() {
+	select {
+	case c.due <- struct{}{}:
+	default:
+	}
+}
+
+// mark returns a function to call once the current state is in a snapshot of the given size.
+func (c *replayCost) mark() func(snapshotBytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	total := c.total
+	return func(snapshotBytes int64) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.covered, c.snapshotBytes = max(c.covered, total), snapshotBytes
+	}
+}
+
+func (c *replayCost) isDue() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return snapshotDue(c.total-c.covered, c.snapshotBytes)
+}
+
+// limitReplay writes a snapshot whenever [snapshotDue] says so, until the node closes. Raft's
+// own snapshots, by the number of entries, continue beside it.
+func (n *Node) limitReplay() {
+	cost, delay := n.machine.cost, snapshotDelay
+	for {
+		select {
+		case <-cost.due:
+		case <-n.closing:
+			return
+		}
+		select {
+		case <-time.After(delay):
+		case <-n.closing:
+			return
+		}
+		delay = snapshotDelay
+		// Raft logs a failure, and a full disk is reported by [Node.Health].
+		if cost.isDue() && n.Snapshot() != nil && n.machine.haltedErr() == nil {
+			delay = n.opts.SnapshotInterval
+			cost.signal()
+		}
+	}
+}
+
+// countingSink counts the bytes of a snapshot.
+type countingSink struct {
+	raft.SnapshotSink
+	bytes int64
+}
+
+// Write implements io.Writer.
+func (c *countingSink) Write(b []byte) (int, error) {
+	n, err := c.SnapshotSink.Write(b)
+	c.bytes += int64(n)
+	return n, err
+}
