@@ -155,7 +155,8 @@ type DNS struct {
 
 // Raft tunes the region's log.
 type Raft struct {
-	// SnapshotThreshold is the number of log entries between snapshots; 16 to 1000000, default 8192.
+	// SnapshotThreshold is the number of log entries that triggers a snapshot; 16 to 1000000, default 8192.
+	// A log that is slow to replay triggers one earlier.
 	SnapshotThreshold uint64 `json:"snapshotThreshold,omitempty"`
 	// DeadServerAfter is how long a standby may be dead before it is removed from Raft until it returns. A
 	// live standby replaces a dead voter immediately. 1s to 24h, default 10m.

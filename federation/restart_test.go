@@ -1,0 +1,67 @@
+package federation
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/datadir"
+	"github.com/federator/federator/federation/state"
+)
+
+var restartedSet = catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}}
+
+// snapshotted returns a running replica whose Raft snapshot has one service.
+func snapshotted(t *testing.T) *agent {
+	t.Helper()
+	a := initialise(t, "west", "a", writeServices(t, "10.0.0.1"))
+	eventually(t, patience, "the service is published", func() bool { return a.catalog.Set("west", restartedSet) != nil })
+	if err := a.region.Snapshot(); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+// reopen stops a replica and opens it again, without running its components.
+func reopen(t *testing.T, a *agent) *Replica {
+	t.Helper()
+	if err := a.stop(); err != nil {
+		t.Fatal(err)
+	}
+	r := &Replica{cfg: a.cfg, dir: datadir.Dir(a.cfg.DataDir), started: time.Now(), changed: make(chan struct{}, 1)}
+	t.Cleanup(func() { _ = r.close() })
+	if err := r.openDirectory(); err != nil {
+		t.Fatal(err)
+	}
+	err := inOrder(func() error { return r.openIdentity(slog.New(slog.DiscardHandler)) }, func() error { return r.openPort(t.Context()) }, r.openStorage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestAfterARestartTheCatalogSharesItsSetsWithTheRaftState(t *testing.T) {
+	t.Parallel()
+	r := reopen(t, snapshotted(t))
+	var stored *catalog.EndpointSet
+	r.region.Read(func(s *state.State) { stored = s.Set(restartedSet) })
+	if cached := r.catalog.Set("west", restartedSet); cached == nil || cached != stored {
+		t.Errorf("the catalog has the set %p, the Raft state has %p", cached, stored)
+	}
+}
+
+// The catalog is ahead of the Raft state while the log is replayed, and every replayed entry
+// wakes it.
+func TestACatalogThatIsAheadDoesNotCopyTheRaftState(t *testing.T) {
+	r := reopen(t, snapshotted(t))
+	ahead := r.region.Own()
+	ahead.Version.Seq += 1000
+	if err := r.tee.Reset(ahead); err != nil {
+		t.Fatal(err)
+	}
+	pull := testing.AllocsPerRun(1000, func() { _ = r.pull() })
+	if copying := testing.AllocsPerRun(1000, func() { r.region.Own() }); pull > copying/2 {
+		t.Errorf("an update of the catalog makes %v allocations, and a copy of the state %v", pull, copying)
+	}
+}
