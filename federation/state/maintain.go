@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/hashicorp/raft"
 )
 
@@ -63,8 +64,6 @@ func (n *Node) MaintainVoters(ctx context.Context, hooks VoterHooks) error {
 	defer cancel()
 	changes, cancelChanges := n.Subscribe()
 	defer cancelChanges()
-	tick := time.NewTicker(n.opts.Timing.Voters)
-	defer tick.Stop()
 	for {
 		if n.IsLeader() {
 			l.look(ctx)
@@ -78,7 +77,7 @@ func (n *Node) MaintainVoters(ctx context.Context, hooks VoterHooks) error {
 			return ErrShutdown
 		case <-leadership:
 		case <-changes:
-		case <-tick.C:
+		case <-wait.NextPoll(ctx, n.opts.Timing.Voters):
 		}
 	}
 }
