@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build pkcs11 image chart helm e2e-helm packages e2e-packages e2e-monitoring e2e-ui bench-ui screenshot dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-rollouts lab-controls lab-table soak verdicts race lint generate fuzz bench ci
+.PHONY: help build pkcs11 image chart helm e2e-helm packages e2e-packages e2e-monitoring e2e-ui bench-ui screenshot dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-rollouts lab-controls lab-table soak verdicts race lint generate fuzz bench bench-report ci
 
 COMMIT = $(shell test -e .git && git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null)
 
@@ -179,6 +179,11 @@ fuzz: ## every fuzz target for FUZZTIME (default 30s; 20000x: so many inputs)
 
 bench: ## the benchmarks; BENCHTIME=1x: each once, and small
 	go test -run '^$$' -bench . -benchmem $(if $(BENCHTIME),-benchtime $(BENCHTIME)) $(if $(filter 1x,$(BENCHTIME)),-short) $$(git grep -l '^func Benchmark' -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
+
+# The flags of make build replace the user's, which may turn off optimizations. BENCH_GOFLAGS= uses those of go env.
+BENCH_GOFLAGS = -trimpath
+bench-report: ## measure, and rewrite the tables of docs/performance.md; root on Linux with nsd and dnsperf, nothing else beside it; ONLY=Edit: one measurement; SMALL=1: a trial run
+	CGO_ENABLED=0 GOFLAGS='$(BENCH_GOFLAGS)' go run ./test/performance/report -only '$(ONLY)' $(if $(SMALL),-small)
 
 ci: ## what runs before a change lands
 	.ci/run

@@ -109,12 +109,25 @@ func Poll(tb testing.TB, what string, try func() error) time.Time {
 		if now.Sub(began) > patience {
 			tb.Fatalf("waiting %v for %s: %v", patience, what, err)
 		}
-		time.Sleep(max(200*time.Microsecond, now.Sub(began)/100))
+		pause(max(200*time.Microsecond, now.Sub(began)/100))
 	}
 }
 
 // CPUTime returns the CPU time that the agent has used since it started.
 func (a *Agent) CPUTime() time.Duration { return CPUTime(a.Fleet, a.PID()) }
+
+// AwaitIdle waits until the agent has used less than a tenth of a core for the length of window.
+func (a *Agent) AwaitIdle(window time.Duration) {
+	a.Fleet.Helper()
+	Poll(a.Fleet, "the agent to become idle", func() error {
+		before := a.CPUTime()
+		time.Sleep(window)
+		if used := a.CPUTime() - before; used > window/10 {
+			return fmt.Errorf("it used %v of CPU time in %v", used, window)
+		}
+		return nil
+	})
+}
 
 // ProfileCPU starts a CPU profile of the given length if profiles are enabled. The returned
 // function waits until it is saved as NAME.cpu.pprof.

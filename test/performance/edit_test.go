@@ -7,20 +7,64 @@ import (
 	"github.com/federator/federator/test/performance/result"
 )
 
+// editByCommand edits a service that is not in the services file with "services apply", and
+// returns the time until DNS answers.
+func (a *Agent) editByCommand() time.Duration {
+	i := a.Services.Count
+	a.Services.Edit(i)
+	path := a.Fleet.Write(region+"/applied.yaml", a.Services.Document(i, i+1))
+	began := time.Now()
+	a.CLI("services", "apply", "-f", path).OK(a.Fleet)
+	return a.AwaitService(i).Sub(began)
+}
+
+// editByCall is editByCommand without the start of a process, which would hide the agent's share.
+func (a *Agent) editByCall() time.Duration {
+	i := a.Services.Count
+	a.Services.Edit(i)
+	began := time.Now()
+	a.applyServices(a.Services.Document(i, i+1))
+	return a.AwaitService(i).Sub(began)
+}
+
+func TestPerformanceEdit(t *testing.T) {
+	result.Require(t)
+	large, small := StartAgent(t, WithEndpoints(largeEndpoints())), StartAgent(t, WithEndpoints(baselineEndpoints))
+	large.AwaitIdle(result.Size(2*time.Second, 100*time.Millisecond))
+	rounds := result.Size(11, 1)
+	for _, method := range []struct {
+		name, what string
+		edit       func(a *Agent, round int) time.Duration
+	}{
+		{"file", "in the services file", func(a *Agent, round int) time.Duration { return a.editFile(round * a.Services.Count / rounds) }},
+		{"command", "by `services apply`", func(a *Agent, _ int) time.Duration { return a.editByCommand() }},
+		{"call", "by the API call of `services apply`", func(a *Agent, _ int) time.Duration { return a.editByCall() }},
+	} {
+		wait := large.ProfileCPU("edit-"+method.name, 10*time.Second)
+		value, baseline := interleave(rounds, large, small, func(a *Agent, round int) time.Duration {
+			defer a.AwaitIdle(100 * time.Millisecond)
+			return method.edit(a, round)
+		})
+		wait()
+		result.Record(t, result.Row{
+			Table: "changes", What: "One edit " + method.what + " until DNS answers, among " + result.Thousands(largeEndpoints()) + " endpoints",
+			Unit: result.Seconds, Value: value, Baseline: baseline, BaselineName: "100 endpoints", MaxRatio: 5,
+		})
+	}
+}
+
 func TestPerformanceMemory(t *testing.T) {
 	result.Require(t)
-	endpoints := result.Size(200_000, 1000)
-	a := StartAgent(t, WithEndpoints(endpoints))
-	wait := a.ProfileCPU("memory", 10*time.Second)
+	a := StartAgent(t, WithEndpoints(largeEndpoints()))
 	for i := range 3 {
-		a.Services.Edit(i)
-		a.Fleet.Serve(region, a.Services.File())
-		a.AwaitService(i)
+		a.editFile(i)
 	}
-	resident, peak := Memory(t, a.PID())
-	wait()
+	resident, _ := Memory(t, a.PID())
+	// Work that follows an edit, such as a snapshot, counts too.
+	a.AwaitIdle(result.Size(2*time.Second, 100*time.Millisecond))
+	later, peak := Memory(t, a.PID())
 	a.ProfileHeap("memory")
-	what := "resident memory of the owner of " + result.Thousands(endpoints) + " endpoints"
-	result.Record(t, result.Row{Table: "memory", What: what + ", after three edits", Unit: result.Bytes, Value: resident, Max: 300 << 20})
-	result.Record(t, result.Row{Table: "memory", What: what + ", peak", Unit: result.Bytes, Value: peak})
+	what := "Resident memory of the owner of " + result.Thousands(largeEndpoints()) + " endpoints, after three edits"
+	result.Record(t, result.Row{Table: "memory", What: what, Unit: result.Bytes, Value: max(resident, later), Max: 300 << 20})
+	result.Record(t, result.Row{Table: "memory", What: "Its peak, including the first load", Unit: result.Bytes, Value: peak})
 }

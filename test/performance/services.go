@@ -9,7 +9,7 @@ import (
 )
 
 // Services describes a generated list of services without health checks. Each has the port
-// "http", and all addresses are distinct.
+// "http". Its addresses are in 10.0.0.0/8, and are distinct until services are edited.
 type Services struct {
 	Count     int
 	Endpoints int // of each service
@@ -35,11 +35,11 @@ func (s *Services) Edit(i int) {
 	s.edits[i]++
 }
 
-// Addresses returns the current addresses of service i in ascending order.
+// Addresses returns the current addresses of service i.
 func (s *Services) Addresses(i int) []string {
 	addresses := make([]string, s.Endpoints)
 	for j := range addresses {
-		n := (s.edits[i]*s.Count+i)*s.Endpoints + j + 1
+		n := (s.edits[i]*s.Count+i)*s.Endpoints + j + 1 // only the low 24 bits are used
 		addresses[j] = netip.AddrFrom4([4]byte{10, byte(n >> 16), byte(n >> 8), byte(n)}).String()
 	}
 	return addresses

@@ -1,0 +1,33 @@
+package performance
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/test/performance/result"
+)
+
+func TestPerformanceIdle(t *testing.T) {
+	result.Require(t)
+	policies := result.Size(2000, 20)
+	large, empty := StartAgent(t, WithEndpoints(largeEndpoints())), StartAgent(t, WithEndpoints(0))
+	for i := range policies {
+		large.applyPolicy(i, i)
+	}
+	large.AwaitIdle(result.Size(3*time.Second, 100*time.Millisecond))
+
+	// An idle Go program collects garbage every two minutes, at a cost that grows with its heap.
+	// A shorter window, or a median of several, would leave that out.
+	window := result.Size(2*time.Minute, 500*time.Millisecond)
+	began, largeBefore, emptyBefore := time.Now(), large.CPUTime(), empty.CPUTime()
+	time.Sleep(window)
+	largeUsed, emptyUsed, elapsed := large.CPUTime()-largeBefore, empty.CPUTime()-emptyBefore, time.Since(began)
+	result.Record(t, result.Row{
+		Table: "idle", What: fmt.Sprintf("Share of one core with %s endpoints and %s policies", result.Thousands(largeEndpoints()), result.Thousands(policies)),
+		Unit: result.Percent, Value: 100 * largeUsed.Seconds() / elapsed.Seconds(), Max: 1,
+		Baseline: 100 * emptyUsed.Seconds() / elapsed.Seconds(), BaselineName: "none", MaxRatio: 1.2,
+	})
+	large.ProfileCPU("idle", 30*time.Second)()
+	large.AwaitService(large.Services.Count - 1)
+}

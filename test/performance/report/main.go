@@ -1,0 +1,161 @@
+// Command report runs every test whose name starts with TestPerformance, one after another, and
+// writes their results into docs/performance.md. "make bench-report" runs it from the module's root.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/test/e2e/fleet"
+	"github.com/federator/federator/test/performance/result"
+)
+
+const (
+	testPrefix = "TestPerformance"
+	pagePath   = "docs/performance.md"
+	resultsDir = "bin/performance"
+)
+
+func main() {
+	only := flag.String("only", "", "run only the measurements whose whole name matches this regular expression, such as 'Edit|Idle'")
+	small := flag.Bool("small", false, "run at a small size, and write a copy of the page into "+resultsDir)
+	flag.Parse()
+	if err := run(*only, *small); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+// measurement is a test function. Its name is without testPrefix.
+type measurement struct{ name, dir string }
+
+func run(only string, small bool) error {
+	measurements, err := findMeasurements(only)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(pagePath)
+	if err != nil {
+		return err
+	}
+	page, output := string(text), pagePath
+	if small {
+		output = filepath.Join(resultsDir, filepath.Base(pagePath))
+	}
+	env, err := prepare(small)
+	if err != nil {
+		return err
+	}
+	var failures []error
+	for _, m := range measurements {
+		updated, err := m.run(env, page)
+		if err == nil {
+			page = updated
+			err = os.WriteFile(output, []byte(page), 0o644)
+		}
+		if err != nil {
+			failures = append(failures, fmt.Errorf("%s keeps its old results: %w; repeat it with make bench-report ONLY=%s", m.name, err, m.name))
+		}
+	}
+	fmt.Printf("wrote %d of %d measurements to %s\n", len(measurements)-len(failures), len(measurements), output)
+	return errors.Join(failures...)
+}
+
+func findMeasurements(only string) ([]measurement, error) {
+	pattern, err := regexp.Compile("^(" + only + ")$")
+	if err != nil {
+		return nil, fmt.Errorf("-only: %w", err)
+	}
+	out, err := exec.Command("git", "grep", "--untracked", "-oE", "^func "+testPrefix+"[A-Za-z0-9_]+", "--", "*_test.go").Output()
+	if err != nil {
+		return nil, fmt.Errorf("find the tests with git grep: %w; run make bench-report in a clone of the repository", err)
+	}
+	var found []measurement
+	var names []string
+	for line := range strings.Lines(string(out)) {
+		file, name, _ := strings.Cut(strings.TrimSpace(line), ":func "+testPrefix)
+		if slices.Contains(names, name) {
+			return nil, fmt.Errorf("two tests are named %s%s; rename one", testPrefix, name)
+		}
+		names = append(names, name)
+		if only == "" || pattern.MatchString(name) {
+			found = append(found, measurement{name, filepath.Dir(file)})
+		}
+	}
+	if len(found) == 0 {
+		return nil, fmt.Errorf("no measurement matches %q; choose from %s", only, strings.Join(names, ", "))
+	}
+	return found, nil
+}
+
+// prepare builds federator once for all tests, and returns their environment.
+func prepare(small bool) ([]string, error) {
+	dir, err := filepath.Abs(resultsDir)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	binary, err := fleet.Binary(".", dir)
+	if err != nil {
+		return nil, err
+	}
+	mode := "1"
+	if small {
+		mode = "small"
+	}
+	env := append(os.Environ(), result.ModeVariable+"="+mode, result.DirVariable+"="+dir, fleet.BinaryVariable+"="+binary)
+	if os.Geteuid() == 0 {
+		env = append(env, "FEDERATOR_CONTROLPLANE=1")
+	}
+	return env, nil
+}
+
+// run runs the test, and returns the page with its results.
+func (m measurement) run(env []string, page string) (string, error) {
+	test := testPrefix + m.name
+	file := result.File(resultsDir, test)
+	if err := os.RemoveAll(file); err != nil {
+		return "", err
+	}
+	cmd := exec.Command("go", "test", "-count=1", "-v", "-timeout=20m", "-run=^"+test+"$", "./"+m.dir)
+	cmd.Env, cmd.Stdout, cmd.Stderr = env, os.Stdout, os.Stderr
+	if err := cmd.Run(); err != nil {
+		return "", fmt.Errorf("the test failed (%w)", err)
+	}
+	entries, err := readEntries(file)
+	if errors.Is(err, os.ErrNotExist) {
+		return "", errors.New("the test was skipped, and its output above says what it needs")
+	}
+	if err != nil {
+		return "", err
+	}
+	if page, err = update(page, m.name, entries); err != nil {
+		return "", err
+	}
+	return rewrite(page, "machine", func(string) string { return describeMachine() })
+}
+
+func describeMachine() string {
+	field := func(path, name string) string {
+		text, _ := os.ReadFile(path)
+		if match := regexp.MustCompile(`(?m)^` + name + `\s*:\s*(.*)$`).FindSubmatch(text); match != nil {
+			return string(match[1])
+		}
+		return "unknown"
+	}
+	var kibibytes float64
+	_, _ = fmt.Sscan(field("/proc/meminfo", "MemTotal"), &kibibytes)
+	return fmt.Sprintf("Measured on %s with %d cores (%s) and %s of memory, on %s/%s with %s.\n", time.Now().Format(time.DateOnly),
+		runtime.NumCPU(), field("/proc/cpuinfo", "model name"), result.Bytes.Format(kibibytes*1024), runtime.GOOS, runtime.GOARCH, runtime.Version())
+}

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/test/performance/result"
+)
+
+const emptyPage = `# Title
+<!-- bench-report: rows -->
+<!-- end -->
+Text.
+<!-- bench-report: whole -->
+outdated
+<!-- end -->
+`
+
+func TestARepeatedMeasurementReplacesOnlyItsOwnRows(t *testing.T) {
+	page := emptyPage
+	record := func(name string, do func()) {
+		dir := t.TempDir()
+		t.Setenv(result.DirVariable, dir)
+		do()
+		entries, err := readEntries(result.File(dir, t.Name()))
+		if err == nil {
+			page, err = update(page, name, entries)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	record("A", func() {
+		result.Record(t, result.Row{Table: "rows", What: "first", Value: 1})
+		result.Record(t, result.Row{Table: "rows", What: "second", Value: 2})
+	})
+	record("B", func() {
+		result.Record(t, result.Row{Table: "rows", What: "other", Value: 3, Max: 2})
+		result.RecordTable(t, result.Table{Name: "whole", Header: []string{"x", "y"}, Rows: [][]string{{"1", "2"}}})
+	})
+	record("A", func() { result.Record(t, result.Row{Table: "rows", What: "again", Value: 4}) })
+	const want = `# Title
+<!-- bench-report: rows -->
+
+| measurement | result | baseline | ratio | target | met | name |
+|---|---|---|---|---|---|---|
+| again | 4 |  |  |  |  | A |
+| other | 3 |  |  | under 2 | **no** | B |
+
+<!-- end -->
+Text.
+<!-- bench-report: whole -->
+
+| x | y |
+|---|---|
+| 1 | 2 |
+
+<!-- end -->
+`
+	if page != want {
+		t.Errorf("got\n%s\nwant\n%s", page, want)
+	}
+}
+
+func TestAMissingMarkerIsAnError(t *testing.T) {
+	for _, page := range []string{"no markers", strings.Replace(emptyPage, endMarker, "", 1)} {
+		if _, err := update(page, "A", []result.Entry{{Row: &result.Row{Table: "rows"}}}); err == nil {
+			t.Errorf("no error for %q", page)
+		}
+	}
+}
+
+func TestThePageHasAPlaceForTheMachine(t *testing.T) {
+	page, err := os.ReadFile("../../../" + pagePath)
+	if err == nil {
+		_, err = rewrite(string(page), "machine", func(string) string { return describeMachine() })
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
