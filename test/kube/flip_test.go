@@ -12,6 +12,7 @@ import (
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/performance/result"
 )
 
 const (
@@ -30,6 +31,21 @@ func TestAReadinessFlipReachesTheImportsOfAnotherCluster(t *testing.T) {
 	if controlplane.Wanted() && !slow() {
 		t.Skip("test/clusters measures it, too; FEDERATOR_E2E_SLOW=1 runs it here")
 	}
+	t.Logf("readiness flip -> EndpointSlice of the import in another cluster: %s", timely(t, timeHealthChanges(t, flips)))
+}
+
+func TestPerformanceKubernetesHealth(t *testing.T) {
+	result.Require(t)
+	took := timeHealthChanges(t, result.Size(flips, 4))
+	slices.Sort(took)
+	const what = "One Kubernetes readiness change until another cluster's EndpointSlice shows it"
+	result.Record(t, result.Row{Table: "changes", What: what, Unit: result.Seconds, Value: result.Median(took).Seconds()})
+	result.Record(t, result.Row{Table: "changes", What: "The same, 99th percentile", Unit: result.Seconds, Value: took[len(took)*99/100].Seconds()})
+}
+
+// timeHealthChanges changes the readiness of an endpoint n times, and returns how long each
+// change took to reach the import in another cluster.
+func timeHealthChanges(t *testing.T, n int) []time.Duration {
 	s := enact(t, map[string]int{"us-west": 1, "eu-central": 1}, "us-west", "eu-central")
 	s.export("us-west", "checkout", "10.0.0.1", "10.0.0.2", "10.0.0.3")
 	s.imported("eu-central", "checkout", "us-west-1")
@@ -37,7 +53,7 @@ func TestAReadinessFlipReachesTheImportsOfAnotherCluster(t *testing.T) {
 	seen, err := mirrorOf(t, s.world.Cluster("eu-central")).changes()
 	must(t, err)
 	var took []time.Duration
-	for i := range flips {
+	for i := range n {
 		address := "10.0.0.2"
 		if i%2 == 0 {
 			address += "!"
@@ -49,7 +65,7 @@ func TestAReadinessFlipReachesTheImportsOfAnotherCluster(t *testing.T) {
 		}
 		took = append(took, time.Since(begun))
 	}
-	t.Logf("readiness flip -> EndpointSlice of the import in another cluster: %s", timely(t, took))
+	return took
 }
 
 // timely says how long flips took, and fails the test if more than one in a hundred, or
