@@ -1,6 +1,7 @@
 package file
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
@@ -65,12 +66,14 @@ func ofConsul(entry *yaml.Node) bool {
 }
 
 // hcl matches the start of a Consul service definition in HCL.
-var hcl = regexp.MustCompile(`(?m)^[ \t]*services?[ \t]*(\{|=[ \t]*\[)`)
+var hcl = regexp.MustCompile(`^[ \t]*services?[ \t]*(\{|=[ \t]*\[)`)
 
 // hclOf is like foreign, for input that is not YAML.
 func hclOf(data []byte) string {
-	if hcl.Match(data) {
-		return convertible(consul, "consul")
+	for line := range bytes.Lines(data) {
+		if bytes.Contains(line, []byte("service")) && hcl.Match(line) { // the expression alone is slow
+			return convertible(consul, "consul")
+		}
 	}
 	return ""
 }

@@ -3,6 +3,7 @@ package file
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -72,13 +73,21 @@ func TestAHalfWrittenFileDoesNotEvictTheCache(t *testing.T) {
 
 func TestCachedServicesCountAgainstTheLimitOfEndpoints(t *testing.T) {
 	var c serviceCache
-	if _, _, ok := c.parseChanged([]byte(both), "c", nil); !ok {
-		t.Fatal("the file was not split")
+	if _, _, err := c.parseChanged([]byte(both), "c", nil); err != nil {
+		t.Fatal(err)
 	}
-	c.latest[onePart].set.Endpoints = make([]catalog.Endpoint, MaxEndpoints)
-	if _, _, ok := c.parseChanged([]byte(both), "c", nil); ok {
-		t.Error("a file with too many endpoints was accepted")
+	c.latest[c.fingerprint([]byte(onePart))].set.Endpoints = make([]catalog.Endpoint, MaxEndpoints)
+	line := strings.Count(both, "\n")
+	want := fmt.Sprintf("line %d: more than %d endpoints", line, MaxEndpoints)
+	if _, _, err := c.parseChanged([]byte(both), "c", nil); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
 	}
+}
+
+// isText is false for a file with bytes that the YAML library rejects. It reads ahead, so which of
+// two mistakes it reports for such a file depends on their offsets.
+func isText(data []byte) bool {
+	return !bytes.ContainsFunc(withoutBOM(data), func(c rune) bool { return isNotPrintable(c) && !strings.ContainsRune("\t\r\n", c) })
 }
 
 // The full parser is the reference for the incremental one, whatever is in the cache.
@@ -103,23 +112,30 @@ func FuzzIncrementalParse(f *testing.F) {
 		f.Add([]byte(both), []byte(seed))
 		f.Add([]byte(seed), []byte(seed))
 	}
+	for _, l := range layouts() {
+		valid := l.write(exampleServices(3))
+		f.Add(valid, valid)
+		for _, edit := range invalidEdits() {
+			f.Add(valid, edit(valid))
+		}
+	}
 	oldCA, newCA := certificate(f), certificate(f)
 	f.Fuzz(func(t *testing.T, earlier, data []byte) {
 		var c serviceCache
 		_, _, _ = c.parse(earlier, "c", func(string) ([]byte, error) { return oldCA, nil })
 		read := func(string) ([]byte, error) { return newCA, nil }
-		got, sets, ok := c.parseChanged(data, "c", read)
-		if !ok {
+		got, sets, gotErr := c.parseChanged(data, "c", read)
+		if errors.Is(gotErr, errNeedsFullParse) {
 			return
 		}
 		want, err := parse(data, "c", read)
-		if err != nil {
-			t.Fatalf("accepted a file with a mistake: %v", err)
+		if (gotErr == nil) != (err == nil) || err != nil && isText(data) && gotErr.Error() != err.Error() {
+			t.Fatalf("got error %v, want %v", gotErr, err)
 		}
 		for _, set := range sets {
 			got.Sets = append(got.Sets, *set)
 		}
-		if json.Valid(data) { // it cannot be cut short within a client network
+		if c.layout == jsonList { // it cannot be cut short within a client network
 			got.endsWithClients = want.endsWithClients
 		}
 		if !reflect.DeepEqual(got, want) {

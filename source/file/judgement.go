@@ -10,7 +10,7 @@ import (
 
 // judgement is the result of parsing one version of a services file.
 type judgement struct {
-	digest [32]byte
+	digest fingerprint
 	err    error
 	silent bool
 	sets   []*catalog.EndpointSet
@@ -24,9 +24,9 @@ type judgement struct {
 	named map[string][32]byte
 }
 
-func (j *judgement) empty() bool { return j.digest == [32]byte{} }
+func (j *judgement) empty() bool { return j.digest == fingerprint{} }
 
-func judge(cache *serviceCache, data []byte, digest [32]byte, cluster string, read ReadFile) judgement {
+func judge(cache *serviceCache, data []byte, digest fingerprint, cluster string, read ReadFile) judgement {
 	named := map[string][32]byte{}
 	c, sets, err := cache.parse(data, cluster, func(path string) ([]byte, error) {
 		content, err := read(path)

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"regexp"
@@ -37,6 +38,14 @@ func mistake(n *yaml.Node, reason string) Mistakes {
 	return Mistakes{{Line: n.Line, Column: n.Column, Reason: reason}}
 }
 
+// explained is [strictyaml.Explained], except that it does not blame the tabs of a JSON file.
+func explained(data []byte, mistakes []strictyaml.Mistake) []strictyaml.Mistake {
+	if isJSON(data) {
+		data = bytes.ReplaceAll(data, []byte("\t"), []byte(" "))
+	}
+	return strictyaml.Explained(data, mistakes)
+}
+
 var syntaxLine = regexp.MustCompile(`^yaml: line (\d+): `)
 
 // notYAML says why a file cannot be read as YAML.
@@ -44,7 +53,7 @@ func notYAML(data []byte, err error) Mistakes {
 	if tool := hclOf(data); tool != "" {
 		return Mistakes{{Line: 1, Reason: tool}}
 	}
-	if causes := strictyaml.Explained(data, nil); len(causes) > 0 {
+	if causes := explained(data, nil); len(causes) > 0 {
 		return causes
 	}
 	text, line := err.Error(), 0

@@ -50,17 +50,27 @@ type document struct {
 //
 // References to other files are errors; use [ParseWith] to allow them.
 func Parse(data []byte, cluster string) (Services, error) {
-	return ParseWith(data, cluster, func(string) ([]byte, error) {
-		return nil, errors.New("no other file can be read here")
-	})
+	return ParseWith(data, cluster, noOtherFile)
 }
+
+func noOtherFile(string) ([]byte, error) { return nil, errors.New("no other file can be read here") }
 
 // ParseWith is [Parse] for a services file that may name other files, which read reads.
 func ParseWith(data []byte, cluster string, read ReadFile) (Services, error) {
-	c, err := parse(data, cluster, read)
+	if f, ok := split(data); ok && len(data) <= MaxBytes {
+		if doc, sets, ok := assemble(&f, new(serviceCache).parseItems(&f, cluster, read), cluster); ok {
+			doc.Sets = make([]catalog.EndpointSet, len(sets))
+			for i, set := range sets {
+				doc.Sets[i] = *set
+			}
+			return doc.Services, nil
+		}
+	}
+	c, err := parse(data, cluster, read) // findMistakes would give wrong columns in one-line JSON
 	return c.Services, err
 }
 
+// parse parses a file as a whole, with the YAML library.
 func parse(data []byte, cluster string, read ReadFile) (document, error) {
 	if len(data) > MaxBytes {
 		return document{}, fmt.Errorf("%w: %d bytes, expected at most %d", errTooBig, len(data), MaxBytes)
@@ -68,17 +78,21 @@ func parse(data []byte, cluster string, read ReadFile) (document, error) {
 	if len(data) == 0 {
 		return document{}, fmt.Errorf("%w, found a file of 0 bytes", errBlank)
 	}
-	root, err := onlyDocument(data)
+	return newReader(maxMistakes, read).document(data, data, cluster)
+}
+
+// document parses text, which is the file data or an abridged copy of it.
+func (r *reader) document(text, data []byte, cluster string) (document, error) {
+	root, err := decodeDocument(text, data)
 	if err != nil {
 		return document{}, err
 	}
-	r := reader{Reader: strictyaml.NewReader(maxMistakes), read: read, authorities: map[string]authorities{}}
 	s := r.services(root, cluster)
 	switch tool := foreign(root); {
 	case !r.OK() && tool != "":
 		return document{}, mistake(root, tool)
 	case !r.OK():
-		return document{}, Mistakes(strictyaml.Explained(data, r.Mistakes()))
+		return document{}, Mistakes(explained(data, r.Mistakes()))
 	case len(root.Content) == 0:
 		return document{}, fmt.Errorf("%w, found {}", errBlank)
 	}
@@ -87,8 +101,11 @@ func parse(data []byte, cluster string, read ReadFile) (document, error) {
 }
 
 // onlyDocument returns what the one YAML document of a file holds.
-func onlyDocument(data []byte) (*yaml.Node, error) {
-	decoder := yaml.NewDecoder(bytes.NewReader(data))
+func onlyDocument(data []byte) (*yaml.Node, error) { return decodeDocument(data, data) }
+
+// decodeDocument decodes text, and looks in data for the cause of a syntax error.
+func decodeDocument(text, data []byte) (*yaml.Node, error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var doc, second yaml.Node
 	if err := decoder.Decode(&doc); errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%w, found only whitespace and comments", errBlank)
@@ -135,6 +152,9 @@ func (r *reader) services(n *yaml.Node, cluster string) document {
 			}
 			r.List(n, at, MaxServices, func(n *yaml.Node, at string) {
 				set := r.service(n, at)
+				if i := len(s.Sets); i < len(r.omitted) {
+					r.endpoints += r.omitted[i]
+				}
 				if line, twice := lines[set.Service]; twice && set.Service != (catalog.ServiceName{}) {
 					r.Fail(n, "service %s is given twice, first on line %d", set.Service, line)
 				}

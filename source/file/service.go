@@ -77,6 +77,11 @@ func (r *reader) identities(n *yaml.Node, at string) (ids []string) {
 }
 
 func (r *reader) endpointList(n *yaml.Node, at string, set *catalog.EndpointSet) []catalog.Endpoint {
+	if r.shortcuts {
+		if endpoints, ok := r.plainEndpoints(n, set); ok {
+			return endpoints
+		}
+	}
 	var endpoints []catalog.Endpoint
 	lines := map[string]int{}
 	r.List(n, at, MaxEndpoints, func(n *yaml.Node, at string) {
@@ -93,11 +98,15 @@ func (r *reader) endpointList(n *yaml.Node, at string, set *catalog.EndpointSet)
 	return endpoints
 }
 
-func (r *reader) endpoint(n *yaml.Node, at string, set *catalog.EndpointSet) catalog.Endpoint {
-	e := catalog.Endpoint{Weight: 1, Health: catalog.Healthy}
+func defaultEndpoint(set *catalog.EndpointSet) catalog.Endpoint {
 	if set.Check != nil {
-		e.Health = catalog.Unknown
+		return catalog.Endpoint{Weight: 1, Health: catalog.Unknown}
 	}
+	return catalog.Endpoint{Weight: 1, Health: catalog.Healthy}
+}
+
+func (r *reader) endpoint(n *yaml.Node, at string, set *catalog.EndpointSet) catalog.Endpoint {
+	e := defaultEndpoint(set)
 	r.Fields(n, at, []strictyaml.Field{
 		strictyaml.Required("address", func(n *yaml.Node, at string) { e.Address = strictyaml.Parsed(r.Reader, n, at, parseAddress) }),
 		strictyaml.Optional("zone", func(n *yaml.Node, at string) { e.Zone = r.label(n, at, "zone") }),
@@ -114,19 +123,23 @@ func (r *reader) endpoint(n *yaml.Node, at string, set *catalog.EndpointSet) cat
 
 func parseAddress(s string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(s)
-	_, withPort := netip.ParseAddrPort(s)
-	_, network := netip.ParsePrefix(s)
 	switch {
-	case withPort == nil:
-		return netip.Addr{}, fmt.Errorf("address %q: expected an IPv4 or IPv6 address without a port; put the port in \"ports\" of the service", strictyaml.Clip(s))
-	case network == nil:
-		return netip.Addr{}, fmt.Errorf("address %q: expected the IPv4 or IPv6 address of one endpoint, found a network", strictyaml.Clip(s))
 	case err != nil:
-		return netip.Addr{}, fmt.Errorf("address %q: expected an IPv4 or IPv6 address", strictyaml.Clip(s))
+		return netip.Addr{}, notAnAddress(s)
 	case a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
 		return netip.Addr{}, fmt.Errorf("address %q: expected a unicast address that other hosts can reach", strictyaml.Clip(s))
 	}
 	return a.Unmap(), nil
+}
+
+func notAnAddress(s string) error {
+	if _, err := netip.ParseAddrPort(s); err == nil {
+		return fmt.Errorf("address %q: expected an IPv4 or IPv6 address without a port; put the port in \"ports\" of the service", strictyaml.Clip(s))
+	}
+	if _, err := netip.ParsePrefix(s); err == nil {
+		return fmt.Errorf("address %q: expected the IPv4 or IPv6 address of one endpoint, found a network", strictyaml.Clip(s))
+	}
+	return fmt.Errorf("address %q: expected an IPv4 or IPv6 address", strictyaml.Clip(s))
 }
 
 func parseID(s string) (string, error) {

@@ -1,8 +1,8 @@
 package file
 
 import (
+	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/source"
 )
 
@@ -51,6 +53,11 @@ type Source struct {
 	said, unfinished bool
 	failing          string    // the error that was last reported, "" if none
 	staleSince       time.Time // since when it fails, or is silent
+
+	// These fields belong to share.go.
+	published     func(catalog.ServiceName) *catalog.EndpointSet
+	attempts      int
+	releaseMemory bool
 }
 
 // New returns the services file at path as the source of a cluster. The file
@@ -87,8 +94,7 @@ func (s *Source) follow(ctx context.Context, out func(source.Update)) {
 	defer read.Stop()
 	defer check.Stop()
 	read.within(0)
-	poll := time.NewTicker(pollEvery)
-	defer poll.Stop()
+	poll := wait.NextPoll(ctx, pollEvery)
 	for {
 		select {
 		case <-ctx.Done():
@@ -103,7 +109,10 @@ func (s *Source) follow(ctx context.Context, out func(source.Update)) {
 			read.debounce()
 		case <-s.again:
 			read.within(0)
-		case <-poll.C:
+		case <-poll:
+			poll = wait.NextPoll(ctx, pollEvery)
+			s.release()
+			s.share(out)
 			s.guard(watch.renew)
 			if s.unreadable || s.changed() {
 				read.within(debounce)
@@ -216,7 +225,7 @@ func (s *Source) read(came bool, out func(source.Update)) time.Duration {
 		s.guard(func() { content, err = Beside(s.path)(name) })
 		return content, err
 	}
-	if digest := sha256.Sum256(data); s.judged.empty() || digest != s.judged.digest || s.judged.outdated(beside) {
+	if digest := s.cache.fingerprint(data); s.judged.empty() || digest != s.judged.digest || s.judged.outdated(beside) {
 		s.judged, s.said = judge(&s.cache, data, digest, s.cluster, beside), false
 	}
 	quiet := s.now().Sub(s.written)
@@ -294,9 +303,10 @@ func (s *Source) load(came bool) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("services file: %w", err)
 	}
-	data, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
+	data := bytes.NewBuffer(make([]byte, 0, min(info.Size(), MaxBytes)+bytes.MinRead))
+	_, err = data.ReadFrom(io.LimitReader(f, MaxBytes+1))
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("services file: %w", err)
 	}
-	return data, nil
+	return data.Bytes(), nil
 }

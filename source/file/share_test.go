@@ -1,0 +1,65 @@
+package file
+
+import (
+	"log/slog"
+	"path/filepath"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/source"
+)
+
+func TestALargeFileSharesThePublishedEndpoints(t *testing.T) {
+	const services = shareAbove / 100
+	path := filepath.Join(t.TempDir(), "services")
+	write(t, path, largeFile("yaml", services, 100, 1))
+	other, err := Parse(largeFile("yaml", services, 100, 2), "c") // its first service differs
+	if err != nil {
+		t.Fatal(err)
+	}
+	published, lookups := map[catalog.ServiceName]*catalog.EndpointSet{}, 0
+	s := New(path, "c", slog.New(slog.DiscardHandler))
+	s.ShareWith(func(name catalog.ServiceName) *catalog.EndpointSet { lookups++; return published[name] })
+	var last source.Update
+	out := func(u source.Update) { last = u }
+	s.read(true, out)
+	s.share(out) // nothing is published yet
+	for i := range other.Sets {
+		published[other.Sets[i].Service] = &other.Sets[i]
+	}
+	s.share(out)
+	expect := func(firstID string) {
+		t.Helper()
+		if got := last.Sets[0].Endpoints[0].ID; got != firstID {
+			t.Errorf("the first endpoint is %s, want %s", got, firstID)
+		}
+		for i := 1; i < services; i++ {
+			if &last.Sets[i].Endpoints[0] != &other.Sets[i].Endpoints[0] {
+				t.Fatalf("service %d has its own copy of the endpoints", i)
+			}
+		}
+	}
+	expect("10.255.0.1")
+
+	replace(t, path, largeFile("yaml", services, 100, 3))
+	s.read(true, out)
+	expect("10.255.0.3")
+	lookups = 0
+	if s.share(out); lookups > 0 {
+		t.Errorf("a poll after a small edit looked up %d services", lookups)
+	}
+}
+
+func TestSharingGivesUpOnAFileThatIsNeverPublished(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "services")
+	write(t, path, largeFile("yaml", 1, shareAbove, 1))
+	s, lookups := New(path, "c", slog.New(slog.DiscardHandler)), 0
+	s.ShareWith(func(catalog.ServiceName) *catalog.EndpointSet { lookups++; return nil })
+	s.read(true, func(source.Update) {})
+	for range 2 * shareAttempts {
+		s.share(func(source.Update) {})
+	}
+	if lookups != shareAttempts {
+		t.Errorf("got %d attempts, want %d", lookups, shareAttempts)
+	}
+}
