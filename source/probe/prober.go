@@ -55,8 +55,9 @@ type Prober struct {
 type probed struct {
 	Target
 	State
-	due  time.Time
-	dead bool
+	due   time.Time // zero while a probe is in flight
+	index int       // in the queue
+	dead  bool
 }
 
 type result struct {
@@ -93,8 +94,7 @@ func (p *Prober) Replace(targets []Target, known func(Key) catalog.Health) {
 	for _, t := range targets {
 		old := p.targets[t.Key]
 		if old == nil || old.Target != t {
-			spread := time.Duration(p.opt.Rand.Int64N(int64(max(t.Check.Interval, 1))))
-			old = &probed{Target: t, State: initialState(t.Key, known), due: now.Add(spread)}
+			old = p.start(t, known, now)
 			q = append(q, old)
 		} else if !old.due.IsZero() {
 			q = append(q, old)
@@ -106,10 +106,54 @@ func (p *Prober) Replace(targets []Target, known func(Key) catalog.Health) {
 			old.dead = true
 		}
 	}
+	for i, t := range q {
+		t.index = i
+	}
 	heap.Init(&q)
 	p.targets, p.queue = next, q
 	p.metrics.targets.Set(float64(len(next)))
 	p.wakeUp()
+}
+
+// Update is like [Prober.Replace] for some of the targets, and its cost does not depend on the
+// others. It sets the given targets, and removes those of stale that are not among them.
+func (p *Prober) Update(stale []Key, targets []Target, known func(Key) catalog.Health) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now, kept := time.Now(), make(map[Key]bool, len(targets))
+	for _, t := range targets {
+		kept[t.Key] = true
+		if old := p.targets[t.Key]; old == nil || old.Target != t {
+			p.remove(t.Key)
+			p.targets[t.Key] = p.start(t, known, now)
+			heap.Push(&p.queue, p.targets[t.Key])
+		}
+	}
+	for _, key := range stale {
+		if !kept[key] {
+			p.remove(key)
+		}
+	}
+	p.metrics.targets.Set(float64(len(p.targets)))
+	p.wakeUp()
+}
+
+// start schedules the first probe of a target at a random time within its interval.
+func (p *Prober) start(t Target, known func(Key) catalog.Health, now time.Time) *probed {
+	spread := time.Duration(p.opt.Rand.Int64N(int64(max(t.Check.Interval, 1))))
+	return &probed{Target: t, State: initialState(t.Key, known), due: now.Add(spread)}
+}
+
+func (p *Prober) remove(key Key) {
+	t := p.targets[key]
+	if t == nil {
+		return
+	}
+	if !t.due.IsZero() {
+		heap.Remove(&p.queue, t.index)
+	}
+	t.dead = true
+	delete(p.targets, key)
 }
 
 func initialState(key Key, known func(Key) catalog.Health) State {
@@ -240,8 +284,16 @@ type queue []*probed
 
 func (q queue) Len() int           { return len(q) }
 func (q queue) Less(i, j int) bool { return q[i].due.Before(q[j].due) }
-func (q queue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
-func (q *queue) Push(x any)        { *q = append(*q, x.(*probed)) }
+
+func (q queue) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].index, q[j].index = i, j
+}
+
+func (q *queue) Push(x any) {
+	t := x.(*probed)
+	t.index, *q = len(*q), append(*q, t)
+}
 
 func (q *queue) Pop() any {
 	old := *q

@@ -28,6 +28,12 @@ type Feed struct {
 	// publishedTerm is the term in which this replica last published the source. Only
 	// [Publisher.Run] uses it.
 	publishedTerm uint64
+	// deferred holds the services that were compared while the source was unfinished. Their
+	// removals may still be due.
+	deferred scope
+	// example and wasBare are what [Publisher.isBare] found last. Only [Publisher.Run] uses them.
+	example catalog.ServiceName
+	wasBare bool
 }
 
 // diff is the difference that an update of a source makes.
@@ -46,11 +52,16 @@ func (f *Feed) note(u *source.Update) diff {
 		return diff{more: true}
 	}
 	f.good = u
-	if recovered || before.Unfinished || before.Silent != u.Silent || before.Unlisted != u.Unlisted { // what outlasted that may go now
+	if recovered || before.Silent != u.Silent || before.Unlisted != u.Unlisted { // what outlasted that may go now
+		f.deferred = scope{}
 		return diff{turned: u.Sets, in: everything(), more: true}
 	}
 	n := touched(before.Sets, u.Sets)
 	n.more = n.more || before.Unplaced != u.Unplaced || !slices.Equal(before.Prefixes, u.Prefixes)
+	if before.Unfinished && !u.Unfinished {
+		n.in.add(f.deferred)
+		n.turned, n.more, f.deferred = n.in.of(u.Sets), true, scope{}
+	}
 	return n
 }
 
@@ -73,7 +84,7 @@ func touched(old, next []*catalog.EndpointSet) (n diff) {
 		}
 		if difference != source.Same {
 			n.turned = append(n.turned, set)
-			n.in.add(some(set.Service))
+			n.in.include(set.Service)
 		}
 		n.more = n.more || difference == source.Membership
 	}
@@ -84,7 +95,7 @@ func touched(old, next []*catalog.EndpointSet) (n diff) {
 }
 
 func (n *diff) gone(set *catalog.EndpointSet) {
-	n.in.add(some(set.Service))
+	n.in.include(set.Service)
 	n.more = true
 }
 

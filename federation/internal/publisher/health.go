@@ -55,6 +55,7 @@ func (p *Publisher) assignVersions(changes []catalog.HealthChange) bool {
 	p.seq = p.upTo().Seq
 	for i := range changes {
 		p.seq++
+		p.unproven.include(changes[i].Service)
 		changes[i].Version = catalog.HealthVersion{Epoch: p.epoch, Term: p.owned.term, Seq: p.seq}
 	}
 	p.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: p.Self.Cluster, Changes: changes}, time.Now())
@@ -99,7 +100,7 @@ func (p *Publisher) resync() {
 
 // sendPendingResync sends a resync that the rate limit held back.
 func (p *Publisher) sendPendingResync(ctx context.Context) {
-	for wait.For(ctx, resyncEvery) {
+	for wait.Poll(ctx, resyncEvery) {
 		p.resync()
 	}
 }
@@ -152,7 +153,7 @@ func (p *Publisher) supersededServices() (in scope) {
 	}
 	for _, ch := range p.Catalog.PendingHealth(p.Self.Cluster) {
 		if ch.Version.Term != mine.term {
-			in.add(some(ch.Service))
+			in.include(ch.Service)
 		}
 	}
 	return in

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/probe"
 )
@@ -26,9 +27,9 @@ const (
 	takeoverAfter = 2 * time.Second
 	// ownershipEvery is how often ownership is checked.
 	ownershipEvery = 200 * time.Millisecond
-	// fullSyncEvery is the interval of the full resync. That takes about 30 ms for 3,000 services of 10
-	// endpoints. A change of one service takes a thousandth of that.
-	fullSyncEvery = 30 * time.Second
+	// verifyEvery is how often the services whose health changed are compared with the sources and
+	// the prober again. That repairs a change that the catalog rejected, or that expired.
+	verifyEvery = 30 * time.Second
 )
 
 // Ledger is the publisher's durable storage, which is the region's Raft log.
@@ -70,6 +71,7 @@ type Publisher struct {
 	seq      uint64
 	probing  map[catalog.SetKey]*catalog.EndpointSet // what the prober was last given
 	backlog  scope                                   // what may not be published as the sources say it
+	unproven scope                                   // whose health changed since the last verify
 	gossiped gossipState
 }
 
@@ -92,7 +94,7 @@ type Config struct {
 
 // New returns a publisher that calls once to probe an endpoint.
 func New(c Config, once func(context.Context, probe.Target) error, metrics prometheus.Registerer) *Publisher {
-	p := &Publisher{Config: c, wake: make(chan struct{}, 1)}
+	p := &Publisher{Config: c, wake: make(chan struct{}, 1), probing: map[catalog.SetKey]*catalog.EndpointSet{}}
 	p.prober = probe.New(probe.Options{
 		Once: once, Log: p.Log, Metrics: metrics,
 		Flip: func(f probe.Flip) {
@@ -118,12 +120,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 	wg.Go(func() { p.sendPendingResync(ctx) })
 	watch := p.Catalog.Watch()
 	defer watch.Close()
-	tick := time.NewTicker(ownershipEvery)
-	defer tick.Stop()
-	fold := time.NewTicker(foldEvery)
-	defer fold.Stop()
-	whole := time.NewTicker(fullSyncEvery)
-	defer whole.Stop()
+	claim, fold, verify := wait.NextPoll(ctx, ownershipEvery), wait.NextPoll(ctx, foldEvery), wait.NextPoll(ctx, verifyEvery)
 	for {
 		select {
 		case <-ctx.Done():
@@ -134,16 +131,30 @@ func (p *Publisher) Run(ctx context.Context) error {
 			}
 		case <-p.wake:
 			p.reconcile(ctx)
-		case <-tick.C:
+		case <-claim:
+			claim = wait.NextPoll(ctx, ownershipEvery)
 			if p.claim() {
 				p.compare(ctx, everything())
 			}
-		case <-fold.C:
+		case <-fold:
+			fold = wait.NextPoll(ctx, foldEvery)
 			p.fold(ctx)
 			p.reconcile(ctx) // what could not be written before
-		case <-whole.C:
-			p.compare(ctx, everything())
+		case <-verify:
+			verify = wait.NextPoll(ctx, verifyEvery)
+			p.verify(ctx)
 		}
+	}
+}
+
+// verify compares the services whose health has changed since its last call.
+func (p *Publisher) verify(ctx context.Context) {
+	p.mu.Lock()
+	in := p.unproven
+	p.unproven = scope{}
+	p.mu.Unlock()
+	if !in.empty() {
+		p.compare(ctx, in)
 	}
 }
 
@@ -158,7 +169,7 @@ func (p *Publisher) compare(ctx context.Context, in scope) {
 
 // affectedServices returns the local services whose sets a catalog change affects, so that health changes and other
 // clusters cost nothing here. A set that a source has and the catalog lacks may have been written and deleted
-// since the last call.
+// since the last call. Services whose health alone changed are left to [Publisher.verify].
 func (p *Publisher) affectedServices(ch catalog.Changes) scope {
 	p.mu.Lock()
 	owner, probing := p.owns, p.probing
@@ -175,7 +186,7 @@ func (p *Publisher) affectedServices(ch catalog.Changes) scope {
 	case ch.All:
 		return everything()
 	}
-	var in scope
+	var in, healthOnly scope
 	for _, name := range ch.Services {
 		set := p.set(name)
 		missing := set == nil && slices.ContainsFunc(said, func(u *source.Update) bool {
@@ -183,9 +194,14 @@ func (p *Publisher) affectedServices(ch catalog.Changes) scope {
 			return ok
 		})
 		if missing || set != probing[p.key(name)] {
-			in.add(some(name))
+			in.include(name)
+		} else if set != nil {
+			healthOnly.include(name)
 		}
 	}
+	p.mu.Lock()
+	p.unproven.add(healthOnly)
+	p.mu.Unlock()
 	return in
 }
 
@@ -310,64 +326,4 @@ func (p *Publisher) ownOf(in scope) []catalog.Backend {
 		}
 	}
 	return own
-}
-
-// retarget updates the prober's targets after the services in scope changed. It probes all
-// endpoints of the cluster while this replica owns it, and else none.
-func (p *Publisher) retarget(in scope) {
-	var own []catalog.Backend
-	if _, owner := p.ownership(); owner {
-		own = p.ownOf(in)
-	}
-	sets := make(map[catalog.SetKey]*catalog.EndpointSet, len(own))
-	for _, b := range own {
-		sets[b.Set.SetKey] = b.Set
-	}
-	if !p.updateTargets(in, sets) {
-		return
-	}
-	if !in.all {
-		own = p.Published()
-	}
-	var targets []probe.Target
-	known := map[probe.Key]catalog.Health{}
-	for _, b := range own {
-		targets = append(targets, probe.Targets(b.Set)...)
-		for i := range b.Set.Endpoints {
-			known[probe.Key{Set: b.Set.SetKey, Endpoint: b.Set.Endpoints[i].ID}] = b.Health[i]
-		}
-	}
-	p.prober.Replace(targets, func(k probe.Key) catalog.Health { return known[k] })
-}
-
-// updateTargets records the sets in scope as probed, and reports whether a set with a health check was added, changed
-// or removed.
-func (p *Publisher) updateTargets(in scope, sets map[catalog.SetKey]*catalog.EndpointSet) (changed bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	probes := func(s *catalog.EndpointSet) bool { return s != nil && s.Check != nil }
-	compare := func(k catalog.SetKey) {
-		if old, next := p.probing[k], sets[k]; old != next {
-			changed = changed || probes(old) || probes(next)
-		}
-	}
-	if in.all {
-		for k := range p.probing {
-			compare(k)
-		}
-		for k := range sets {
-			compare(k)
-		}
-		p.probing = sets
-		return changed
-	}
-	for name := range in.names {
-		k := p.key(name)
-		if compare(k); sets[k] == nil {
-			delete(p.probing, k)
-		} else {
-			p.probing[k] = sets[k]
-		}
-	}
-	return changed
 }

@@ -21,17 +21,18 @@ type scope struct {
 // everything is the scope of all services, including deleted ones.
 func everything() scope { return scope{all: true} }
 
-func some(names ...catalog.ServiceName) (s scope) {
-	for _, name := range names {
-		if s.names == nil {
-			s.names = make(map[catalog.ServiceName]struct{}, len(names))
-		}
-		s.names[name] = struct{}{}
-	}
-	return s
-}
-
 func (s scope) empty() bool { return !s.all && len(s.names) == 0 }
+
+// include adds one service.
+func (s *scope) include(name catalog.ServiceName) {
+	if s.all {
+		return
+	}
+	if s.names == nil {
+		s.names = map[catalog.ServiceName]struct{}{}
+	}
+	s.names[name] = struct{}{}
+}
 
 // add widens the scope. It does not keep the other's names.
 func (s *scope) add(other scope) {
@@ -83,12 +84,16 @@ func (p *Publisher) reconcile(ctx context.Context) {
 	}
 	mine, owner := p.owned, p.owns
 	said := make([]sourceState, 0, len(p.Feeds))
+	in := p.backlog
 	for _, f := range p.Feeds {
-		if f.latest != nil {
-			said = append(said, sourceState{Feed: f, latest: f.latest, good: f.good})
+		if f.latest == nil {
+			continue
+		}
+		said = append(said, sourceState{Feed: f, latest: f.latest, good: f.good})
+		if owner && f.latest.Unfinished {
+			f.deferred.add(in)
 		}
 	}
-	in := p.backlog
 	p.backlog = scope{} // a new owner, and the first word of a source, fill it again
 	p.mu.Unlock()
 	if !owner || len(said) == 0 {
@@ -105,12 +110,12 @@ func (p *Publisher) reconcile(ctx context.Context) {
 // succeeded.
 func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, in scope) bool {
 	own := p.publishedIn(in)
-	desired := make([][]catalog.EndpointSet, len(said))
+	desired := make([][]*catalog.EndpointSet, len(said))
 	for i := range said {
 		if w := &said[i]; w.latest.SaysServices() {
-			desired[i] = w.ownedSets(own, in)
+			desired[i], w.wasBare = w.ownedSets(own, in), false
 		} else {
-			w.bare = !slices.ContainsFunc(p.Published(), func(b catalog.Backend) bool { return b.Set.Source == w.Origin })
+			w.bare = p.isBare(w.Feed, own)
 		}
 	}
 	if len(said) == len(p.Feeds) && !p.describe(ctx, term, said) {
@@ -125,15 +130,33 @@ func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, 
 	return done
 }
 
+// isBare reports whether no service of a source is published. changed holds the published sets that may
+// have changed since the last call. A failing source is examined every two seconds, so isBare
+// remembers enough to avoid a search of all sets.
+func (p *Publisher) isBare(f *Feed, changed map[catalog.ServiceName]*catalog.EndpointSet) bool {
+	if set := p.set(f.example); set != nil && set.Source == f.Origin {
+		f.wasBare = false
+		return false
+	}
+	if !f.wasBare {
+		changed = p.publishedIn(everything())
+	}
+	for name, set := range changed {
+		if set.Source == f.Origin {
+			f.example, f.wasBare = name, false
+			return false
+		}
+	}
+	f.wasBare = true
+	return true
+}
+
 // publishedIn returns the cluster's sets in scope, whichever source they are of.
 func (p *Publisher) publishedIn(in scope) map[catalog.ServiceName]*catalog.EndpointSet {
-	sets := make(map[catalog.ServiceName]*catalog.EndpointSet, len(in.names))
 	if in.all {
-		for _, b := range p.Published() {
-			sets[b.Set.Service] = b.Set
-		}
-		return sets
+		return setsByName(p.Published())
 	}
+	sets := make(map[catalog.ServiceName]*catalog.EndpointSet, len(in.names))
 	for name := range in.names {
 		if set := p.set(name); set != nil {
 			sets[name] = set
@@ -142,23 +165,33 @@ func (p *Publisher) publishedIn(in scope) map[catalog.ServiceName]*catalog.Endpo
 	return sets
 }
 
+func setsByName(published []catalog.Backend) map[catalog.ServiceName]*catalog.EndpointSet {
+	sets := make(map[catalog.ServiceName]*catalog.EndpointSet, len(published))
+	for _, b := range published {
+		sets[b.Set.Service] = b.Set
+	}
+	return sets
+}
+
 // ownedSets returns the sets in scope, without the services that another source of the cluster owns. One
 // conflicting name must not block the rest of a source.
-func (w sourceState) ownedSets(own map[catalog.ServiceName]*catalog.EndpointSet, in scope) (mine []catalog.EndpointSet) {
+func (w sourceState) ownedSets(own map[catalog.ServiceName]*catalog.EndpointSet, in scope) []*catalog.EndpointSet {
 	if in.all || w.refused == nil {
 		w.Feed.refused = map[catalog.ServiceName]string{}
 	}
 	for name := range in.names {
 		delete(w.refused, name)
 	}
-	for _, set := range in.of(w.latest.Sets) {
+	sets := in.of(w.latest.Sets)
+	mine := make([]*catalog.EndpointSet, 0, len(sets))
+	for _, set := range sets {
 		switch other := own[set.Service]; {
 		case other != nil && other.Source != w.Origin:
 			w.refused[set.Service] = fmt.Sprintf("service %s of the %s is owned by source %q in cluster %s; delete it there, or leave it out here", set.Service, w.Origin, other.Source, set.Cluster)
 		case len(set.Endpoints) > maxSetEndpoints:
 			w.refused[set.Service] = fmt.Sprintf("service %s has %d endpoints in cluster %s; expected at most %d", set.Service, len(set.Endpoints), set.Cluster, maxSetEndpoints)
 		default:
-			mine = append(mine, *set)
+			mine = append(mine, set)
 		}
 	}
 	return mine
@@ -191,7 +224,7 @@ func (p *Publisher) describe(ctx context.Context, term uint64, said []sourceStat
 
 // publish writes the differences between one source and the published state, and reports whether that
 // succeeded.
-func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, own map[catalog.ServiceName]*catalog.EndpointSet, desired []catalog.EndpointSet) bool {
+func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, own map[catalog.ServiceName]*catalog.EndpointSet, desired []*catalog.EndpointSet) bool {
 	if changes := w.changes(own, desired, p.knows); !changes.Empty() {
 		if err := p.Ledger.PutSets(ctx, p.Self.Cluster, w.Origin, term, changes); err != nil {
 			p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "source", w.Origin, "error", err)
@@ -203,38 +236,58 @@ func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, own
 	return true
 }
 
-// changes returns the writes that turn the source's published sets into desired, which it modifies. It
-// withdraws nothing while the source is incomplete.
-func (w sourceState) changes(own map[catalog.ServiceName]*catalog.EndpointSet, desired []catalog.EndpointSet, knows supportedFields) source.Changes {
-	var published []catalog.EndpointSet
+// changes returns the writes that turn the source's published sets into desired. It withdraws nothing while
+// the source is incomplete.
+func (w sourceState) changes(own map[catalog.ServiceName]*catalog.EndpointSet, desired []*catalog.EndpointSet, knows supportedFields) source.Changes {
+	var published, next []catalog.EndpointSet
+	same := make(map[*catalog.EndpointSet]bool, len(desired))
+	for _, said := range desired {
+		old := own[said.Service]
+		if set := w.toPublish(*said, old, knows); old != nil && isUnchanged(set, old) {
+			same[old] = true // left out, so that comparing all services copies none of them
+		} else {
+			next = append(next, set)
+		}
+	}
 	for _, set := range own {
-		if set.Source == w.Origin {
+		if set.Source == w.Origin && !same[set] {
 			published = append(published, *set)
 		}
 	}
-	for i := range desired {
-		if w.latest.Unfinished {
-			desired[i] = source.Outlast(desired[i], own[desired[i].Service], maxSetEndpoints)
-		}
-		desired[i] = asPublished(desired[i], own[desired[i].Service])
-		if !knows.affinities {
-			desired[i].AffinitySeconds = 0
-		}
-		if !knows.properties {
-			desired[i].Properties = nil
-		}
-		if !knows.identities {
-			desired[i].Identities = nil
-		}
-		if !knows.checks {
-			desired[i].Check = desired[i].Check.Plain()
-		}
-	}
-	changes := source.Diff(published, desired, time.Now().UTC())
+	changes := source.Diff(published, next, time.Now().UTC())
 	if w.latest.Unfinished || w.latest.Unlisted != "" {
 		changes.Deletes = nil
 	}
 	return changes
+}
+
+// isUnchanged reports whether [source.Diff] would find nothing to write for a set.
+func isUnchanged(set catalog.EndpointSet, published *catalog.EndpointSet) bool {
+	if set.CreatedAt.IsZero() {
+		set.CreatedAt = published.CreatedAt
+	}
+	return source.Compare(published, &set) == source.Same
+}
+
+// toPublish returns what to write for a set of the source. published may be nil.
+func (w sourceState) toPublish(set catalog.EndpointSet, published *catalog.EndpointSet, knows supportedFields) catalog.EndpointSet {
+	if w.latest.Unfinished && (published == nil || !isUnchanged(set, published)) {
+		set = source.Outlast(set, published, maxSetEndpoints)
+	}
+	set = asPublished(set, published)
+	if !knows.affinities {
+		set.AffinitySeconds = 0
+	}
+	if !knows.properties {
+		set.Properties = nil
+	}
+	if !knows.identities {
+		set.Identities = nil
+	}
+	if !knows.checks {
+		set.Check = set.Check.Plain()
+	}
+	return set
 }
 
 // asPublished returns the set to publish. An endpoint that is already published keeps its published health,

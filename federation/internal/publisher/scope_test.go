@@ -144,6 +144,7 @@ func TestComparingWhatChangedComesToWhatComparingEverythingDoes(t *testing.T) {
 		if !w.backlog.empty() {
 			r.Fatalf("%v is still to be compared", w.backlog)
 		}
+		w.expectProbed(r.Fatalf)
 		got, targets, writes, refused := w.sets(), maps.Clone(w.probing), len(w.ledger.puts), []string{w.Feeds[0].refusal(), w.Feeds[1].refusal()}
 		w.compare(ctx, everything())
 		if diff := cmp.Diff(w.sets(), got, cmpopts.EquateComparable(netip.Addr{})); diff != "" || len(w.ledger.puts) != writes {

@@ -75,10 +75,7 @@ func (p *Publisher) difference(w sourceState, published []catalog.Backend) Diffe
 	if !w.latest.SaysServices() {
 		return Difference{}
 	}
-	own := make(map[catalog.ServiceName]*catalog.EndpointSet, len(published))
-	for _, b := range published {
-		own[b.Set.Service] = b.Set
-	}
+	own := setsByName(published)
 	return summarize(w.changes(own, w.ownedSets(own, everything()), p.understood()), own)
 }
 

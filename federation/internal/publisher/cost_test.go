@@ -1,0 +1,123 @@
+package publisher
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/source"
+	"github.com/federator/federator/source/probe"
+)
+
+// settledOwner has published services with health checks, and has nothing left to do.
+func settledOwner(t *testing.T, services int) (*theWorld, []*catalog.EndpointSet) {
+	w := newWorld(t)
+	t.Cleanup(w.watch.Close)
+	var sets []*catalog.EndpointSet
+	for i := range services {
+		set := setOf("file", fmt.Sprintf("s%04d", i), catalog.Unknown, catalog.Unknown)
+		set.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second}
+		sets = append(sets, &set)
+	}
+	w.take(w.Feeds[0], source.Update{Sets: sets})
+	w.take(w.Feeds[1], source.Update{Err: errors.New("away")}) // it fails, and has nothing published
+	w.follow(t.Context())
+	w.follow(t.Context())
+	return w, sets
+}
+
+// allocatedBytes is used because a walk of all sets can make few allocations, but large ones.
+func allocatedBytes(do func()) uint64 {
+	do()
+	least := ^uint64(0)
+	for range 5 {
+		before := totalAllocated()
+		do()
+		least = min(least, totalAllocated()-before)
+	}
+	return least
+}
+
+func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
+	ctx := t.Context()
+	edit := func(unfinished bool) func(*theWorld, []*catalog.EndpointSet) func() {
+		return func(w *theWorld, sets []*catalog.EndpointSet) func() {
+			edited, shorter := slices.Clone(sets), *sets[0]
+			shorter.Endpoints, edited[0] = shorter.Endpoints[:1], &shorter
+			return func() {
+				for _, next := range [][]*catalog.EndpointSet{edited, sets} {
+					for _, u := range []source.Update{{Sets: next, Unfinished: unfinished}, {Sets: next}} {
+						w.take(w.Feeds[0], u)
+						w.follow(ctx)
+						w.follow(ctx)
+					}
+					if got, want := len(w.set(shorter.Service).Endpoints), len(next[0].Endpoints); got != want {
+						t.Fatalf("got %d endpoints, want %d", got, want)
+					}
+				}
+			}
+		}
+	}
+	timers := func(w *theWorld) { w.claim(); w.fold(ctx); w.follow(ctx); w.verify(ctx) }
+	for name, prepare := range map[string]func(*theWorld, []*catalog.EndpointSet) func(){
+		"an edit":          edit(false),
+		"an edit in place": edit(true),
+		"an invalid file at rest": func(w *theWorld, _ []*catalog.EndpointSet) func() {
+			w.take(w.Feeds[0], source.Update{Err: errors.New("invalid")})
+			return func() { timers(w) }
+		},
+		"a health change": func(w *theWorld, sets []*catalog.EndpointSet) func() {
+			return func() {
+				for _, h := range []catalog.Health{catalog.Unhealthy, catalog.Healthy} {
+					w.emit([]catalog.HealthChange{{Service: sets[0].Service, Endpoint: "e0", Health: h}})
+					timers(w)
+				}
+			}
+		},
+	} {
+		small, large := allocatedBytes(prepare(settledOwner(t, 10))), allocatedBytes(prepare(settledOwner(t, 1000)))
+		if large > 2*small+1000 {
+			t.Errorf("%s allocates %d bytes among 1,000 services, and %d among 10", name, large, small)
+		}
+	}
+}
+
+func TestVerifyRepeatsAHealthChangeThatExpired(t *testing.T) {
+	w := newWorld(t)
+	defer w.watch.Close()
+	for _, h := range []catalog.Health{catalog.Healthy, catalog.Unhealthy} {
+		w.take(w.Feeds[1], saying(setOf("kube", "a", h)))
+		w.follow(t.Context())
+		w.follow(t.Context())
+	}
+	w.verify(t.Context())
+	w.Catalog.Advance(time.Now().Add(catalog.HealthLapse))
+	w.follow(t.Context())
+	expectHealth(t, w.Publisher, "a", catalog.Healthy)
+	w.verify(t.Context())
+	expectHealth(t, w.Publisher, "a", catalog.Unhealthy)
+}
+
+// expectProbed checks that the prober has exactly the published endpoints with a health check.
+func (w *theWorld) expectProbed(fatalf func(string, ...any)) {
+	for _, name := range []string{"a", "b", "c", "d", "e"} {
+		key := setOf("", name).SetKey
+		set := w.set(key.Service)
+		for i := range 2 {
+			want := set != nil && set.Check != nil && i < len(set.Endpoints)
+			if _, got := w.prober.Health(probe.Key{Set: key, Endpoint: fmt.Sprint("e", i)}); got != want {
+				fatalf("endpoint %d of %s: probed is %v, want %v", i, name, got, want)
+			}
+		}
+	}
+}
+
+func totalAllocated() uint64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.TotalAlloc
+}

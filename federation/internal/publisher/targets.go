@@ -1,0 +1,65 @@
+package publisher
+
+import (
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/source/probe"
+)
+
+// retarget updates the prober's targets after the services in scope changed. It probes all
+// endpoints of the cluster while this replica owns it, and else none.
+func (p *Publisher) retarget(in scope) {
+	var own []catalog.Backend
+	if _, owner := p.ownership(); owner {
+		own = p.ownOf(in)
+	}
+	before := p.replaceProbing(in, own)
+	var stale []probe.Key
+	var targets []probe.Target
+	known := map[probe.Key]catalog.Health{}
+	for _, b := range own {
+		if before[b.Set.SetKey] == b.Set {
+			delete(before, b.Set.SetKey)
+		} else if b.Set.Check != nil {
+			targets = append(targets, probe.Targets(b.Set)...)
+			for i := range b.Set.Endpoints {
+				known[probe.Key{Set: b.Set.SetKey, Endpoint: b.Set.Endpoints[i].ID}] = b.Health[i]
+			}
+		}
+	}
+	for _, set := range before {
+		for i := range set.Endpoints {
+			stale = append(stale, probe.Key{Set: set.SetKey, Endpoint: set.Endpoints[i].ID})
+		}
+	}
+	if len(stale)+len(targets) > 0 {
+		p.prober.Update(stale, targets, func(k probe.Key) catalog.Health { return known[k] })
+	}
+}
+
+// replaceProbing records own as the sets in scope. It returns the previous sets in scope that have
+// a health check.
+func (p *Publisher) replaceProbing(in scope, own []catalog.Backend) map[catalog.SetKey]*catalog.EndpointSet {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	checked := map[catalog.SetKey]*catalog.EndpointSet{}
+	remove := func(set *catalog.EndpointSet) {
+		if set.Check != nil {
+			checked[set.SetKey] = set
+		}
+		delete(p.probing, set.SetKey)
+	}
+	if in.all {
+		for _, set := range p.probing {
+			remove(set)
+		}
+	}
+	for name := range in.names {
+		if set := p.probing[p.key(name)]; set != nil {
+			remove(set)
+		}
+	}
+	for _, b := range own {
+		p.probing[b.Set.SetKey] = b.Set
+	}
+	return checked
+}
