@@ -39,15 +39,13 @@ func (s *Server) ApplyServices(ctx context.Context, r *pb.ApplyServicesRequest) 
 		return nil, err
 	}
 	desired := services.Sets
-	previous, err := s.applied(cluster, desired)
+	prune := r.GetPrune() && !services.Silent
+	previous, err := s.applied(cluster, desired, prune)
 	if err != nil {
 		return nil, err
 	}
 	warnings = append(warnings, s.refusalWarnings(cluster, desired)...)
 	changes := source.Diff(previous, desired, s.Now())
-	if !r.GetPrune() || services.Silent {
-		changes.Deletes = nil
-	}
 	out := &pb.ApplyServicesResponse{Changes: serviceChanges(previous, desired, changes), Warnings: warnings}
 	if r.GetDryRun() || changes.Empty() {
 		return out, nil
@@ -65,19 +63,22 @@ func (s *Server) DeleteService(ctx context.Context, r *pb.DeleteServiceRequest) 
 	if err != nil {
 		return nil, invalid("%v", err)
 	}
-	var names []string
-	for _, set := range s.sets(cluster) {
-		if set.Service == name && set.Source != sourceAPI {
-			return nil, taken(cluster, []string{name.String()}, set.Source)
+	key := catalog.SetKey{Cluster: cluster, Service: name}
+	var set *catalog.EndpointSet
+	s.Raft.Read(func(st *state.State) { set = st.Set(key) })
+	if set == nil {
+		var names []string
+		for _, other := range s.sets(cluster) {
+			if other.Source == sourceAPI {
+				names = append(names, other.Service.String())
+			}
 		}
-		if set.Source == sourceAPI {
-			names = append(names, set.Service.String())
-		}
-	}
-	if !slices.Contains(names, name.String()) {
 		return nil, missing("in cluster "+cluster+", the applied service", name.String(), names)
 	}
-	err = s.putSets(ctx, cluster, source.Changes{Deletes: []catalog.SetKey{{Cluster: cluster, Service: name}}})
+	if set.Source != sourceAPI {
+		return nil, taken(cluster, []string{name.String()}, set.Source)
+	}
+	err = s.putSets(ctx, cluster, source.Changes{Deletes: []catalog.SetKey{key}})
 	return &pb.DeleteServiceResponse{}, err
 }
 
@@ -140,17 +141,35 @@ func (s *Server) sets(cluster string) []*catalog.EndpointSet {
 	return out
 }
 
-// applied returns what operators applied to the cluster before, and refuses
-// services that another source owns there.
-func (s *Server) applied(cluster string, desired []catalog.EndpointSet) ([]catalog.EndpointSet, error) {
+// storedSets returns the stored sets that have the keys of desired.
+func (s *Server) storedSets(desired []catalog.EndpointSet) (out []*catalog.EndpointSet) {
+	s.Raft.Read(func(st *state.State) {
+		for i := range desired {
+			if set := st.Set(desired[i].SetKey); set != nil {
+				out = append(out, set)
+			}
+		}
+	})
+	return out
+}
+
+// applied returns what operators applied to the cluster before: all of it, or only the services
+// in desired. It refuses services that another source owns there.
+func (s *Server) applied(cluster string, desired []catalog.EndpointSet, all bool) ([]catalog.EndpointSet, error) {
 	wanted := map[catalog.ServiceName]bool{}
 	for i := range desired {
 		wanted[desired[i].Service] = true
 	}
+	var sets []*catalog.EndpointSet
+	if all {
+		sets = s.sets(cluster)
+	} else {
+		sets = s.storedSets(desired)
+	}
 	var previous []catalog.EndpointSet
 	var foreign []string
 	owner := ""
-	for _, set := range s.sets(cluster) {
+	for _, set := range sets {
 		switch {
 		case set.Source == sourceAPI:
 			previous = append(previous, *set)
