@@ -131,6 +131,9 @@ func (r *Replica) openHealth() error {
 	}
 	if r.cfg.Services != "" {
 		r.services = file.New(r.cfg.Services, r.info.Replica.Cluster, r.log)
+		r.services.ShareWith(func(name catalog.ServiceName) *catalog.EndpointSet {
+			return r.catalog.Set(c.Self.Region, catalog.SetKey{Cluster: c.Self.Cluster, Service: name})
+		})
 		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: file.SourceName, Source: r.services})
 	}
 	if k := r.cfg.Kubernetes; k.Enabled {
