@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/follow"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 )
 
@@ -20,12 +21,11 @@ const (
 
 // follow keeps the answers current until the context ends.
 func (s *Server) follow(ctx context.Context, w *catalog.Watch) error {
-	turns := time.NewTicker(drawPeriod)
-	defer turns.Stop()
+	turn := wait.NextPoll(ctx, drawPeriod)
 	var rampStep <-chan time.Time
 	for {
 		if rampStep == nil && len(s.rampDue) > 0 {
-			rampStep = time.After(rampTick)
+			rampStep = wait.NextPoll(ctx, rampTick)
 		}
 		select {
 		case <-ctx.Done():
@@ -37,7 +37,8 @@ func (s *Server) follow(ctx context.Context, w *catalog.Watch) error {
 		case <-rampStep:
 			rampStep = nil
 			s.stepRamps(s.clock())
-		case <-turns.C:
+		case <-turn:
+			turn = wait.NextPoll(ctx, drawPeriod)
 			s.turn()
 			if s.second.Load()%sweepTurns == 0 {
 				s.sweep()
