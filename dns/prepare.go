@@ -57,7 +57,7 @@ type prepared struct {
 	service   *catalog.Service
 	hash      uint64
 	ttl       uint32
-	families  [2]bool // whether it has endpoints with A and AAAA records
+	families  [2]bool // whether it has endpoints with A and AAAA records; set by the first build
 	absent    bool    // it has no names; see isAbsent
 	byCluster bool    // its answers depend on the client's cluster
 	// clustersetIPs are the service's addresses in this cluster, and vip has their answers.
@@ -72,7 +72,7 @@ type prepared struct {
 	mu     sync.Mutex               // serialises building
 	gone   bool                     // replaced or forgotten: keeps no more tables
 	places []*place                 // shared record sets, pruned when all tables are outdated
-	placed uint64                   // the generation that places belongs to
+	placed uint64                   // the generation that places belongs to; 0 before the first build
 }
 
 func newPrepared(s *catalog.Service, ramp locality.Factors, ttl uint32, c *tallyIndex) *prepared {
@@ -80,7 +80,7 @@ func newPrepared(s *catalog.Service, ramp locality.Factors, ttl uint32, c *tally
 	if !s.Headless {
 		p.backends = locality.AllBackends(s)
 	}
-	p.families, p.byCluster = familiesOf(p.backends), locality.PrefersLocalCluster(s)
+	p.byCluster = locality.PrefersLocalCluster(s)
 	for _, c := range []byte(s.Name.String()) {
 		p.hash = mix64(p.hash, uint64(c))
 	}
@@ -131,6 +131,9 @@ func (p *prepared) build(w *snapshot, key tableKey, b *budget) *table {
 	defer p.mu.Unlock()
 	if t := p.peek(key); t != nil && t.generation == w.generation {
 		return t
+	}
+	if p.placed == 0 {
+		p.families = familiesOf(p.backends)
 	}
 	res := p.resolve(w, key, 0)
 	if p.placed != w.generation || p.tables.Load() == nil {

@@ -96,7 +96,7 @@ type rrsetBuilder struct {
 	ttl   uint32
 	addrs []netip.Addr
 	sums  []uint64
-	seen  map[netip.Addr]int
+	seen  map[netip.Addr]int // the positions in addrs, if that is too long to search
 }
 
 func (im *rrsetBuilder) add(a netip.Addr, weight uint32) {
@@ -104,19 +104,34 @@ func (im *rrsetBuilder) add(a netip.Addr, weight uint32) {
 	if weight == 0 || !a.IsValid() {
 		return
 	}
-	if im.seen == nil {
-		im.seen = map[netip.Addr]int{}
-	}
-	if i, ok := im.seen[a]; ok {
+	if i := im.find(a); i >= 0 {
 		im.sums[i] += uint64(weight)
 		return
 	}
-	im.seen[a] = len(im.addrs)
 	im.addrs = append(im.addrs, a)
 	im.sums = append(im.sums, uint64(weight))
 }
 
+// find returns the position of an address, or -1.
+func (im *rrsetBuilder) find(a netip.Addr) int {
+	const longestSearch = 32
+	if len(im.addrs) <= longestSearch {
+		return slices.Index(im.addrs, a)
+	}
+	if im.seen == nil {
+		im.seen = make(map[netip.Addr]int, cap(im.addrs))
+	}
+	for i := len(im.seen); i < len(im.addrs); i++ {
+		im.seen[im.addrs[i]] = i
+	}
+	if i, ok := im.seen[a]; ok {
+		return i
+	}
+	return -1
+}
+
 func (im *rrsetBuilder) addAll(endpoints []locality.Endpoint) {
+	im.addrs, im.sums = slices.Grow(im.addrs, len(endpoints)), slices.Grow(im.sums, len(endpoints))
 	for i := range endpoints {
 		im.add(endpoints[i].Address, endpoints[i].Weight)
 	}
@@ -131,7 +146,12 @@ func (im *rrsetBuilder) family(is4 bool) family {
 	if is4 {
 		f.stride = strideA
 	}
-	var sums []uint64
+	n := im.count()[1]
+	if is4 {
+		n = len(im.addrs) - n
+	}
+	f.records = slices.Grow(f.records, n*f.stride)
+	sums := make([]uint64, 0, n)
 	var sum uint64
 	level := true
 	for i, a := range im.addrs {

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow"
 	"github.com/federator/federator/locality"
 )
 
@@ -53,7 +52,7 @@ type Server struct {
 	// Owned by the goroutine that applies changes.
 	ids     localities
 	rampDue map[catalog.ServiceName]time.Time // when to step a ramp next
-	ramps   follow.Ramps
+	ramps   locality.SparseRamps
 
 	randMu sync.Mutex
 	rand   mathrand.Source

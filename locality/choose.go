@@ -10,7 +10,7 @@ import (
 
 // choose excludes the regions and localities that must not serve, and decides which drill applies.
 // The order matters for safety: if the exclusions together would
-// leave nothing, the later ones are ignored.
+// leave nothing, the later ones are ignored. [excludesNothing] must know every cause.
 func (p *plan) choose() {
 	p.excludeForbidden()
 	p.excludeOutRegions()

@@ -154,8 +154,9 @@ func (p *plan) panicThreshold() uint64 {
 
 // gather counts the endpoints of every cluster per region and zone.
 func (p *plan) gather() {
-	n := len(p.in.Service.Backends)
-	p.regions, p.places = make([]region, 0, n), make([]place, 0, 2*n)
+	const usualZones = 3
+	n := countRegions(p.in.Service.Backends)
+	p.regions, p.places = make([]region, 0, n), make([]place, 0, usualZones*n)
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
 		if b.Set == nil || len(b.Set.Endpoints) == 0 {
@@ -181,6 +182,16 @@ func (p *plan) gather() {
 		p.regions[at.region].serving += at.alive()
 	}
 	p.weigh()
+}
+
+// countRegions counts the regions of backends that are ordered by region.
+func countRegions(backends []catalog.Backend) (n int) {
+	for i := range backends {
+		if i == 0 || backends[i].Region != backends[i-1].Region {
+			n++
+		}
+	}
+	return n
 }
 
 func (p *plan) regionIndex(name string) int {

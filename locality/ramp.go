@@ -76,7 +76,7 @@ func (r *Ramp) factors(now time.Time, over time.Duration) (Factors, time.Time) {
 		if factors == nil {
 			factors = Factors{}
 		}
-		factors[c.at] = uint32(uint64(c.admitted) * Unit / uint64(c.target))
+		factors[c.at] = c.factor()
 		if at := c.next(now, over); next.IsZero() || at.Before(next) {
 			next = at
 		}
@@ -115,6 +115,9 @@ func (c *rampState) step(now time.Time, over time.Duration, target uint32) {
 		c.since = time.Time{}
 	}
 }
+
+// factor is the admitted part of a locality that is ramping up.
+func (c *rampState) factor() uint32 { return uint32(uint64(c.admitted) * Unit / uint64(c.target)) }
 
 // reached is how far the ramp has come: linear, from a tenth of the rise.
 func (c *rampState) reached(now time.Time, over time.Duration) uint32 {

@@ -1,5 +1,5 @@
 // Package follow tells xDS and the Kubernetes imports which services to resolve again after a
-// change of the catalog, with which input, and when. DNS uses only its [Ramps] and comparisons.
+// change of the catalog, with which input, and when. DNS uses only its comparisons of conditions.
 package follow
 
 import (
@@ -25,7 +25,7 @@ type Follower struct {
 
 	mu         sync.Mutex
 	conditions *catalog.Conditions
-	ramps      Ramps
+	ramps      locality.SparseRamps
 	previous   map[catalog.ServiceName]previousInput
 }
 

@@ -1,0 +1,161 @@
+package locality
+
+import (
+	"slices"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// SparseRamps computes the same factors as [Ramps], but keeps state only for the localities that
+// are ramping up. The state of any other locality follows from the service's previous input, which
+// the caller passes in. The zero value is ready to use. It is not safe for concurrent use.
+type SparseRamps struct {
+	services map[catalog.ServiceName][]rampingSet
+}
+
+// rampingSet has the ramping localities of a service or of one of its versions.
+type rampingSet struct {
+	suffix  string // see [rampSuffix]
+	entries []rampState
+}
+
+// Step steps the ramps of a service whose input was before at its last step, and is now after.
+// before.Service is nil for a new service, and after.Service for a deleted one. The results are
+// those of [Ramps.Step].
+func (r *SparseRamps) Step(now time.Time, before, after Input) (Factors, time.Time) {
+	if before.Service == nil {
+		return nil, time.Time{} // a new service is admitted in full
+	}
+	name := before.Service.Name
+	old := r.services[name]
+	delete(r.services, name)
+	if after.Service == nil || after.Conditions == nil || before.Conditions == nil {
+		return nil, time.Time{}
+	}
+	if old == nil && before.Service == after.Service && before.Conditions == after.Conditions {
+		return nil, time.Time{}
+	}
+	policy, _ := after.Conditions.Policy(name)
+	over := RampOf(policy)
+	var sets []rampingSet
+	forEachLastingSet(before, after, func(suffix string, before, after Input) {
+		set := rampingSet{suffix: suffix}
+		if i := slices.IndexFunc(old, func(s rampingSet) bool { return s.suffix == suffix }); i >= 0 {
+			set = old[i]
+		}
+		if set.step(now, over, before, after); len(set.entries) > 0 {
+			sets = append(sets, set)
+		}
+	})
+	if sets == nil {
+		return nil, time.Time{}
+	}
+	if r.services == nil {
+		r.services = map[catalog.ServiceName][]rampingSet{}
+	}
+	r.services[name] = sets
+	return factorsOf(sets, now, over)
+}
+
+// forEachLastingSet calls f for the service's own endpoints and for those of each version, unless
+// they are new. New ones are admitted in full.
+func forEachLastingSet(before, after Input, f func(suffix string, before, after Input)) {
+	old, next := before.Service, after.Service
+	if len(old.Backends) == 0 || len(next.Backends) == 0 || old.Backends[0].Set.Service == next.Backends[0].Set.Service {
+		f("", before, after)
+	}
+	for target, version := range next.Versions {
+		if suffix := rampSuffix(next.Name, target); suffix != "" && version != nil && old.Versions[target] != nil {
+			before.Service, after.Service = withBackends(old, old.Versions[target].Backends), withBackends(next, version.Backends)
+			f(suffix, before, after)
+		}
+	}
+}
+
+func (s *rampingSet) step(now time.Time, over time.Duration, before, after Input) {
+	was, is := changedAvailability(before, after)
+	for i := range s.entries {
+		c := &s.entries[i]
+		target, listed := is[c.at]
+		if _, existed := was[c.at]; !listed && !existed {
+			target = c.target
+		}
+		c.step(now, over, target) // a locality that is gone has the target 0, which ends its ramp
+		delete(is, c.at)
+	}
+	for at, target := range is {
+		if from := was[at]; target > from && len(s.entries) < maxRamp {
+			c := rampState{at: at, target: from, admitted: from}
+			c.step(now, over, target)
+			s.entries = append(s.entries, c)
+		}
+	}
+	s.entries = slices.DeleteFunc(s.entries, func(c rampState) bool { return c.since.IsZero() })
+}
+
+func factorsOf(sets []rampingSet, now time.Time, over time.Duration) (factors Factors, next time.Time) {
+	factors = make(Factors, len(sets[0].entries))
+	for _, set := range sets {
+		for i := range set.entries {
+			c := &set.entries[i]
+			factors[catalog.Locality{Region: c.at.Region, Zone: c.at.Zone + set.suffix}] = c.factor()
+			if at := c.next(now, over); next.IsZero() || at.Before(next) {
+				next = at
+			}
+		}
+	}
+	return factors, next
+}
+
+// changedAvailability returns the [Availability] of both inputs. It may leave out regions in which
+// nothing has changed.
+func changedAvailability(before, after Input) (was, is map[catalog.Locality]uint32) {
+	old, next := withoutEqualRegions(before.Service.Backends, after.Service.Backends)
+	unchanged := len(old)+len(next) == 0
+	switch {
+	case unchanged && before.Conditions == after.Conditions && len(before.Service.Breakers)+len(after.Service.Breakers) == 0:
+		return nil, nil
+	case len(old) < len(before.Service.Backends) && excludesNothing(before) && excludesNothing(after):
+		before.Service, after.Service = withBackends(before.Service, old), withBackends(after.Service, next)
+	}
+	return Availability(before), Availability(after)
+}
+
+// withoutEqualRegions removes the regions at the start and at the end that have the same endpoints
+// and health in both lists. The lists are ordered by region.
+func withoutEqualRegions(a, b []catalog.Backend) (_, _ []catalog.Backend) {
+	same := func(x, y *catalog.Backend) bool {
+		return x.Set == y.Set && x.Region == y.Region && slices.Equal(x.Health, y.Health)
+	}
+	isBoundary := func(list []catalog.Backend, i int) bool {
+		return i == 0 || i == len(list) || list[i-1].Region != list[i].Region
+	}
+	start := 0
+	for i := 0; i < min(len(a), len(b)) && same(&a[i], &b[i]); i++ {
+		if isBoundary(a, i+1) && isBoundary(b, i+1) {
+			start = i + 1
+		}
+	}
+	a, b = a[start:], b[start:]
+	end := 0
+	for n := 1; n <= min(len(a), len(b)) && same(&a[len(a)-n], &b[len(b)-n]); n++ {
+		if isBoundary(a, len(a)-n) && isBoundary(b, len(b)-n) {
+			end = n
+		}
+	}
+	return a[:len(a)-end], b[:len(b)-end]
+}
+
+// excludesNothing reports whether [plan.choose] has no exclusion to apply, apart from drills. The
+// availability of a locality then depends only on its own endpoints.
+func excludesNothing(in Input) bool {
+	c := in.Conditions
+	for _, reach := range c.Reach {
+		if reach == catalog.Out {
+			return false
+		}
+	}
+	policy, _ := c.Policy(in.Service.Name)
+	return !c.Isolated && len(c.Evacuations)+len(in.Service.Breakers)+len(policy.FailoverRegions)+len(policy.Weights) == 0
+}

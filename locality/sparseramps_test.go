@@ -1,0 +1,118 @@
+package locality
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+)
+
+var rampedName = catalog.ServiceName{Namespace: "shop", Name: "ramped"}
+
+// randomBackends returns a copy of a list in which one cluster has changed, come or gone.
+func randomBackends(r *rand.Rand, list []catalog.Backend, service catalog.ServiceName) []catalog.Backend {
+	n := r.IntN(6)
+	b := catalog.Backend{Region: fmt.Sprint("r", n/2), Set: &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: fmt.Sprint("c", n), Service: service}}}
+	for range 3 {
+		b.Set.Endpoints = append(b.Set.Endpoints, catalog.Endpoint{Zone: fmt.Sprint("z", r.IntN(3)), Weight: 1})
+	}
+	list = slices.Clone(list)
+	i := slices.IndexFunc(list, func(other catalog.Backend) bool { return other.Set.Cluster >= b.Set.Cluster })
+	if i < 0 {
+		i = len(list)
+	} else if list[i].Set.Cluster == b.Set.Cluster {
+		if r.IntN(2) == 0 {
+			b.Set = list[i].Set
+		}
+		if list = slices.Delete(list, i, i+1); len(list) > 0 && r.IntN(4) == 0 {
+			return list
+		}
+	}
+	for range b.Set.Endpoints {
+		b.Health = append(b.Health, []catalog.Health{catalog.Healthy, catalog.Healthy, catalog.Unhealthy}[r.IntN(3)])
+	}
+	return slices.Insert(list, i, b)
+}
+
+func randomRampConditions(r *rand.Rand) *catalog.Conditions {
+	c, region := &catalog.Conditions{Region: "r0"}, fmt.Sprint("r", r.IntN(3))
+	switch r.IntN(12) {
+	case 0:
+		c.Reach = map[string]catalog.Reach{region: catalog.Out}
+	case 1:
+		c.Isolated = true
+	case 2:
+		c.Evacuations = map[string]catalog.Evacuation{region: {Region: region}}
+	case 3:
+		c.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: {Weights: map[string]uint32{region: 0}}}
+	case 4:
+		c.Policies = map[string]catalog.Policy{rampedName.String(): {FailoverRegions: []string{region}}}
+	case 5:
+		c.Policies = map[string]catalog.Policy{rampedName.String(): {Ramp: new(catalog.Duration(time.Duration(r.IntN(3)) * time.Second))}}
+	}
+	return c
+}
+
+func randomRampInput(r *rand.Rand, in Input) Input {
+	if in.Service == nil {
+		in.Service = &catalog.Service{Name: rampedName, Backends: randomBackends(r, nil, rampedName)}
+		return in
+	}
+	s, version := *in.Service, traffic.Target{Service: traffic.Name{Namespace: "shop", Name: "next"}}
+	switch r.IntN(20) {
+	case 0, 1, 2:
+		return in
+	case 3, 4, 5:
+		in.Conditions = randomRampConditions(r)
+		return in
+	case 6:
+		if r.IntN(3) == 0 {
+			return Input{Conditions: in.Conditions}
+		}
+		s.Versions = nil
+	case 7, 8, 9:
+		var backends []catalog.Backend
+		if old := s.Versions[version]; old != nil {
+			backends = old.Backends
+		}
+		s.Versions = map[traffic.Target]*catalog.Service{version: {Backends: randomBackends(r, backends, catalog.ServiceName(version.Service))}}
+	case 10:
+		if s.Breakers = nil; r.IntN(3) == 0 {
+			s.Breakers = map[string]*catalog.BreakerDecision{"r0": {Breakers: []catalog.Breaker{{Locality: catalog.Locality{Region: "r1"}, State: catalog.BreakerOpen}}}}
+		}
+	case 11:
+		s.Backends = randomBackends(r, s.Backends, catalog.ServiceName(version.Service)) // as after a rollout
+	default:
+		s.Backends = randomBackends(r, s.Backends, rampedName)
+	}
+	in.Service = &s
+	return in
+}
+
+func TestSparseRampsEqualRamps(t *testing.T) {
+	r, now := rand.New(rand.NewPCG(1, 2)), time.Unix(1, 0)
+	var plain Ramps
+	var sparse SparseRamps
+	before := Input{Conditions: &catalog.Conditions{Region: "r0"}}
+	for step := range 10_000 {
+		after := randomRampInput(r, before)
+		now = now.Add(time.Duration(r.IntN(3000)) * time.Millisecond)
+		want, wantNext := plain.Step(now, after)
+		if after.Service == nil {
+			plain.Drop(rampedName)
+		}
+		got, next := sparse.Step(now, before, after)
+		if !maps.Equal(got, want) || !next.Equal(wantNext) {
+			t.Fatalf("step %d: factors %v until %v, want %v until %v", step, got, next, want, wantNext)
+		}
+		if len(got) == 0 && len(sparse.services) > 0 {
+			t.Fatalf("step %d: state is kept although nothing ramps", step)
+		}
+		before = after
+	}
+}
