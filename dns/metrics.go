@@ -109,7 +109,7 @@ func newCollector(s *Server) *collector {
 		dropped:    d("dropped_total", "Packets dropped because they were too short, were responses, or exceeded the limit for unusual messages."),
 		limited:    d("limited_total", "Queries that exceeded the rate limit of their client network."),
 		latency:    d("answer_seconds", "Time to build an answer, for a sample of the queries."),
-		services:   d("prepared_services", "Services with prepared answers."),
+		services:   d("prepared_services", "Services that DNS answers for."),
 		tables:     d("prepared_tables", "Prepared weight tables, over all services and client localities."),
 		conns:      d("tcp_connections", "Open TCP connections."),
 		tcpRefused: d("tcp_refused_total", "TCP connections refused because of the connection limit."),

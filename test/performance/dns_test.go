@@ -1,0 +1,215 @@
+package performance
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/federator/federator/test/e2e/fleet"
+	"github.com/federator/federator/test/performance/result"
+)
+
+const (
+	// A service has three endpoints, and so five names: its own, its port's and its endpoints'.
+	dnsEndpoints    = 3
+	namesPerService = 2 + dnsEndpoints
+
+	// The offered loads, in queries a second.
+	standardRate = 20_000
+	modestRate   = 2_000
+
+	// All endpoints of checkedServices services change their health at every probe.
+	checkedServices  = 200
+	changesPerSecond = 1000
+)
+
+// queryKind is a kind of query for a service.
+type queryKind struct {
+	label  string
+	qtype  uint16
+	prefix string
+	rcode  string
+}
+
+var (
+	queryA     = queryKind{"A", dns.TypeA, "", "NOERROR"}
+	querySRV   = queryKind{"SRV", dns.TypeSRV, "_http._tcp.", "NOERROR"}
+	queryKinds = []queryKind{queryA, querySRV, {"NXDOMAIN", dns.TypeA, "no-", "NXDOMAIN"}}
+)
+
+func (k queryKind) queryName(s *Services, i int) string { return k.prefix + dns.Fqdn(s.DNSName(i)) }
+
+// dnsBench measures one agent, and NSD with the same records.
+type dnsBench struct {
+	*testing.T
+	agent          *Agent
+	federator, nsd dnsServer
+	names          string // their number, for the rows
+	endpoints      []string
+}
+
+func TestPerformanceDNS(t *testing.T) {
+	result.Require(t)
+	findProgram(t, "nsd")
+	findProgram(t, "dnsperf")
+	for _, names := range result.Size([]int{1000, 100_000}, []int{1000}) {
+		t.Run(strconv.Itoa(names), func(t *testing.T) {
+			b := newDNSBench(t, names)
+			for _, kind := range queryKinds {
+				b.compareWithNSD(kind, standardRate, result.Size(5, 1))
+			}
+			b.compareWithNSD(queryA, modestRate, result.Size(3, 1))
+			b.compareWithRest()
+		})
+	}
+}
+
+func newDNSBench(t *testing.T, names int) *dnsBench {
+	f := NewFleet(t)
+	a := &Agent{Fleet: f, Services: &Services{Count: names / namesPerService, Endpoints: dnsEndpoints}}
+	b := &dnsBench{T: t, agent: a, names: result.Thousands(names) + " names"}
+	for range dnsEndpoints {
+		b.endpoints = append(b.endpoints, f.Address())
+	}
+	b.serve(false)
+	a.Replica = f.Init(region)
+	Poll(t, "DNS to answer for all services", func() error {
+		for _, i := range []int{0, checkedServices - 1} {
+			if err := a.Answers(a.Services.DNSName(i), b.endpoints...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if a.Services.Count > checkedServices {
+		a.AwaitService(a.Services.Count - 1)
+	}
+	b.federator, b.nsd = dnsServer{a.DNS, a.CPUTime}, startNSD(t, a)
+	return b
+}
+
+// serve writes the services file. The first services have endpoints on loopback addresses of the
+// test, and a health check if checks is set.
+func (b *dnsBench) serve(checks bool) {
+	s := b.agent.Services
+	var file strings.Builder
+	file.WriteString("services:\n")
+	for i := range checkedServices {
+		fmt.Fprintf(&file, "  - name: %s\n    ports: [{name: http, port: %d}]\n", s.Name(i), fleet.EndpointPort)
+		fmt.Fprintf(&file, "    endpoints: [{address: %s}]\n", strings.Join(b.endpoints, "}, {address: "))
+		if checks {
+			interval := checkedServices * dnsEndpoints * time.Second / changesPerSecond
+			fmt.Fprintf(&file, "    check: {http: {path: /%d}, interval: %v, healthyThreshold: 1, unhealthyThreshold: 1}\n", i, interval)
+		}
+	}
+	_, others, _ := strings.Cut(s.Document(checkedServices, s.Count), "\n")
+	b.agent.Fleet.Serve(region, file.String()+others)
+}
+
+// compareWithNSD queries the two servers in turns. Their CPU time includes everything that they do.
+func (b *dnsBench) compareWithNSD(kind queryKind, rate, rounds int) {
+	var federator, nsd []float64
+	for range rounds {
+		federator = append(federator, b.cpuPerQuery(b.federator, kind, rate, time.Second, 0))
+		nsd = append(nsd, b.cpuPerQuery(b.nsd, kind, rate, time.Second, 0))
+	}
+	result.Record(b, result.Row{
+		Table: "dns", What: fmt.Sprintf("CPU for a query: %s, %s, %s queries a second", kind.label, b.names, result.Thousands(rate)),
+		Unit: result.Seconds, Value: result.Median(federator), Baseline: result.Median(nsd), BaselineName: "NSD", MaxRatio: 1,
+	})
+}
+
+// compareWithRest measures queries without health changes, and then with them.
+func (b *dnsBench) compareWithRest() {
+	rest := b.addedCPU(time.Second)
+	changes := b.startHealthChanges()
+	began, before := time.Now(), changes.Load()
+	changing := b.addedCPU(2 * time.Second) // the period in which the owner commits health to Raft
+	rate := float64(changes.Load()-before) / time.Since(began).Seconds()
+	if b.Logf("%.0f health changes a second", rate); rate < result.Size(0.9*changesPerSecond, 1) {
+		b.Errorf("only %.0f health changes a second, want %d; measure on a quiet machine", rate, changesPerSecond)
+	}
+	for _, kind := range queryKinds {
+		result.Record(b, result.Row{
+			Table: "dns", What: fmt.Sprintf("CPU for a query during %s health changes a second: %s, %s", result.Thousands(changesPerSecond), kind.label, b.names),
+			Unit: result.Seconds, Value: result.Median(changing[kind]), Baseline: result.Median(rest[kind]), BaselineName: "at rest", MaxRatio: 1.1,
+		})
+	}
+}
+
+// addedCPU returns samples of the agent's CPU time for a query, less what it uses without queries.
+func (b *dnsBench) addedCPU(window time.Duration) map[queryKind][]float64 {
+	samples := map[queryKind][]float64{}
+	for range result.Size(3, 1) {
+		began, before := time.Now(), b.federator.cpuTime()
+		time.Sleep(window)
+		background := (b.federator.cpuTime() - before).Seconds() / time.Since(began).Seconds()
+		for _, kind := range queryKinds {
+			samples[kind] = append(samples[kind], b.cpuPerQuery(b.federator, kind, standardRate, window, background))
+		}
+	}
+	return samples
+}
+
+// startHealthChanges makes every probe get the opposite result of the one before it. It returns the
+// number of probes so far.
+func (b *dnsBench) startHealthChanges() *atomic.Int64 {
+	var probes atomic.Int64
+	for _, address := range b.endpoints {
+		var failing sync.Map // by path
+		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			probes.Add(1)
+			if _, failed := failing.LoadAndDelete(r.URL.Path); !failed {
+				failing.Store(r.URL.Path, true)
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		})}
+		l, err := net.Listen("tcp", net.JoinHostPort(address, strconv.Itoa(fleet.EndpointPort)))
+		if err != nil {
+			b.Fatal(err)
+		}
+		go server.Serve(l)
+		b.Cleanup(func() { server.Close() })
+	}
+	b.serve(true)
+	Poll(b, "DNS to follow the health changes", func() error {
+		found, _ := b.agent.Lookup(b.agent.Services.DNSName(0))
+		if n := probes.Load(); n < 2*changesPerSecond || len(found) == 0 || len(found) == dnsEndpoints {
+			return fmt.Errorf("the answer is %v after %d probes", found, n)
+		}
+		return nil
+	})
+	return &probes
+}
+
+// cpuPerQuery sends queries for random services with dnsperf. It returns the server's CPU seconds
+// for each answered query, after subtracting background, a share of one core.
+func (b *dnsBench) cpuPerQuery(server dnsServer, kind queryKind, rate int, length time.Duration, background float64) float64 {
+	s, count := b.agent.Services, int(float64(rate)*length.Seconds()/result.Size(1.0, 10))
+	var queries strings.Builder
+	for range count {
+		queries.WriteString(kind.queryName(s, rand.IntN(s.Count)) + " " + dns.TypeToString[kind.qtype] + "\n")
+	}
+	host, port, _ := net.SplitHostPort(server.address)
+	dnsperf := exec.Command(findProgram(b.T, "dnsperf"), "-s", host, "-p", port, "-e", "-c", "8", "-n", "1",
+		"-Q", strconv.Itoa(rate), "-d", b.agent.Fleet.Write("queries.txt", queries.String()))
+	began, before := time.Now(), server.cpuTime()
+	run := b.agent.Fleet.Exec(dnsperf, "")
+	used := (server.cpuTime() - before).Seconds() - background*time.Since(began).Seconds()
+	var answered int
+	_, codes, _ := strings.Cut(run.OK(b).Out, "Response codes:")
+	if _, err := fmt.Sscanf(strings.TrimSpace(codes), kind.rcode+" %d", &answered); err != nil || answered < count*99/100 {
+		b.Fatalf("want %s for %d queries to %s, got:\n%s", kind.rcode, count, server.address, run.Out)
+	}
+	return used / float64(answered)
+}
