@@ -28,12 +28,11 @@ type stats struct {
 	limited   atomic.Uint64
 	latency   [len(latencyBounds) + 1]atomic.Uint64
 	timed     atomic.Uint64 // nanoseconds
-	// For [Server.Tally]. unnamed counts answers without an endpoint, and further counts the
-	// additional regions of answers with several.
-	unnamed, further, failed, explicit atomic.Uint64
-	durations                          [len(Histogram{})]atomic.Uint64
-	named                              counters
-	_                                  [64]byte
+	// For [Server.Tally]. unnamed counts the answers without an endpoint.
+	unnamed, withEndpoints, failed, explicit atomic.Uint64
+	durations                                [len(Histogram{})]atomic.Uint64
+	named, byRegionSet                       counters
+	_                                        [64]byte
 }
 
 func (s *stats) count(qtype uint16, rcode int, truncated bool) {

@@ -72,41 +72,26 @@ func bucketOf(d time.Duration) int {
 	return min(bits.Len64(uint64(max(0, d))), len(Histogram{})-1)
 }
 
-// Tally returns the counts so far. It costs about a nanosecond for every locality of
-// every service, and nothing on the path of an answer.
+// Tally returns the counts so far. Its cost does not depend on the number of services.
 func (s *Server) Tally() Tally {
 	t := Tally{Named: map[string]uint64{}}
 	all := *s.stats.Load()
-	var further, again uint64
+	sets := s.tallyIndex.listRegionSets()
 	for _, st := range all {
-		t.Lookups += st.unnamed.Load()
-		further += st.further.Load()
+		t.Lookups += st.unnamed.Load() + st.withEndpoints.Load()
 		t.Failed += st.failed.Load()
 		t.Explicit += st.explicit.Load()
 		for i := range st.durations {
 			t.Latency[i] += st.durations[i].Load()
 		}
-	}
-	twice := map[string]uint64{}
-	for id, c := range s.tallyIndex.list() {
-		switch n := sum(all, id); {
-		case n == 0:
-		case c.whole:
-			twice[c.spots[0].Region] += n
-			again += n
-		default:
-			t.Lookups += n
-			for i := range c.spots {
-				if !slices.ContainsFunc(c.spots[:i], func(s tallyLocality) bool { return s.Region == c.spots[i].Region }) {
-					t.Named[c.spots[i].Region] += n
+		for id, regions := range sets {
+			if n := st.byRegionSet.get(id); n > 0 {
+				for _, region := range regions {
+					t.Named[region] += n
 				}
 			}
 		}
 	}
-	for region, n := range twice {
-		t.Named[region] = less(t.Named[region], n)
-	}
-	t.Lookups = less(t.Lookups, further+again)
 	return t
 }
 
@@ -139,12 +124,18 @@ const maxCells = chunks * chunkSize
 //
 // Most answers contain one locality, or always the same set, and increment one counter. An answer
 // with randomly chosen localities increments the counter of each. It also increments the counter of
-// a region for every additional locality of that region. Totals by region subtract that counter, so
-// that the answer counts once.
+// a region for every additional locality of that region. [Server.Named] subtracts that counter,
+// so that the answer counts once.
+//
+// An answer also increments the counter of its set of regions. All services share those counters,
+// so that [Server.Tally], which runs every second, has few to read.
 type tallyIndex struct {
 	mu    sync.Mutex
 	ids   map[tallyKey]uint32
 	known []*tallyEntry // by id; only appended to
+
+	regionSetIDs map[string]uint32
+	regionSets   [][]string // by ID; only appended to
 }
 
 type tallyKey struct {
@@ -156,9 +147,10 @@ type tallyKey struct {
 // tallyEntry describes one counter: a region of a service if whole is set, and otherwise the localities
 // of an answer.
 type tallyEntry struct {
-	service catalog.ServiceName
-	spots   []tallyLocality // one if whole
-	whole   bool
+	service   catalog.ServiceName
+	spots     []tallyLocality // one if whole
+	whole     bool
+	regionSet uint32
 }
 
 // tallyLocality is a locality, and the clusters that have endpoints in its answers.
@@ -187,8 +179,8 @@ func (c *tallyEntry) key() tallyKey {
 	return tallyKey{c.service, b.String(), c.whole}
 }
 
-// counterIDs holds the counter IDs of a locality and of its region.
-type counterIDs struct{ place, region uint32 }
+// counterIDs holds the counter IDs of a locality and of its region, and the ID of its set of regions.
+type counterIDs struct{ place, region, regionSet uint32 }
 
 // counterIDs returns the ids for the endpoints that serve in a locality.
 func (c *tallyIndex) counterIDs(service catalog.ServiceName, l *locality.Locality) counterIDs {
@@ -202,10 +194,9 @@ func (c *tallyIndex) counterIDs(service catalog.ServiceName, l *locality.Localit
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	region := catalog.Locality{Region: l.Region}
-	return counterIDs{
-		region: c.id(&tallyEntry{service: service, spots: []tallyLocality{{region, nil}}, whole: true}),
-		place:  c.id(&tallyEntry{service: service, spots: []tallyLocality{{l.Locality, clusters}}}),
-	}
+	whole := c.id(&tallyEntry{service: service, spots: []tallyLocality{{region, nil}}, whole: true})
+	place := c.id(&tallyEntry{service: service, spots: []tallyLocality{{l.Locality, clusters}}})
+	return counterIDs{place: place, region: whole, regionSet: c.known[place].regionSet}
 }
 
 // together returns the counters for answers that always contain all localities of a list. That is a
@@ -226,7 +217,8 @@ func (c *tallyIndex) together(list []counterIDs) []counterIDs {
 	if _, known := c.ids[made.key()]; !known && len(c.known) >= maxCells-maxShared {
 		return list
 	}
-	return []counterIDs{{place: c.id(made)}}
+	place := c.id(made)
+	return []counterIDs{{place: place, regionSet: c.known[place].regionSet}}
 }
 
 // id returns the ID of a counter. If too many exist, it returns one that all services share.
@@ -242,11 +234,35 @@ func (c *tallyIndex) id(made *tallyEntry) uint32 {
 		return c.id(&tallyEntry{spots: made.spots, whole: made.whole})
 	}
 	if c.ids == nil {
-		c.ids = map[tallyKey]uint32{}
+		c.ids, c.regionSetIDs = map[tallyKey]uint32{}, map[string]uint32{}
 	}
 	c.ids[key] = uint32(len(c.known))
+	made.regionSet = c.regionSetID(made.spots)
 	c.known = append(c.known, made)
 	return c.ids[key]
+}
+
+// regionSetID returns the ID of the set of the localities' regions.
+func (c *tallyIndex) regionSetID(localities []tallyLocality) uint32 {
+	regions := make([]string, len(localities))
+	for i := range localities {
+		regions[i] = localities[i].Region
+	}
+	slices.Sort(regions)
+	regions = slices.Compact(regions)
+	key := strings.Join(regions, " ")
+	id, ok := c.regionSetIDs[key]
+	if !ok {
+		id = uint32(len(c.regionSets))
+		c.regionSetIDs[key], c.regionSets = id, append(c.regionSets, regions)
+	}
+	return id
+}
+
+func (c *tallyIndex) listRegionSets() [][]string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.regionSets
 }
 
 // maxShared is the number of counter IDs that are reserved for shared counters.
@@ -275,11 +291,16 @@ func (c *counters) add(id uint32) {
 	chunk[id%chunkSize].Add(1)
 }
 
+func (c *counters) get(id int) uint64 {
+	if chunk := c[id/chunkSize].Load(); chunk != nil {
+		return chunk[id%chunkSize].Load()
+	}
+	return 0
+}
+
 func sum(all []*stats, id int) (n uint64) {
 	for _, st := range all {
-		if chunk := st.named[id/chunkSize].Load(); chunk != nil {
-			n += chunk[id%chunkSize].Load()
-		}
+		n += st.named.get(id)
 	}
 	return n
 }
@@ -315,30 +336,18 @@ func (w *worker) tally(d node, t *table) {
 	}
 }
 
-// name counts an answer that names something.
+// name counts an answer with endpoints of the listed localities.
 func (st *stats) name(list []counterIDs) {
-	if len(list) == 0 {
-		return
+	if len(list) > 0 {
+		st.withEndpoints.Add(1)
 	}
-	st.named.add(list[0].place)
-	if len(list) > 1 {
-		st.nameMore(list)
-	}
-}
-
-// nameMore counts what an answer names beside the first locality.
-func (st *stats) nameMore(list []counterIDs) {
-	regions := uint64(1)
-	for i := 1; i < len(list); i++ {
-		st.named.add(list[i].place)
-		if slices.ContainsFunc(list[:i], func(n counterIDs) bool { return n.region == list[i].region }) {
-			st.named.add(list[i].region)
+	for i, ids := range list {
+		st.named.add(ids.place)
+		if slices.ContainsFunc(list[:i], func(earlier counterIDs) bool { return earlier.region == ids.region }) {
+			st.named.add(ids.region)
 		} else {
-			regions++
+			st.byRegionSet.add(ids.regionSet)
 		}
-	}
-	if regions > 1 {
-		st.further.Add(regions - 1)
 	}
 }
 

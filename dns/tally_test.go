@@ -312,3 +312,18 @@ func BenchmarkTally(b *testing.B) {
 		s.Named(catalog.Scope{Region: "us-west"})
 	}
 }
+
+func TestATallyReadsAsManyCountersForManyServicesAsForOne(t *testing.T) {
+	f := newFixture(t)
+	const services = 200
+	f.services(services)
+	s := f.server()
+	c := counted{s, s.newWorker(s.newStats())}
+	for i := range services {
+		c.ask(t, fmt.Sprintf("svc%d.ns%d.svc.clusterset.local.", i, i%100), mdns.TypeSRV, "10.1.0.9")
+	}
+	s.tallyIndex.known = nil // the counters of single services
+	if got, sets := s.Tally(), s.tallyIndex.listRegionSets(); got.Lookups != services || got.Named["us-west"] != services || len(sets) != 1 {
+		t.Errorf("got %d lookups and %v from the sets %v, want %d in one set", got.Lookups, got.Named, sets, services)
+	}
+}

@@ -10,8 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// batchSize is the largest number of packets in one system call.
-const batchSize = 32
+const (
+	// batchSize is the largest number of packets in one system call.
+	batchSize = 32
+	// After so many full batches in a row, which take a few milliseconds, a reader yields.
+	// Otherwise a flood of queries could keep the scheduler from polling other sockets.
+	yieldAfter = 16
+)
 
 // mmsghdr is the kernel's struct mmsghdr; see recvmmsg(2).
 type mmsghdr struct {
@@ -40,6 +45,7 @@ type udpReader struct {
 	slots              [batchSize]slot
 	unsent             []mmsghdr
 	errno              syscall.Errno // of the last recvmmsg
+	fullBatches        int           // since the last partial one
 
 	// The methods as function values, which would otherwise be allocated for each use.
 	onReadable, onWritable func(fd uintptr) bool
@@ -94,7 +100,9 @@ func (r *udpReader) exchange() error {
 	if r.errno != 0 {
 		return os.NewSyscallError("recvmmsg", r.errno)
 	}
-	runtime.Gosched() // a flood of queries must not keep the scheduler from polling other sockets
+	if r.fullBatches++; r.fullBatches%yieldAfter == 0 {
+		runtime.Gosched()
+	}
 	return nil
 }
 
@@ -115,6 +123,9 @@ func (r *udpReader) answerBatch(fd uintptr) (done bool) {
 	}
 	if !r.send(fd) {
 		_ = r.conn.Write(r.onWritable) // fails only if the socket is closed, which the next read reports
+	}
+	if n < batchSize {
+		r.fullBatches = 0
 	}
 	return n == batchSize
 }
