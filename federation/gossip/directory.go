@@ -46,6 +46,7 @@ type directory struct {
 	recorded map[NodeName]target
 	members  map[NodeName]target // alive by memberlist
 	resolved map[string]resolution
+	sorted   []target // what all returns; nil after a change
 }
 
 type resolution struct {
@@ -73,7 +74,9 @@ func (d *directory) record(targets []target) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.recorded = recorded
+	if !maps.Equal(d.recorded, recorded) {
+		d.recorded, d.sorted = recorded, nil
+	}
 }
 
 // setMember notes that memberlist sees a replica.
@@ -81,7 +84,7 @@ func (d *directory) setMember(t target) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if t.NodeName != d.self {
-		d.members[t.NodeName] = t
+		d.members[t.NodeName], d.sorted = t, nil
 	}
 }
 
@@ -90,6 +93,7 @@ func (d *directory) dropMember(n NodeName) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.members, n)
+	d.sorted = nil
 }
 
 // find returns where a replica is.
@@ -138,15 +142,18 @@ func (d *directory) size() int {
 	return 1 + len(d.members)
 }
 
-// all returns every other replica in order of name.
+// all returns every other replica in order of name. The caller must not change the list.
 func (d *directory) all() []target {
-	d.mu.RLock()
-	merged := maps.Clone(d.members)
-	maps.Copy(merged, d.recorded)
-	d.mu.RUnlock()
-	return slices.SortedFunc(maps.Values(merged), func(a, b target) int {
-		return strings.Compare(a.NodeName.String(), b.NodeName.String())
-	})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.sorted == nil {
+		merged := maps.Clone(d.members)
+		maps.Copy(merged, d.recorded)
+		d.sorted = slices.SortedFunc(maps.Values(merged), func(a, b target) int {
+			return strings.Compare(a.NodeName.String(), b.NodeName.String())
+		})
+	}
+	return d.sorted
 }
 
 // dial returns the TCP address of a replica that memberlist addresses by name,

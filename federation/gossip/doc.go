@@ -14,8 +14,8 @@
 //
 // memberlist's own failure detection is not used. Instead, replicas exchange
 // heartbeats on the same UDP socket. Each region sends each other region fifteen per
-// second, and more while that region is not replying. Within a region, each replica
-// sends each other replica five per second.
+// second, fewer in a large federation, and more while that region is not replying.
+// Within a region, each replica sends each other replica five per second.
 //
 // Heartbeats measure round-trip times, clock skew and the liveness of local replicas.
 // Package verdict uses them to decide whether another region is reachable. Local

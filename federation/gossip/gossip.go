@@ -149,11 +149,14 @@ func (g *Gossip) moment() (now time.Duration, clock int64) {
 	return g.since(t), t.UnixNano()
 }
 
-// keepDirectory renews the directory every second.
+// keepDirectory renews the directory, and the metric of clock skew, every second.
 func (g *Gossip) keepDirectory(ctx context.Context) {
 	for {
 		g.refresh(ctx)
-		if !wait.For(ctx, time.Second) {
+		for region, skew := range g.observer.skews() {
+			g.metrics.setSkew(region, skew)
+		}
+		if !wait.Poll(ctx, time.Second) {
 			return
 		}
 	}
@@ -166,6 +169,10 @@ func (g *Gossip) refresh(ctx context.Context) {
 	var lookups errgroup.Group
 	lookups.SetLimit(resolveAtOnce)
 	for i, r := range records {
+		if _, err := netip.ParseAddrPort(r.GossipAddress); err == nil { // needs no lookup
+			targets[i] = g.locate(ctx, r)
+			continue
+		}
 		lookups.Go(func() error {
 			targets[i] = g.locate(ctx, r)
 			return nil

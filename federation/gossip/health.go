@@ -1,8 +1,6 @@
 package gossip
 
 import (
-	"slices"
-
 	"github.com/federator/federator/federation/catalog"
 )
 
@@ -79,16 +77,20 @@ func (g *Gossip) sendNow(messages [][]byte, fanout int, kind string) {
 }
 
 // choose returns up to n different peers at random.
-func (g *Gossip) choose(n int) []target {
-	all := slices.DeleteFunc(g.permitted(), func(t target) bool { return !t.UDP.IsValid() })
-	if n >= len(all) {
-		return all
+func (g *Gossip) choose(n int) (chosen []target) {
+	all := g.directory.all()
+	order := make([]int32, len(all)) // shuffled only as far as it is used
+	for i := range order {
+		order[i] = int32(i)
 	}
-	for i := range n {
+	for i := 0; i < len(all) && len(chosen) < n; i++ {
 		j := i + int(g.cfg.Rand()%uint64(len(all)-i))
-		all[i], all[j] = all[j], all[i]
+		order[i], order[j] = order[j], order[i]
+		if t := all[order[i]]; t.UDP.IsValid() && g.cfg.Allowed(t.Region, t.Name) == nil {
+			chosen = append(chosen, t)
+		}
 	}
-	return all[:n]
+	return chosen
 }
 
 // apply merges received changes and forwards the new ones.

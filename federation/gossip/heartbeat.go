@@ -9,12 +9,15 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/gossip/verdict"
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
 	// tickPeriod is how often heartbeats are sent. It must be well below the gap that counts
 	// as a pause of the process.
 	tickPeriod = 40 * time.Millisecond
+	// idleTickPeriod replaces tickPeriod while no other replica is known.
+	idleTickPeriod = 100 * time.Millisecond
 	// judgePeriod is how often failure detection runs.
 	judgePeriod = 120 * time.Millisecond
 	// maxSources limits the senders that are answered per second, and maxPerSource the replies
@@ -28,18 +31,27 @@ func (g *Gossip) observe(ctx context.Context) {
 	tick := time.NewTicker(tickPeriod)
 	defer tick.Stop()
 	var judged time.Duration
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for g.nextTick(ctx, tick) {
 		now, clock := g.moment()
 		g.sendHeartbeats(now, clock)
 		if now-judged >= judgePeriod {
 			judged = now
 			g.judge(now)
 		}
+	}
+}
+
+// nextTick waits for the ticker, and reports whether ctx is still active. A replica without peers has
+// nothing to send, so it wakes up only when the rest of the process does.
+func (g *Gossip) nextTick(ctx context.Context, tick *time.Ticker) bool {
+	if !g.observer.hasPeers() {
+		return wait.Poll(ctx, idleTickPeriod)
+	}
+	select {
+	case <-ctx.Done():
+		return false
+	case <-tick.C:
+		return true
 	}
 }
 
@@ -69,9 +81,6 @@ func (g *Gossip) judge(now time.Duration) {
 	for _, c := range g.observer.rtts(now) {
 		g.metrics.setRTT(c.Region, c.RTT)
 		g.cfg.OnRTT(c.Region, c.RTT)
-	}
-	for region, skew := range g.observer.skews() {
-		g.metrics.setSkew(region, skew)
 	}
 }
 

@@ -33,7 +33,7 @@ func (a attempt) isDue(now time.Time, answers bool) bool {
 // until ctx is done. One that has just answered a heartbeat is tried at once.
 func (g *Gossip) join(ctx context.Context) {
 	attempts := map[NodeName]attempt{}
-	for wait.For(ctx, joinPeriod) {
+	for wait.Poll(ctx, joinPeriod) {
 		var round sync.WaitGroup
 		for _, t := range g.dueJoins(attempts) {
 			round.Go(func() { g.joinOne(t) })

@@ -123,7 +123,7 @@ func (o *observer) members(now time.Duration) []observed {
 }
 
 func (o *observer) peersLocked() []*peer {
-	var list []*peer
+	list := make([]*peer, 0, len(o.regions)+len(o.siblings))
 	for _, r := range o.regions {
 		list = append(list, r.peers...)
 	}
@@ -131,6 +131,13 @@ func (o *observer) peersLocked() []*peer {
 		list = append(list, s.peer)
 	}
 	return list
+}
+
+// hasPeers reports whether any other replica is known.
+func (o *observer) hasPeers() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.regions)+len(o.siblings) > 0
 }
 
 // unanswered returns the replicas that have not replied to recent heartbeats.
@@ -149,9 +156,12 @@ func (o *observer) unanswered(now time.Duration) (list []target) {
 func (o *observer) answers(n NodeName, now time.Duration) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.ContainsFunc(o.peersLocked(), func(p *peer) bool {
-		return p.NodeName == n && now-p.evidence < time.Second
-	})
+	answered := func(p *peer) bool { return p.NodeName == n && now-p.evidence < time.Second }
+	if r := o.regions[n.Region]; r != nil {
+		return slices.ContainsFunc(r.peers, answered)
+	}
+	s := o.siblings[n.Name]
+	return s != nil && answered(s.peer)
 }
 
 func (o *observer) alive(name string, now time.Duration) bool {

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -26,7 +27,12 @@ type metrics struct {
 	silent   *prometheus.GaugeVec
 	isolated prometheus.Gauge
 	pauses   prometheus.Counter
+
+	mu           sync.Mutex
+	echoCounters map[echoLabels]prometheus.Counter // those of echoes, which are slow to look up
 }
+
+type echoLabels struct{ region, result string }
 
 func newMetrics(reg prometheus.Registerer, queued func() float64) (*metrics, error) {
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
@@ -36,6 +42,8 @@ func newMetrics(reg prometheus.Registerer, queued func() float64) (*metrics, err
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "federator_gossip_" + name, Help: help}, labels)
 	}
 	m := &metrics{
+		echoCounters: map[echoLabels]prometheus.Counter{},
+
 		echoes:   counter("echoes_total", "Heartbeats to each region, by result: sent, answered, lost.", "region", "result"),
 		messages: counter("messages_total", "Gossip messages, by direction (in, out) and kind.", "direction", "kind"),
 		dropped:  counter("dropped_total", "Packets, messages and streams dropped, by reason.", "reason"),
@@ -61,7 +69,17 @@ func newMetrics(reg prometheus.Registerer, queued func() float64) (*metrics, err
 
 func (m *metrics) drop(reason string) { m.dropped.WithLabelValues(reason).Inc() }
 
-func (m *metrics) echo(region, result string) { m.echoes.WithLabelValues(region, result).Inc() }
+func (m *metrics) echo(region, result string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	labels := echoLabels{region, result}
+	counter := m.echoCounters[labels]
+	if counter == nil {
+		counter = m.echoes.WithLabelValues(region, result)
+		m.echoCounters[labels] = counter
+	}
+	counter.Inc()
+}
 
 func (m *metrics) message(direction, kind string) {
 	m.messages.WithLabelValues(direction, kind).Inc()

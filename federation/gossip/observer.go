@@ -13,7 +13,7 @@ import (
 const (
 	// regionRate is the number of heartbeats per second that all replicas of a region together
 	// send to each other region. localHeartbeatRate is the number that one replica sends to each
-	// other replica of its region.
+	// other replica of its region. A large federation sends fewer; see rate.go.
 	regionRate         = 15.0
 	localHeartbeatRate = 5.0
 	// After doubtAfter without a sign of life, a region gets doubtRate times as many
@@ -52,6 +52,7 @@ type observer struct {
 
 	mu       sync.Mutex
 	regions  map[string]*region  // the others
+	names    []string            // of regions, in order
 	siblings map[string]*sibling // by name
 	tick     time.Duration       // the last
 	paused   time.Duration       // when the last pause ended
@@ -82,6 +83,8 @@ type sibling struct {
 	*peer
 	heard  time.Duration // any evidence: an answer, or a request of its own
 	credit float64
+	// nextSummary is the index of the first region in the next reply; see [sibling.nextRegions].
+	nextSummary int
 }
 
 // dispatch is a heartbeat that is due.
@@ -166,6 +169,7 @@ func (o *observer) place(now time.Duration, p *peer) {
 func (o *observer) prune() {
 	maps.DeleteFunc(o.siblings, func(_ string, s *sibling) bool { return s.peer == nil })
 	maps.DeleteFunc(o.regions, func(_ string, r *region) bool { return len(r.peers) == 0 })
+	o.names = slices.Sorted(maps.Keys(o.regions))
 	for _, r := range o.regions {
 		slices.SortFunc(r.peers, func(a, b *peer) int { return cmp.Compare(a.Name, b.Name) })
 	}
@@ -181,13 +185,12 @@ func (o *observer) due(now time.Duration, clock int64) (list []dispatch, paused 
 		o.pause(verdict.Pause{From: o.tick, To: now})
 	}
 	o.tick = now
-	share := 1 / float64(1+o.liveLocalReplicas(now))
+	others, fit := o.liveLocalReplicas(now), len(o.siblings) == 0 || o.summariesFit()
 	for _, r := range o.regions {
-		rate := regionRate * share
-		doubt := !r.state.Silent && now-o.evidence(r) > doubtAfter
-		if doubt {
-			rate *= doubtRate
+		if !fit {
+			others = o.reportingReplicas(now, r.name)
 		}
+		rate, doubt := o.heartbeatRate(now, r, 1+others)
 		r.credit = min(r.credit+rate*passed.Seconds(), maxBurst)
 		for ; r.credit >= 1; r.credit-- {
 			r.window.Send(now)
@@ -221,16 +224,6 @@ func (o *observer) dispatch(now time.Duration, clock int64, p *peer, room int) d
 	return dispatch{to: p.target, request: q, lost: lost}
 }
 
-// summariesSize is the expected size of the summaries from another local replica, which knows
-// the same regions.
-func (o *observer) summariesSize() int {
-	room := 0
-	for name := range o.regions {
-		room += summarySize(summary{Region: name})
-	}
-	return room
-}
-
 // liveLocalReplicas counts the other live replicas of the region, which share the sending of
 // heartbeats.
 func (o *observer) liveLocalReplicas(now time.Duration) int {
@@ -251,23 +244,13 @@ func (o *observer) request(now time.Duration, clock int64, q heartbeatRequest) h
 	if q.From.Region != o.self.Region {
 		return r
 	}
-	if s := o.siblings[q.From.Name]; s != nil && q.Sent > s.seen {
+	s := o.siblings[q.From.Name]
+	if s != nil && q.Sent > s.seen {
 		s.seen = q.Sent // a replayed request has an older clock
 		s.heard = now
 	}
-	r.Summaries = o.summaries(now)
+	r.Summaries = o.summaries(now, s)
 	return r
-}
-
-// summaries returns only this replica's own observations.
-func (o *observer) summaries(now time.Duration) []summary {
-	list := make([]summary, 0, len(o.regions))
-	for _, name := range slices.Sorted(maps.Keys(o.regions)) {
-		r := o.regions[name]
-		sent, answered := r.window.Sum(now, o.rules.Back)
-		list = append(list, summary{Region: name, Age: now - r.evidence(), Sent: uint16(sent), Answered: uint16(answered)})
-	}
-	return list
 }
 
 // reply processes a reply and returns the round-trip time. It returns false for an unexpected
@@ -303,7 +286,7 @@ func (o *observer) handleLocalReply(now time.Duration, clock int64, r heartbeatR
 	}
 	if rtt, ok = s.answer(now, clock, r); ok {
 		s.heard = now
-		s.summarise(now, r.Summaries)
+		s.summarise(now, r.Summaries, o.summariesFit())
 	}
 	return rtt, ok
 }
@@ -314,7 +297,7 @@ func (o *observer) handleLocalReply(now time.Duration, clock int64, r heartbeatR
 func (o *observer) judge(now time.Duration, stream func(region string) (last time.Duration, synced bool)) (reach Reach, changed bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	names := slices.Sorted(maps.Keys(o.regions))
+	names := o.names
 	links := make([]verdict.Link, len(names))
 	states := make([]verdict.State, len(names))
 	for i, name := range names {
@@ -366,7 +349,7 @@ func (o *observer) link(now time.Duration, r *region) verdict.Link {
 	l.Sent = o.rules.SentSince(&r.window, now, l.Evidence)
 	l.BackSent, l.BackAnswered = r.window.Sum(now, o.rules.Back)
 	for _, s := range o.siblings {
-		if seen, ok := s.summaries[r.name]; ok && now-s.summarised < localDeadAfter {
+		if seen, ok := s.summaries[r.name]; ok && seen.fresh(now) {
 			l.Sent += o.rules.ShareSince(seen.backSent, now, l.Evidence)
 			l.BackSent += seen.backSent
 			l.BackAnswered += seen.backAnswered

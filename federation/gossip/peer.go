@@ -16,6 +16,9 @@ const (
 	staleRTT = 3 * time.Second
 	// answering is how recently a peer must have answered to be asked by turns.
 	answering = 3 * time.Second
+	// In a region of more than crowdedRegion replicas, one round can take longer than that. A peer then
+	// counts as answering until it misses a heartbeat.
+	crowdedRegion = 5
 	// retryTurn: every so many turns go to a peer that does not answer.
 	retryTurn = 8
 )
@@ -43,10 +46,8 @@ type peer struct {
 	// missedAt.
 	missed   int
 	missedAt time.Duration
-	// summaries holds the peer's observations by region, received at summarised. Only peers in
-	// the local region send them.
-	summaries  map[string]seenRegion
-	summarised time.Duration
+	// summaries holds the peer's observations by region. Only peers in the local region send them.
+	summaries map[string]seenRegion
 }
 
 type sentHeartbeat struct {
@@ -57,14 +58,8 @@ type sentHeartbeat struct {
 	waiting bool
 }
 
-// seenRegion is a summary on this replica's clock.
-type seenRegion struct {
-	evidence               time.Duration
-	backSent, backAnswered int
-}
-
 func newPeer(t target) *peer {
-	return &peer{target: t, evidence: verdict.Never, summarised: verdict.Never}
+	return &peer{target: t, evidence: verdict.Never}
 }
 
 // send records a heartbeat that is sent now. lost reports that it displaces an unanswered one.
@@ -97,23 +92,6 @@ func (p *peer) answer(now time.Duration, clock int64, r heartbeatReply) (rtt tim
 		p.clock = peerClock{showed: time.Unix(0, r.Answered), arrived: now}
 	}
 	return rtt, true
-}
-
-// summarise stores the observations of another local replica.
-func (p *peer) summarise(now time.Duration, list []summary) {
-	p.summarised = now
-	p.summaries = make(map[string]seenRegion, len(list))
-	for _, s := range list {
-		seen := seenRegion{
-			evidence:     verdict.Never,
-			backSent:     int(s.Sent),
-			backAnswered: int(s.Answered),
-		}
-		if s.Age < neverAge {
-			seen.evidence = now - s.Age
-		}
-		p.summaries[s.Region] = seen
-	}
 }
 
 // smooth is the smoothed round-trip time of RFC 6298: an eighth of each sample.
@@ -167,7 +145,8 @@ type peerSelector struct {
 }
 
 func (r *peerSelector) pick(now time.Duration, peers []*peer, doubt bool) *peer {
-	answers := func(p *peer) bool { return now-p.evidence < answering }
+	crowded := len(peers) > crowdedRegion
+	answers := func(p *peer) bool { return now-p.evidence < answering || crowded && p.missed == 0 }
 	some := false
 	for _, p := range peers {
 		some = some || !doubt && answers(p)

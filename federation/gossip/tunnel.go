@@ -8,8 +8,6 @@ import (
 	"net"
 	"sync"
 	"time"
-
-	"github.com/federator/federator/internal/wait"
 )
 
 // Many firewalls allow TCP but block UDP. The packets between two replicas are then also sent
@@ -175,7 +173,9 @@ func (g *Gossip) keepTunnels(ctx context.Context) {
 	var open sync.WaitGroup
 	defer open.Wait()
 	due := map[NodeName]time.Duration{} // when to try again
-	for wait.For(ctx, tickPeriod) {
+	tick := time.NewTicker(tickPeriod)
+	defer tick.Stop()
+	for g.nextTick(ctx, tick) {
 		now, _ := g.moment()
 		for _, t := range g.dueTunnels(now, due) {
 			due[t.NodeName] = now + tunnelRetryDelay

@@ -1,0 +1,96 @@
+package gossip
+
+import (
+	"maps"
+	"time"
+
+	"github.com/federator/federator/federation/gossip/verdict"
+)
+
+// The replicas of a region share their observations as summaries in heartbeat replies. One packet has
+// room for about fifty regions. With more, each reply continues where the previous one ended.
+
+// maxSummariesSize is the room for summaries in the largest reply.
+const maxSummariesSize = maxHeartbeat - replyBase
+
+// seenRegion is a summary on this replica's clock.
+type seenRegion struct {
+	received, evidence     time.Duration
+	backSent, backAnswered int
+}
+
+// fresh reports whether the counts of the summary are still current.
+func (s seenRegion) fresh(now time.Duration) bool { return now-s.received < localDeadAfter }
+
+// summariesSize is the expected size of the summaries from another local replica, which knows
+// the same regions.
+func (o *observer) summariesSize() int {
+	room := 0
+	for _, name := range o.names {
+		room += summarySize(summary{Region: name})
+	}
+	return room
+}
+
+// summariesFit reports whether one reply can describe all regions.
+func (o *observer) summariesFit() bool {
+	return len(o.regions) <= maxSummaries && o.summariesSize() <= maxSummariesSize
+}
+
+// summaries returns this replica's own observations for a reply to another local replica, which is nil
+// if it is not known yet.
+func (o *observer) summaries(now time.Duration, to *sibling) []summary {
+	names := o.names
+	if to != nil && !o.summariesFit() {
+		names = to.nextRegions(names)
+	}
+	list := make([]summary, 0, len(names))
+	for _, name := range names {
+		r := o.regions[name]
+		sent, answered := r.window.Sum(now, o.rules.Back)
+		list = append(list, summary{Region: name, Age: now - r.evidence(), Sent: uint16(sent), Answered: uint16(answered)})
+	}
+	return list
+}
+
+// nextRegions returns as many names as fit into a reply, starting after those of the previous reply.
+func (s *sibling) nextRegions(names []string) (next []string) {
+	for room := maxSummariesSize; len(next) < maxSummaries; s.nextSummary++ {
+		s.nextSummary %= len(names)
+		name := names[s.nextSummary]
+		if room -= summarySize(summary{Region: name}); room < 0 {
+			break
+		}
+		next = append(next, name)
+	}
+	return next
+}
+
+// summarise stores the observations of another local replica. If the list is not complete, the fresh
+// observations of other regions are kept.
+func (p *peer) summarise(now time.Duration, list []summary, complete bool) {
+	if p.summaries == nil {
+		p.summaries = make(map[string]seenRegion, len(list))
+	}
+	maps.DeleteFunc(p.summaries, func(_ string, s seenRegion) bool { return complete || !s.fresh(now) })
+	for _, s := range list {
+		seen := seenRegion{received: now, evidence: verdict.Never, backSent: int(s.Sent), backAnswered: int(s.Answered)}
+		if s.Age < neverAge {
+			seen.evidence = now - s.Age
+		}
+		p.summaries[s.Region] = seen
+	}
+}
+
+// reportingReplicas counts the other local replicas whose heartbeats to a region this replica learns of.
+// An older release describes only the regions that fit into one reply. Sharing the heartbeats to the
+// remaining regions with it would leave too few for any decision.
+func (o *observer) reportingReplicas(now time.Duration, region string) int {
+	n := 0
+	for _, s := range o.siblings {
+		if seen, ok := s.summaries[region]; ok && seen.fresh(now) {
+			n++
+		}
+	}
+	return n
+}
