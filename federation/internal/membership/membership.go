@@ -5,10 +5,10 @@ package membership
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -30,6 +30,8 @@ type Members struct {
 	// and name. Their records are authoritative, but cannot arrive from a region whose addresses have all
 	// changed.
 	heard []caller
+
+	registry atomic.Pointer[registry] // see [Members.currentRegistry]
 }
 
 // caller is the record that a calling replica sent, and when.
@@ -57,17 +59,18 @@ func (m *Members) Of(region string) []catalog.Replica {
 		return true
 	})
 	held := m.Catalog.Version(region).Epoch
-	m.Catalog.Records(m.Authority(), catalog.RecordRegion, func(rec *catalog.Record) bool {
-		if r := rec.Region; r.Name == region && r.Seed != nil && !r.Removed && (len(out) == 0 || r.Epoch > held) {
-			out = append(out, *r.Seed) // founded, or restored elsewhere, since
-		}
-		return true
-	})
+	if r := m.currentRegistry().byName[region]; r != nil && r.Seed != nil && !r.Removed && (len(out) == 0 || r.Epoch > held) {
+		out = append(out, *r.Seed) // founded, or restored elsewhere, since
+	}
 	known := out
 	m.mu.Lock()
-	for _, c := range m.heard {
+	first, _ := slices.BinarySearchFunc(m.heard, region, func(c caller, region string) int { return strings.Compare(c.Region, region) })
+	for _, c := range m.heard[first:] {
+		if c.Region != region {
+			break
+		}
 		there := func(k catalog.Replica) bool { return k.Name == c.Name && k.PeerAddress == c.PeerAddress }
-		if c.Region == region && time.Since(c.at) < callerValid && !slices.ContainsFunc(known, there) {
+		if time.Since(c.at) < callerValid && !slices.ContainsFunc(known, there) {
 			out = append(out, c.Replica)
 		}
 	}
@@ -111,34 +114,34 @@ func (m *Members) Siblings() []catalog.Replica {
 
 // Registry returns the regions that are or were members, as the authority
 // region publishes them.
-func (m *Members) Registry() []*catalog.Region {
-	var out []*catalog.Region
-	m.Catalog.Records(m.Authority(), catalog.RecordRegion, func(rec *catalog.Record) bool {
-		out = append(out, rec.Region)
-		return true
-	})
-	return out
-}
+func (m *Members) Registry() []*catalog.Region { return slices.Clone(m.currentRegistry().regions) }
 
 // Others returns the names of the other regions that are members.
 func (m *Members) Others() []string {
-	names := map[string]bool{m.Authority(): true}
-	for _, seed := range m.Seeds {
-		names[seed.Region] = true
+	index := m.currentRegistry()
+	names := make([]string, 0, len(index.regions))
+	for _, r := range index.regions {
+		if !r.Removed && r.Name != m.Self.Region {
+			names = append(names, r.Name)
+		}
+	}
+	addUnregistered := func(name string) {
+		if index.byName[name] == nil && name != m.Self.Region {
+			names = append(names, name)
+		}
+	}
+	addUnregistered(index.source.authority)
+	for i := range m.Seeds {
+		addUnregistered(m.Seeds[i].Region)
 	}
 	for _, name := range m.Catalog.Known() {
-		names[name] = true
+		addUnregistered(name)
 	}
-	m.Catalog.Records(m.Authority(), catalog.RecordRegion, func(rec *catalog.Record) bool {
-		if rec.Region.Removed {
-			delete(names, rec.Region.Name)
-		} else {
-			names[rec.Region.Name] = true
-		}
-		return true
-	})
-	delete(names, m.Self.Region)
-	return slices.Sorted(maps.Keys(names))
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Regions returns the names of all regions that are members, the own one included.
@@ -168,12 +171,8 @@ func (m *Members) ObjectsOf(region string) (out []catalog.Object) {
 
 // Removed reports whether that epoch of a region was removed permanently.
 func (m *Members) Removed(region string, epoch uint64) bool {
-	for _, rec := range m.Registry() {
-		if rec.Name == region {
-			return rec.Removed && epoch <= rec.Epoch
-		}
-	}
-	return false
+	r := m.currentRegistry().byName[region]
+	return r != nil && r.Removed && epoch <= r.Epoch
 }
 
 // All returns all known replicas of all members, own region included.
@@ -187,6 +186,9 @@ func (m *Members) All() []catalog.Replica {
 
 // Allowed refuses replicas of removed regions in gossip.
 func (m *Members) Allowed(region, _ string) error {
+	if r := m.currentRegistry().byName[region]; r != nil && !r.Removed {
+		return nil
+	}
 	if region != m.Self.Region && !slices.Contains(m.Others(), region) {
 		return fmt.Errorf("region %s is not a member of the federation", region)
 	}

@@ -22,6 +22,9 @@ const (
 
 // DistanceFilter decides when a region publishes its latencies again.
 type DistanceFilter struct {
+	// NewRegionDelay replaces the usual delay before a new region is published, if it is not zero.
+	NewRegionDelay time.Duration
+
 	missing, changed time.Time // since when a region is, and a distance has; zero if not
 }
 
@@ -32,7 +35,7 @@ func (n *DistanceFilter) Due(now time.Time, published, measured map[string]time.
 	missing := slices.ContainsFunc(slices.Collect(maps.Keys(next)), func(region string) bool { return published[region] == 0 })
 	since(&n.missing, missing, now)
 	since(&n.changed, missing || differsClearly(published, next), now)
-	return next, missing && now.Sub(n.missing) >= firstDistance || !n.changed.IsZero() && now.Sub(n.changed) >= changedDistance
+	return next, missing && now.Sub(n.missing) >= cmp.Or(n.NewRegionDelay, firstDistance) || !n.changed.IsZero() && now.Sub(n.changed) >= changedDistance
 }
 
 // since records in at when a condition began to hold, and clears it when it does not.

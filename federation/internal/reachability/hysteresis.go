@@ -2,7 +2,6 @@ package reachability
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -24,23 +23,31 @@ func isClearlyNearer(a, b time.Duration) bool { return b-a > max(b/nearPart, nea
 // region that keeps its rank behind a slightly more distant region gets that region's time. A new region is
 // ranked by its measurement.
 func steady(told, measured map[string]time.Duration) map[string]time.Duration {
-	place := func(region string) time.Duration { // where it was told to be, or is
-		if d, ok := told[region]; ok {
-			return d
-		}
-		return measured[region]
+	type distance struct {
+		region          string
+		place, measured time.Duration // place is where it was told to be, or is
 	}
-	left := slices.SortedFunc(maps.Keys(measured), func(a, b string) int {
-		return cmp.Or(cmp.Compare(place(a), place(b)), strings.Compare(a, b))
+	left := make([]distance, 0, len(measured))
+	for region, d := range measured {
+		place, ok := told[region]
+		if !ok {
+			place = d
+		}
+		left = append(left, distance{region, place, d})
+	}
+	slices.SortFunc(left, func(a, b distance) int {
+		return cmp.Or(cmp.Compare(a.place, b.place), strings.Compare(a.region, b.region))
 	})
 	out := make(map[string]time.Duration, len(left))
 	last := time.Duration(-1)
 	for len(left) > 0 {
-		next := slices.IndexFunc(left, func(region string) bool {
-			return !slices.ContainsFunc(left, func(other string) bool { return isClearlyNearer(measured[other], measured[region]) })
-		}) // the nearest of all at least
-		last = max(measured[left[next]], last+1)
-		out[left[next]] = last
+		nearest := left[0].measured
+		for i := range left {
+			nearest = min(nearest, left[i].measured)
+		}
+		next := slices.IndexFunc(left, func(d distance) bool { return !isClearlyNearer(nearest, d.measured) })
+		last = max(left[next].measured, last+1)
+		out[left[next].region] = last
 		left = slices.Delete(left, next, next+1)
 	}
 	return out
