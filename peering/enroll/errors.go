@@ -42,6 +42,8 @@ var (
 	ErrRegionFounded = errors.New("another replica created this region at the same time; try again to join it")
 	// ErrIncompatible: the replica's release does not fit the region's.
 	ErrIncompatible = errors.New("this release is not compatible with the region; run the same release as its replicas")
+	// ErrLimit: the federation cannot grow further.
+	ErrLimit = errors.New("the join would exceed a limit")
 	// ErrRevoked: the replica's key was revoked.
 	ErrRevoked = errors.New("this replica's key was revoked; join again with an empty data directory and a new token")
 	// ErrUnknownReplica: no such replica is on record with that key.
@@ -77,6 +79,7 @@ var wire = []struct {
 	{ErrRegionRemoved, codes.FailedPrecondition, "REGION_REMOVED"},
 	{ErrRegionFounded, codes.Aborted, "REGION_FOUNDED"},
 	{ErrIncompatible, codes.FailedPrecondition, "INCOMPATIBLE"},
+	{ErrLimit, codes.FailedPrecondition, "LIMIT_REACHED"},
 	{ErrRevoked, codes.PermissionDenied, "REVOKED"},
 	{ErrUnknownReplica, codes.NotFound, "UNKNOWN_REPLICA"},
 	{ErrNotAttested, codes.PermissionDenied, "NOT_ATTESTED"},

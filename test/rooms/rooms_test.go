@@ -54,19 +54,21 @@ federation/state:
 federation/internal/ca/rotation: internal/spiffe/bundle internal/spiffe/jwtsvid
 federation/drill: locality internal/reportpage
 federation/drill/schedulefile:
-federation/operator: internal/api/routespb internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb federation/internal/rollout federation/internal/rolloutrun
+federation/operator: federation/internal/limits internal/api/routespb internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb federation/internal/rollout federation/internal/rolloutrun
 
 federation/internal/live: internal/api/livepb locality
 federation/internal/support: internal/api/supportpb
 federation/internal/clock:
+federation/internal/limits: federation/state
+federation/internal/simulation:
 federation/internal/ca/keystore: federation/gossip federation/state internal/spiffe/jwtsvid
 federation/internal/datadir: federation/gossip federation/internal/ca/keystore federation/state
 federation/internal/membership: peering/enroll peering/port peering/rpc
 federation/internal/addresses: federation/gossip federation/internal/datadir federation/internal/membership peering/enroll peering/port
-federation/internal/consensus: federation/internal/membership federation/state peering/enroll peering/port
+federation/internal/consensus: federation/internal/limits federation/internal/membership federation/state peering/enroll peering/port
 federation/internal/readiness: dns federation/internal/consensus federation/internal/addresses
-federation/internal/publisher: federation/state source source/probe
-federation/internal/diagnose: federation/drill federation/gossip federation/internal/ca/provenance federation/internal/ca/rotation federation/internal/membership federation/internal/publisher federation/state internal/spiffe/bundle locality peering/replication peering/rpc source/file
+federation/internal/publisher: federation/internal/limits federation/state source source/probe
+federation/internal/diagnose: federation/internal/limits federation/drill federation/gossip federation/internal/ca/provenance federation/internal/ca/rotation federation/internal/membership federation/internal/publisher federation/state internal/spiffe/bundle locality peering/replication peering/rpc source/file
 federation/internal/loadreport: internal/api/loadpb peering/rpc
 federation/internal/errorfailover: federation/internal/loadreport federation/state
 federation/internal/reachability: source/probe
@@ -75,7 +77,7 @@ federation/internal/ca/issuer: federation/internal/clock federation/internal/con
 federation/internal/registry: federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/rotation federation/state peering/enroll peering/replication peering/rpc
 federation/internal/ca/rotator: federation/internal/registry federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/jwtsvid internal/spiffe/upstreamca peering/enroll peering/rpc
 federation/internal/ca/provenance: federation/internal/consensus federation/internal/membership federation/internal/ca/rotation federation/state peering/rpc
-federation/internal/admission: federation/gossip federation/internal/registry federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state kube/attest peering/enroll peering/rpc peering/token
+federation/internal/admission: federation/internal/limits federation/gossip federation/internal/registry federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state kube/attest peering/enroll peering/rpc peering/token
 federation/internal/ca/workloads: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/spiffe/jwtsvid peering/enroll peering/token
 federation/internal/ca/federatedbundles: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle
 federation/internal/drillrun: dns federation/drill federation/internal/loadreport federation/internal/consensus federation/internal/membership federation/state peering/port source/probe

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,13 +32,13 @@ func (a *Admission) Check(ctx context.Context, j enroll.Admission) error {
 		return err
 	}
 	if j.Replica.Region == a.Members.Self.Region {
-		return a.nameFree(j.Replica.Name, j.Replica.PublicKey)
+		return cmp.Or(a.nameFree(j.Replica.Name, j.Replica.PublicKey), a.withinLimits(j.Replica.Region, j.Replica.Cluster, j.Replica.Name))
 	}
 	founding := a.founds(j.Replica)
 	decides := j.Replica.Region
 	if founding {
 		if decides = a.Members.Authority(); decides == a.Members.Self.Region {
-			return a.regionFree(j.Replica.Region, j.Replica.PublicKey)
+			return cmp.Or(a.regionFree(j.Replica.Region, j.Replica.PublicKey), a.withinLimits(j.Replica.Region, j.Replica.Cluster, j.Replica.Name))
 		}
 	}
 	answer, err := membership.Ask(ctx, a.Peers, a.Members.Of(decides), 5*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.CheckAdmissionResponse, error) {
@@ -121,6 +122,9 @@ func (a *Admission) CheckFor(req *pb.CheckAdmissionRequest) *pb.CheckAdmissionRe
 		err = a.regionFree(req.GetRegion(), req.GetPublicKey())
 	case req.GetRegion() == a.Members.Self.Region:
 		err = a.nameFree(req.GetName(), req.GetPublicKey())
+	}
+	if err == nil {
+		err = a.withinLimits(req.GetRegion(), req.GetCluster(), req.GetName())
 	}
 	if err != nil {
 		return &pb.CheckAdmissionResponse{Code: enroll.Code(err), Message: err.Error()}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/federation/internal/limits"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/enroll"
 )
@@ -18,7 +19,7 @@ func EnrollError(err error) error {
 		{state.ErrTokenUnknown, enroll.ErrUnknownToken}, {state.ErrTokenExpired, enroll.ErrExpired},
 		{state.ErrTokenUsed, enroll.ErrReused}, {state.ErrTokenPurpose, enroll.ErrRestricted},
 		{state.ErrRegionTaken, enroll.ErrRegionFounded}, {state.ErrRegionRemoved, enroll.ErrRegionRemoved},
-		{state.ErrProtocol, enroll.ErrIncompatible}, {state.ErrInvalid, enroll.ErrInvalid},
+		{state.ErrProtocol, enroll.ErrIncompatible}, {state.ErrInvalid, enroll.ErrInvalid}, {limits.ErrReached, enroll.ErrLimit},
 		{state.ErrNotLeader, enroll.ErrUnavailable}, {state.ErrUncertain, enroll.ErrUnavailable}, {state.ErrBusy, enroll.ErrUnavailable},
 		{state.ErrShutdown, enroll.ErrUnavailable}, {state.ErrHalted, enroll.ErrUnavailable},
 	} {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/federation/internal/limits"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/pb"
@@ -21,8 +22,14 @@ import (
 const proposeRetry = 50 * time.Millisecond
 
 // Propose applies a command, and forwards it to the leader if necessary. It retries until ctx ends. All
-// attempts have the same ID, so the command takes effect only once.
+// attempts have the same ID, so the command takes effect only once. It refuses a new route or policy beyond
+// the supported limit.
 func (r *Region) Propose(ctx context.Context, meta state.Meta, cmd state.Command) (state.Result, error) {
+	if put, ok := cmd.(*state.PutObject); ok {
+		if err := limits.CheckObject(r.members.Catalog, r.members.Regions, put); err != nil {
+			return state.Result{}, err
+		}
+	}
 	if meta.ID == "" {
 		meta.ID = state.NewID()
 	}

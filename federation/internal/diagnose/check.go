@@ -73,6 +73,7 @@ func (v *View) examinations() []examination {
 		{"drill gates", (*View).checkGates},
 		{"scheduled drills", (*View).checkSchedules},
 		{"lost and refused writes", (*View).checkWrites},
+		{"supported limits", (*View).checkLimits},
 		{"DNS", (*View).checkDNS},
 		{checksXDS, (*View).checkXDS},
 		{"services that require mTLS", (*View).checkMTLS},

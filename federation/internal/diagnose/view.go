@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/internal/ca/provenance"
+	"github.com/federator/federator/federation/internal/limits"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/traffic"
@@ -53,6 +54,7 @@ type View struct {
 	KnownRegions  []string // the regions that are members
 	Imports       *Imports // nil where there is no Kubernetes cluster
 	MissingRights []MissingRight
+	Usage         limits.Usage
 
 	TrafficStatuses []traffic.Status
 	AccessStatuses  []access.Status

@@ -1,0 +1,18 @@
+package diagnose
+
+// checkLimits reports the resources that are near or at their supported limit.
+func (v *View) checkLimits() []problem {
+	var out []problem
+	for _, use := range v.Usage.Uses() {
+		if !use.Near() {
+			continue
+		}
+		p := problem{severity: warning, code: "limit-near", subject: use.Resource + " of the " + use.Scope,
+			expected: "at most " + use.Limit.String(), found: use.Amount() + "; more will be refused at the limit", action: use.Remedy}
+		if use.Reached() {
+			p.code, p.found = "limit-reached", use.Amount()+"; existing ones keep working, and more are refused"
+		}
+		out = append(out, p)
+	}
+	return out
+}

@@ -1,0 +1,62 @@
+package publisher
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/limits"
+)
+
+// importEndpoints sets the number of endpoints of another region. Its sets share one slice.
+func importEndpoints(t *testing.T, c *catalog.Catalog, n int) {
+	t.Helper()
+	snapshot := catalog.Snapshot{Region: "other", Version: catalog.Version{Epoch: 1, Seq: c.Version("other").Seq + 1}}
+	for shared := make([]catalog.Endpoint, maxSetEndpoints); n > 0; n -= maxSetEndpoints {
+		set := setOf("kube", "imported"+strings.Repeat("x", len(snapshot.Records)))
+		set.Cluster, set.Endpoints = "other-1", shared[:min(n, len(shared))]
+		snapshot.Records = append(snapshot.Records, catalog.Record{Set: &set})
+	}
+	if err := c.Reset(snapshot, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestASourceBeyondTheLimitKeepsItsServicesAndGrowsWhenThereIsRoom(t *testing.T) {
+	const up = catalog.Healthy
+	p, _, gossip := publisherOfSources(t, "kube")
+	publish := func(sets ...catalog.EndpointSet) {
+		p.take(p.Feeds[0], saying(sets...))
+		p.reconcile(t.Context())
+	}
+	expect := func(name string, want int, wantRefusal bool) {
+		t.Helper()
+		got := 0
+		if set := p.set(setOf("", name).Service); set != nil {
+			got = len(set.Endpoints)
+		}
+		refusal := p.Feeds[0].refusal()
+		if got != want || strings.Contains(refusal, "at most 1,200,000 endpoints") != wantRefusal {
+			t.Errorf("%s has %d endpoints, want %d; the refusal is %q", name, got, want, refusal)
+		}
+	}
+	publish(setOf("kube", "a", up, up, up))
+	importEndpoints(t, p.Catalog, limits.MaxEndpoints+5)
+
+	publish(setOf("kube", "a", catalog.Unhealthy, up, up, up), setOf("kube", "b", up))
+	expectSaid(t, gossip, "e0 unhealthy")
+	expect("a", 3, true)
+	expect("b", 0, true)
+
+	publish(setOf("kube", "renamed", up, up, up))
+	expect("renamed", 3, false)
+	publish(setOf("kube", "renamed", up, up))
+	expect("renamed", 2, false)
+
+	publish(setOf("kube", "renamed", up, up, up, up))
+	expect("renamed", 2, true)
+	importEndpoints(t, p.Catalog, limits.MaxEndpoints-4)
+	p.reconcile(t.Context())
+	expect("renamed", 4, false)
+}

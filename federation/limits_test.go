@@ -1,0 +1,115 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/limits"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/peering/enroll"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/rpc"
+)
+
+func mustWrite(t *testing.T, a *agent, cmd state.Command) {
+	t.Helper()
+	if err := a.region.Write(t.Context(), cmd); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// reportsLimit reports whether check finds a resource at its limit.
+func reportsLimit(t *testing.T, a *agent, subject string) bool {
+	t.Helper()
+	answer, err := a.operatorServer().Check(t.Context(), &pb.CheckRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range answer.GetProblems() {
+		if p.GetCode() == "limit-reached" && p.GetSubject() == subject {
+			return true
+		}
+	}
+	return false
+}
+
+// The regions and policies are stored as an earlier release would have stored them, without a limit.
+func TestAFederationBeyondItsLimitsRefusesOnlyGrowth(t *testing.T) {
+	t.Parallel()
+	west := initialise(t, "us-west", "a", "")
+	for i := range limits.MaxRegions {
+		mustWrite(t, west, &state.RegisterRegion{Region: fmt.Sprint("region-", i), Founder: strings.Repeat("0", 64)})
+	}
+	stored := &state.MergeObjects{}
+	for i := range limits.Objects(limits.MaxRegions).Max + 1 {
+		stored.Objects = append(stored.Objects, catalog.Object{
+			ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: fmt.Sprint("shop/s", i)},
+			Version:   catalog.ObjectVersion{Generation: 1, Region: "us-west"}, Spec: []byte("{}"),
+		})
+	}
+	mustWrite(t, west, stored)
+	eventually(t, patience, "the catalog has every policy", func() bool { return len(west.catalog.Conditions().Policies) == len(stored.Objects) })
+	if !reportsLimit(t, west, "regions of the federation") || !reportsLimit(t, west, "routes and policies of the federation") {
+		t.Error("check does not report both limits")
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	invitation := west.invite(t)
+	_, err := Join(ctx, JoinOptions{Place: place(t, "eu-central", "a"), Token: invitation, Progress: func(string) {}})
+	if !errors.Is(err, enroll.ErrLimit) || !strings.Contains(err.Error(), "at most 120 regions in a federation") {
+		t.Errorf("a new region got %v, want the limit of regions", err)
+	}
+	if _, err := Join(ctx, JoinOptions{Place: place(t, "us-west", "b"), Token: invitation, Progress: func(string) {}}); err != nil {
+		t.Errorf("a replica of an existing cluster cannot join with the same token: %v", err)
+	}
+
+	added := &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: "shop/new"}, Spec: []byte("{}")}
+	if err := west.region.Write(ctx, added); !errors.Is(err, limits.ErrReached) {
+		t.Errorf("a new policy got %v, want the limit", err)
+	}
+	mustWrite(t, west, &state.PutObject{ObjectKey: stored.Objects[0].ObjectKey, Spec: []byte("{}")})
+	mustWrite(t, west, &state.PutObject{ObjectKey: stored.Objects[1].ObjectKey, Deleted: true})
+}
+
+func TestApplyingServicesStopsAtTheLimitOfEndpoints(t *testing.T) {
+	t.Parallel()
+	west := initialise(t, "us-west", "a", "")
+	apply := func(endpoints int) error {
+		document := "services:\n  - name: shop/checkout\n    ports: [{name: http, port: 80}]\n    endpoints:\n"
+		for i := range endpoints {
+			document += fmt.Sprintf("      - {address: 127.0.0.%d}\n", i+1)
+		}
+		_, err := west.operatorServer().ApplyServices(t.Context(), &pb.ApplyServicesRequest{Document: []byte(document)})
+		return err
+	}
+	// The registry gives this region no cluster, so its sets count without being merged into services.
+	imported := func(seq uint64, endpoints int) {
+		set := &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "eu-1", Service: catalog.ServiceName{Namespace: "shop", Name: fmt.Sprint("s", seq)}}, Endpoints: make([]catalog.Endpoint, 10_000)}
+		snapshot := catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: seq}}
+		for ; endpoints > 0; endpoints -= len(set.Endpoints) {
+			next := *set
+			next.Service.Namespace, next.Endpoints = fmt.Sprint("n", endpoints), set.Endpoints[:min(endpoints, len(set.Endpoints))]
+			snapshot.Records = append(snapshot.Records, catalog.Record{Set: &next})
+		}
+		if err := west.catalog.Reset(snapshot, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	imported(1, limits.MaxEndpoints-3)
+	if err := apply(4); rpc.Reason(err) != "LIMIT_REACHED" || !strings.Contains(err.Error(), "at most 1,200,000 endpoints") {
+		t.Errorf("one endpoint too many got %v, want the limit", err)
+	}
+	if err := apply(3); err != nil {
+		t.Errorf("the last endpoints were refused: %v", err)
+	}
+	imported(2, limits.MaxEndpoints+100)
+	if err := apply(2); err != nil {
+		t.Errorf("a smaller service was refused beyond the limit: %v", err)
+	}
+}
