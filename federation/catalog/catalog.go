@@ -61,6 +61,7 @@ type regionState struct {
 	records map[RecordKey]*Record
 	facts   map[RecordKind]map[RecordKey]*Record
 	places  map[Locality]int
+	size    size
 }
 
 func newRegionState(v Version, records int) *regionState {

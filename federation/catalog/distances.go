@@ -38,11 +38,17 @@ func (all *objects) published() map[string]map[string]time.Duration {
 		return all.distances
 	}
 	out := map[string]map[string]time.Duration{}
+	decoded := map[*Object]map[string]time.Duration{}
 	for _, o := range all.ofKind(KindDistances) {
-		if d := o.Distances(); len(d) > 0 {
+		d, known := all.decodedDistances[o]
+		if !known {
+			d = o.Distances()
+		}
+		if decoded[o] = d; len(d) > 0 {
 			out[o.Name] = d
 		}
 	}
+	all.decodedDistances = decoded
 	back := map[string]map[string]time.Duration{}
 	for from, ways := range out {
 		for to, rtt := range ways {
@@ -55,11 +61,8 @@ func (all *objects) published() map[string]map[string]time.Duration {
 		}
 	}
 	for from, ways := range back {
-		if out[from] == nil {
-			out[from] = ways
-			continue
-		}
-		maps.Copy(out[from], ways)
+		maps.Copy(ways, out[from]) // which is cached, and must not change
+		out[from] = ways
 	}
 	all.distances = out
 	return out

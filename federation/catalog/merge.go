@@ -21,6 +21,8 @@ type dirty struct {
 	// may have changed.
 	objects     map[ObjectKey]struct{}
 	everyObject bool
+	// tombstones is set when a copy of one changed. Its acknowledgements matter only to watchers.
+	tombstones bool
 }
 
 func newDirty() *dirty {
@@ -74,13 +76,18 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 	case RecordObject:
 		o := cmp.Or(next, old).Object
 		d.everyObject = d.everyObject || region == c.region && o.ObjectKey == ObjectKey{KindRegionTrust, region}
-		d.objects[o.ObjectKey] = struct{}{}
+		if !c.repeatsWinner(region, old, next) {
+			d.objects[o.ObjectKey] = struct{}{}
+		}
+		d.tombstones = d.tombstones || o.Deleted
 	default:
 		d.conditions = true
 	}
 }
 
 func (st *regionState) put(k RecordKey, r *Record) {
+	st.size.add(st.records[k], -1)
+	st.size.add(r, 1)
 	if r == nil {
 		delete(st.records, k)
 		delete(st.facts[k.Kind()], k)
@@ -168,7 +175,7 @@ func (c *Catalog) settle(d *dirty) {
 	} else if d.roundTrips {
 		c.cond = c.withRoundTrips(c.cond)
 	}
-	d.conditions = d.conditions || d.roundTrips || len(d.objects) > 0 // watches report objects as conditions
+	d.conditions = d.conditions || d.roundTrips || d.tombstones || len(d.objects) > 0 // watches report objects as conditions
 	c.serve(d, before)
 	if d.conditions || len(d.services) > 0 {
 		for w := range c.watches {

@@ -17,6 +17,8 @@ type objects struct {
 	policies map[*Object]*Policy
 	// distances caches the distances of all regions. It is nil until first used.
 	distances map[string]map[string]time.Duration
+	// decodedDistances caches each region's own object, which changes less often than any of them does.
+	decodedDistances map[*Object]map[string]time.Duration
 	// secondHand are the objects of which a forwarded copy wins if it is signed.
 	secondHand map[ObjectKey]struct{}
 }

@@ -46,6 +46,9 @@ func (s *Server) ApplyServices(ctx context.Context, r *pb.ApplyServicesRequest) 
 	}
 	warnings = append(warnings, s.refusalWarnings(cluster, desired)...)
 	changes := source.Diff(previous, desired, s.Now())
+	if err := s.checkServiceLimits(changes); err != nil {
+		return nil, err
+	}
 	out := &pb.ApplyServicesResponse{Changes: serviceChanges(previous, desired, changes), Warnings: warnings}
 	if r.GetDryRun() || changes.Empty() {
 		return out, nil

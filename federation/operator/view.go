@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/federation/internal/limits"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/pb"
@@ -22,7 +23,7 @@ func (s *Server) snapshot() *diagnose.View {
 		Drills: s.Catalog.Drills(), Gates: s.Catalog.Gates(), KnownRegions: s.Known.Regions(),
 		Renewal: s.Renewal(), Trust: s.Trust.List(), CA: s.Rotations.Status(), CAFault: s.Rotations.Fault(),
 	}
-	v.Rollouts = s.Catalog.Rollouts()
+	v.Rollouts, v.Usage = s.Catalog.Rollouts(), limits.Measure(s.Catalog, v.KnownRegions)
 	v.RegionTrust, v.UnsignedCopies = s.regionTrust(), s.Catalog.UnsignedCopies()
 	v.TrafficStatuses, v.AccessStatuses = s.Catalog.TrafficStatuses(), s.Catalog.AccessStatuses(s.TrustDomain)
 	s.addOptionalParts(v)

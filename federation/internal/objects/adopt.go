@@ -34,7 +34,7 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 		if synced && !slices.ContainsFunc(changed, func(o catalog.Object) bool { return o.Version.Region == self }) {
 			d.complete.Store(epoch)
 		}
-		merge.Objects = firstObjects(changed) // the others next time
+		merge.Objects = firstObjects(d.worthAdopting(changed)) // the others next time
 	}
 	d.Region.Read(func(s *state.State) { merge.Protocol = s.ProtocolDue(merge.Objects) })
 	switch {

@@ -23,7 +23,7 @@ func (d *Reconciler) PublishDistances() func(context.Context) error {
 			return nil
 		}
 		key := catalog.ObjectKey{Kind: catalog.KindDistances, Name: about.Region}
-		next, due := filter.Due(time.Now(), d.publishedDistances(key), d.Distances(), d.Members.Others())
+		next, due := d.latenciesDue(&filter, d.publishedDistances(key))
 		if due {
 			spec, err := json.Marshal(distancesSpec(next))
 			if err != nil {

@@ -66,7 +66,7 @@ func (d *Reconciler) signatures(ca *identity.Intermediate) (*state.MergeObjects,
 		}
 	})
 	merge := &state.MergeObjects{}
-	for part, digests := range catalog.Digests(ca.Region, objects) {
+	for part, digests := range catalog.Digests(ca.Region, d.worthSigning(objects)) {
 		next, last := catalog.Signature{Epoch: epoch, Digests: digests, Key: ca.Certificate.RawSubjectPublicKeyInfo}, read(held[part])
 		if held[part] == nil && part > 0 && len(digests) == 0 || last.Epoch == epoch && bytes.Equal(last.Digests, digests) && bytes.Equal(last.Key, next.Key) {
 			continue

@@ -113,7 +113,7 @@ func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, 
 	desired := make([][]*catalog.EndpointSet, len(said))
 	for i := range said {
 		if w := &said[i]; w.latest.SaysServices() {
-			desired[i], w.wasBare = w.ownedSets(own, in), false
+			desired[i], w.wasBare = p.withinLimits(w, own, w.ownedSets(own, in)), false
 		} else {
 			w.bare = p.isBare(w.Feed, own)
 		}

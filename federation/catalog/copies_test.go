@@ -1,0 +1,88 @@
+package catalog
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// copyFeeder gives the regions of a catalog copies of one policy that the region "a" writes.
+type copyFeeder struct {
+	*Catalog
+	fail func(...any)
+}
+
+var copiedPolicy = ObjectKey{KindPolicy, "shop/checkout"}
+
+func newCopyFeeder(fail func(...any), holders ...string) copyFeeder {
+	f := copyFeeder{New("own", "own"), fail}
+	for _, holder := range holders {
+		if err := f.Reset(Snapshot{Region: holder, Version: Version{Epoch: 1, Seq: 1}}, time.Time{}); err != nil {
+			fail(err)
+		}
+	}
+	return f
+}
+
+// hold replaces a region's copy. Generation 0 removes it.
+func (f copyFeeder) hold(holder string, generation uint64) {
+	record := Record{Object: &Object{ObjectKey: copiedPolicy, Version: ObjectVersion{Generation: generation, Region: "a"}, Spec: []byte("{}")}}
+	d := Delta{Region: holder, Version: Version{Epoch: 1, Seq: f.Version(holder).Seq + 1}, Upserts: []Record{record}}
+	if generation == 0 {
+		d.Upserts, d.Deletes = nil, []RecordKey{record.Key()}
+	}
+	if err := f.Apply(d, time.Time{}); err != nil {
+		f.fail(err)
+	}
+}
+
+func TestForwardedCopiesOfAWriteRebuildNothing(t *testing.T) {
+	f := newCopyFeeder(t.Fatal, "a", "b", "c")
+	for generation := uint64(1); generation <= 2; generation++ {
+		f.hold("a", generation)
+		before := f.Conditions()
+		f.hold("b", generation)
+		f.hold("c", generation)
+		if f.Conditions() != before {
+			t.Errorf("copies of generation %d rebuilt the conditions", generation)
+		}
+	}
+}
+
+func TestSkippingRepeatedCopiesLeavesTheSameWinner(t *testing.T) {
+	holders := []string{"own", "a", "b", "c"}
+	rapid.Check(t, func(t *rapid.T) {
+		f := newCopyFeeder(t.Fatal, holders...)
+		if rapid.Bool().Draw(t, "forwarded copies are rejected") {
+			f.SetSigners(Signers{Verify: func(_, _, _ []byte) bool { return false }})
+		}
+		for range 30 {
+			f.hold(rapid.SampledFrom(holders).Draw(t, "holder"), rapid.Uint64Range(0, 3).Draw(t, "generation"))
+			got, unsigned := f.Object(copiedPolicy), len(f.UnsignedCopies())
+			want := f.winner(copiedPolicy)
+			if (got == nil) != (want == nil) || got != nil && got.Version != want.Version || unsigned != len(f.UnsignedCopies()) {
+				t.Fatalf("got %v, want %v", got, want)
+			}
+		}
+	})
+}
+
+func TestSizeFollowsSnapshotsDeltasAndRemovals(t *testing.T) {
+	set := func(name string, endpoints int) Record {
+		return Record{Set: &EndpointSet{SetKey: SetKey{Cluster: "c", Service: ServiceName{Namespace: "n", Name: name}}, Endpoints: make([]Endpoint, endpoints)}}
+	}
+	c, gone := New("own", "own"), set("b", 0)
+	expect := func(err error, want string) {
+		t.Helper()
+		if got := fmt.Sprint(c.Size()); err != nil || got != want {
+			t.Fatalf("got %s sets and endpoints, want %s: %v", got, want, err)
+		}
+	}
+	expect(c.Reset(Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 1}, Records: []Record{set("a", 2), set("b", 3)}}, time.Time{}), "2 5")
+	expect(c.Apply(Delta{Region: "eu", Version: Version{Epoch: 1, Seq: 2}, Upserts: []Record{set("a", 4)}, Deletes: []RecordKey{gone.Key()}}, time.Time{}), "1 4")
+	expect(c.Reset(Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 9}, Records: []Record{set("a", 4), set("c", 1)}}, time.Time{}), "2 5")
+	c.Forget("eu")
+	expect(nil, "0 0")
+}

@@ -1,0 +1,24 @@
+package catalog
+
+// size counts the endpoint sets of a region and their endpoints.
+type size struct{ sets, endpoints int }
+
+// add counts a record in or, with a sign of -1, out.
+func (s *size) add(r *Record, sign int) {
+	if r != nil && r.Set != nil {
+		s.sets += sign
+		s.endpoints += sign * len(r.Set.Endpoints)
+	}
+}
+
+// Size returns how many endpoint sets and endpoints all regions have published, including those that
+// export rules refuse. Its cost does not depend on them.
+func (c *Catalog) Size() (sets, endpoints int) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, st := range c.regions {
+		sets += st.size.sets
+		endpoints += st.size.endpoints
+	}
+	return sets, endpoints
+}
