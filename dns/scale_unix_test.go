@@ -14,7 +14,8 @@ import (
 // changeCost is the cost of one health change, including its share of the garbage collection.
 type changeCost struct{ seconds, allocations, bytes float64 }
 
-func measureHealthChanges(t *testing.T, services, changes int) changeCost {
+func measureHealthChanges(t *testing.T, z *scaled) changeCost {
+	changes := result.Size(200_000, 1000) // enough for several garbage collections of the large heap
 	cpuTime := func() time.Duration {
 		var usage syscall.Rusage
 		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
@@ -22,7 +23,6 @@ func measureHealthChanges(t *testing.T, services, changes int) changeCost {
 		}
 		return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	}
-	z := newScaled(t, 1, services)
 	z.queryAll()
 	runtime.GC()
 	var before, after runtime.MemStats
@@ -38,9 +38,12 @@ func measureHealthChanges(t *testing.T, services, changes int) changeCost {
 
 func TestPerformanceHealthChange(t *testing.T) {
 	result.Require(t)
-	changes := result.Size(200_000, 1000) // enough for several garbage collections of the large heap
-	small := measureHealthChanges(t, result.Size(1000, 10), changes)
-	large := measureHealthChanges(t, result.Size(100_000, 1000), changes)
+	few := result.Size(1000, 10)
+	small := measureHealthChanges(t, newScaled(t, 1, few))
+	z := newScaled(t, 1, result.Size(100_000, 1000))
+	large := measureHealthChanges(t, z)
+	z.queries = z.queries[:few] // as many changing services as in the baseline, to show the effect of the CPU's caches
+	cached := measureHealthChanges(t, z)
 	record := func(what string, unit result.Unit, value, baseline float64) {
 		result.Record(t, result.Row{
 			Table: "changes", What: what + " for one health change among 100,000 services", Unit: unit,
@@ -48,6 +51,10 @@ func TestPerformanceHealthChange(t *testing.T) {
 		})
 	}
 	record("CPU", result.Seconds, large.seconds, small.seconds)
+	result.Record(t, result.Row{
+		Table: "changes", What: "The same, if only 1,000 of the 100,000 services change", Unit: result.Seconds,
+		Value: cached.seconds, Baseline: small.seconds, BaselineName: "1,000 services",
+	})
 	record("Allocations", result.Count, large.allocations, small.allocations)
 	record("Allocated memory", result.Bytes, large.bytes, small.bytes)
 }

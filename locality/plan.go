@@ -156,7 +156,7 @@ func (p *plan) panicThreshold() uint64 {
 func (p *plan) gather() {
 	const usualZones = 3
 	n := countRegions(p.in.Service.Backends)
-	p.regions, p.places = make([]region, 0, n), make([]place, 0, usualZones*n)
+	p.regions, p.places = slices.Grow(p.regions, n), slices.Grow(p.places, usualZones*n)
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
 		if b.Set == nil || len(b.Set.Endpoints) == 0 {

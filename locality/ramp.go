@@ -141,6 +141,7 @@ func (c *rampState) next(now time.Time, over time.Duration) time.Time {
 func Availability(in Input) map[catalog.Locality]uint32 {
 	in = Input{Service: in.Service, Conditions: in.Conditions}
 	p := newPlan(in)
+	defer p.release(p.borrow())
 	p.drill, p.failing = nil, failingAt(breakersOf(in), Unit, false)
 	p.gather()
 	p.choose()

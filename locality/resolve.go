@@ -16,6 +16,7 @@ func Resolve(in Input) Resolution {
 // breakers that the options list.
 func resolveOnce(in Input, options setOptions) Resolution {
 	p := newPlan(in)
+	defer p.release(p.borrow())
 	p.apply(options)
 	p.gather()
 	p.choose()

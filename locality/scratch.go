@@ -1,0 +1,25 @@
+package locality
+
+import "sync"
+
+// scratch is the working memory of a plan. No result points into it.
+type scratch struct {
+	regions []region
+	places  []place
+}
+
+// scratchPool saves a third of the memory that a health change would allocate.
+var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
+
+// borrow gives the plan memory for [plan.gather]. Pass the result to [plan.release].
+func (p *plan) borrow() *scratch {
+	s := scratchPool.Get().(*scratch)
+	p.regions, p.places = s.regions[:0], s.places[:0]
+	return s
+}
+
+// release returns the plan's memory. The plan must not be used afterwards.
+func (p *plan) release(s *scratch) {
+	s.regions, s.places = p.regions, p.places
+	scratchPool.Put(s)
+}
