@@ -2,7 +2,6 @@ package dns
 
 import (
 	"cmp"
-	"fmt"
 	"math/bits"
 	"slices"
 	"strings"
@@ -172,11 +171,15 @@ func (c *tallyEntry) within(s *catalog.Scope) bool {
 }
 
 func (c *tallyEntry) key() tallyKey {
-	var b strings.Builder
+	b := make([]byte, 0, 128)
 	for _, at := range c.spots {
-		fmt.Fprintf(&b, "%s/%s %s;", at.Region, at.Zone, strings.Join(at.clusters, ","))
+		b = append(append(append(b, at.Region...), '/'), at.Zone...)
+		for _, cluster := range at.clusters {
+			b = append(append(b, ' '), cluster...)
+		}
+		b = append(b, ';')
 	}
-	return tallyKey{c.service, b.String(), c.whole}
+	return tallyKey{c.service, string(b), c.whole}
 }
 
 // counterIDs holds the counter IDs of a locality and of its region, and the ID of its set of regions.
