@@ -35,12 +35,16 @@ const (
 	feedBatch  = 64
 )
 
+// feedTotalBytes limits the deltas of all regions together.
+const feedTotalBytes = 128 << 20
+
 // Feed keeps the recent changes of each region, and notifies subscribers of new ones. It is
 // safe for concurrent use. Always update the state before the feed.
 type Feed struct {
 	State
 	mu      sync.Mutex
 	regions map[string]*history
+	bytes   int // of all histories
 }
 
 // history is what a feed remembers of one region: deltas that lead up to version.
@@ -66,17 +70,40 @@ func (f *Feed) Publish(d catalog.Delta) {
 		return
 	}
 	if !follows(d.Version, h.version) {
-		h.forget()
+		f.drop(h, len(h.deltas))
 	}
 	h.version = d.Version
 	h.deltas = append(h.deltas, d)
-	h.bytes += d.Footprint()
+	size := d.Footprint()
+	h.bytes, f.bytes = h.bytes+size, f.bytes+size
 	for len(h.deltas) > feedDeltas || h.bytes > feedBytes {
-		h.bytes -= h.deltas[0].Footprint()
-		h.deltas[0] = catalog.Delta{}
-		h.deltas = h.deltas[1:]
+		f.drop(h, 1)
+	}
+	for f.bytes > feedTotalBytes {
+		f.drop(f.largest(), 1)
 	}
 	h.wake()
+}
+
+// drop forgets the n oldest deltas of a region.
+func (f *Feed) drop(h *history, n int) {
+	for i := range n {
+		size := h.deltas[i].Footprint()
+		h.bytes, f.bytes = h.bytes-size, f.bytes-size
+	}
+	clear(h.deltas[:n])
+	h.deltas = h.deltas[n:]
+}
+
+// largest returns the history that uses the most memory, so that a busy region does not displace
+// the deltas of quiet ones.
+func (f *Feed) largest() (largest *history) {
+	for _, h := range f.regions {
+		if largest == nil || h.bytes > largest.bytes {
+			largest = h
+		}
+	}
+	return largest
 }
 
 // Replaced tells that the state of a region was replaced as a whole.
@@ -84,7 +111,7 @@ func (f *Feed) Replaced(region string, v catalog.Version) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if h := f.history(region); v.Compare(h.version) > 0 {
-		h.forget()
+		f.drop(h, len(h.deltas))
 		h.version = v
 		h.wake()
 	}
@@ -95,6 +122,7 @@ func (f *Feed) Forget(region string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if h, ok := f.regions[region]; ok {
+		f.drop(h, len(h.deltas))
 		delete(f.regions, region)
 		h.wake()
 	}
@@ -131,8 +159,6 @@ func (f *Feed) history(region string) *history {
 	}
 	return h
 }
-
-func (h *history) forget() { h.deltas, h.bytes = nil, 0 }
 
 func (h *history) wake() {
 	close(h.changed)

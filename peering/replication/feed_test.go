@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -78,5 +79,40 @@ func TestAFeedWakesWhoeverWaitsForAChange(t *testing.T) {
 			o.found(1)
 		}
 		o.Feed.Changed("eu")
+	}
+}
+
+func TestAllRegionsOfAFeedShareOneMemoryLimit(t *testing.T) {
+	large := set("web", 0)
+	large.Set.Endpoints = slices.Repeat(large.Set.Endpoints, 10_000)
+	feed := NewFeed(newModel())
+	publish := func(region string, record catalog.Record, deltas uint64) {
+		feed.Replaced(region, catalog.Version{Epoch: 1, Seq: 1})
+		for i := range deltas {
+			feed.Publish(catalog.Delta{Region: region, Version: catalog.Version{Epoch: 1, Seq: 2 + i}, Upserts: []catalog.Record{record}})
+		}
+	}
+	publish("quiet", set("web", 0), 10)
+	for i := range 10 {
+		publish(fmt.Sprint("busy-", i), large, 25)
+	}
+	total := 0
+	for _, h := range feed.regions {
+		for _, d := range h.deltas {
+			total += d.Footprint()
+		}
+	}
+	if total > feedTotalBytes || total < feedTotalBytes*9/10 {
+		t.Errorf("the feed keeps %d bytes, want just under %d", total, feedTotalBytes)
+	}
+	if deltas, _ := feed.DeltasSince("quiet", catalog.Version{Epoch: 1, Seq: 1}); len(deltas) != 10 {
+		t.Errorf("the quiet region has %d deltas left, want all 10", len(deltas))
+	}
+	feed.Replaced("quiet", catalog.Version{Epoch: 2, Seq: 1})
+	for i := range 10 {
+		feed.Forget(fmt.Sprint("busy-", i))
+	}
+	if feed.bytes != 0 {
+		t.Errorf("an empty feed counts %d bytes", feed.bytes)
 	}
 }
