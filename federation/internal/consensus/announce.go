@@ -62,7 +62,7 @@ func (r *Region) Announce(ctx context.Context, t AnnounceHooks) error {
 			}
 			unknown = answer.GetUnknown()
 		}
-		applied := r.Stats().Applied
+		applied := r.AppliedIndex()
 		lost := behind.lost(applied, committed, time.Now())
 		if !ok || committed > applied+maxUsualLag {
 			r.freshness.doubt()
@@ -84,7 +84,7 @@ func (r *Region) announceTo(ctx context.Context, sibling catalog.Replica, t Anno
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	at := t.At()
-	answer, err := pb.NewSiblingsClient(c).Announce(ctx, &pb.AnnounceRequest{AppliedIndex: r.Stats().Applied, PeerAddress: at.PeerAddress, GossipAddress: at.GossipAddress})
+	answer, err := pb.NewSiblingsClient(c).Announce(ctx, &pb.AnnounceRequest{AppliedIndex: r.AppliedIndex(), PeerAddress: at.PeerAddress, GossipAddress: at.GossipAddress})
 	if err != nil {
 		return nil
 	}
