@@ -95,16 +95,17 @@ func (c *Cache) Load() []catalog.Snapshot {
 
 // Reset replaces a region with a complete snapshot, unless it is not newer.
 func (c *Cache) Reset(s catalog.Snapshot) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !s.Replaces(c.versions[s.Region], c.partial[s.Region]) {
+		return
+	}
 	ch := &change{version: s.Version, replace: true, partial: s.Partial, records: make(map[catalog.RecordKey]*catalog.Record, len(s.Records))}
 	for i := range s.Records {
 		ch.records[s.Records[i].Key()] = &s.Records[i]
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if s.Replaces(c.versions[s.Region], c.partial[s.Region]) {
-		c.partial[s.Region] = s.Partial
-		c.add(s.Region, ch)
-	}
+	c.partial[s.Region] = s.Partial
+	c.add(s.Region, ch)
 }
 
 // Apply adds one change of a region. One that is contained already is ignored;

@@ -194,7 +194,11 @@ func readRegion(b *bolt.Bucket, name string) (s catalog.Snapshot, err error) {
 	return s, err
 }
 
-// write writes a batch in one transaction.
+// transactionRecords is the number of records after which a transaction takes no further region.
+// bbolt keeps a transaction in memory twice until it commits.
+const transactionRecords = 4096
+
+// write writes a batch, and removes from it the regions that were written.
 func (c *Cache) write(batch map[string]*change) error {
 	if c.db == nil { // there was no room for it
 		db, err := openFile(c.path)
@@ -203,6 +207,26 @@ func (c *Cache) write(batch map[string]*change) error {
 		}
 		c.db = db
 	}
+	for len(batch) > 0 {
+		part, records := map[string]*change{}, 0
+		for region, ch := range batch {
+			if records >= transactionRecords {
+				break
+			}
+			part[region], records = ch, records+len(ch.records)
+		}
+		if err := c.commit(part); err != nil {
+			return err
+		}
+		for region := range part {
+			delete(batch, region)
+		}
+	}
+	return nil
+}
+
+// commit writes changes in one transaction.
+func (c *Cache) commit(batch map[string]*change) error {
 	return guarded(func() error {
 		return c.db.Update(func(tx *bolt.Tx) error {
 			regions, err := prepare(tx)
@@ -256,6 +280,9 @@ func (ch *change) write(regions *bolt.Bucket, region string) error {
 	if err != nil {
 		return err
 	}
+	if ch.replace {
+		records.FillPercent = 0.9 // bbolt's default leaves half of each page empty
+	}
 	h.version = ch.version
 	if err := ch.writeRecords(records, region, &h.count); err != nil {
 		return err
@@ -268,7 +295,7 @@ func (ch *change) write(regions *bolt.Bucket, region string) error {
 	return b.Put(headKey(), seal(region, string(headKey()), h.bytes()))
 }
 
-// writeRecords writes in the order of the keys, which keeps the pages full.
+// writeRecords writes in the order of the keys, which bbolt inserts fastest.
 func (ch *change) writeRecords(b *bolt.Bucket, region string, count *uint64) error {
 	for _, k := range sortedKeys(ch.records) {
 		known := b.Get([]byte(k)) != nil

@@ -1,6 +1,8 @@
 package replication
 
 import (
+	"maps"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/peering/pb"
 )
@@ -94,18 +96,23 @@ func (f *fields) endpoints(list []*pb.Endpoint) []catalog.Endpoint {
 	for i, p := range list {
 		var g fields
 		out[i] = g.endpoint(p)
+		if i > 0 && samePorts(out[i-1].Ports, p.GetPorts()) {
+			out[i].Ports = out[i-1].Ports // the pods of a service usually have the same ports
+		} else {
+			out[i].Ports = g.portOverrides(p.GetPorts())
+		}
 		if seen[out[i].ID] {
 			g.failf("id", "%q twice", printable(out[i].ID, maxName))
 		}
 		seen[out[i].ID] = true
 		f.item("endpoints", i, g)
 	}
-	catalog.SharePorts(out)
 	return out
 }
 
+// endpoint decodes an endpoint without its ports.
 func (f *fields) endpoint(p *pb.Endpoint) catalog.Endpoint {
-	e := catalog.Endpoint{
+	return catalog.Endpoint{
 		ID:       f.required("id", p.GetId(), maxName),
 		Address:  f.address("address", p.GetAddress()),
 		Zone:     f.zone(p.GetZone()),
@@ -113,13 +120,21 @@ func (f *fields) endpoint(p *pb.Endpoint) catalog.Endpoint {
 		Weight:   f.between("weight", p.GetWeight(), 1, 65535),
 		Health:   f.health("health", p.GetHealth()),
 	}
-	if n := len(p.GetPorts()); n > 0 && f.count("ports", n, maxPorts) {
-		e.Ports = make(map[string]uint16, n)
-		for name, number := range p.GetPorts() {
-			e.Ports[f.optionalLabel("ports", name)] = f.port("ports", number)
-		}
+}
+
+func (f *fields) portOverrides(ports map[string]uint32) map[string]uint16 {
+	if len(ports) == 0 || !f.count("ports", len(ports), maxPorts) {
+		return nil
 	}
-	return e
+	out := make(map[string]uint16, len(ports))
+	for name, number := range ports {
+		out[shared(f.optionalLabel("ports", name))] = f.port("ports", number)
+	}
+	return out
+}
+
+func samePorts(decoded map[string]uint16, encoded map[string]uint32) bool {
+	return maps.EqualFunc(decoded, encoded, func(a uint16, b uint32) bool { return uint32(a) == b })
 }
 
 func (f *fields) check(field string, p *pb.Check) *catalog.Check {

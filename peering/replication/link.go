@@ -199,7 +199,11 @@ func (l *link) apply(s *session, e effect) error {
 	sink, m := l.im.cfg.Sink, l.im.metrics
 	switch {
 	case e.reset != nil:
-		if err := sink.Reset(*e.reset); err != nil {
+		reset := sink.Reset
+		if tee, ok := sink.(*Tee); ok {
+			reset = tee.resync
+		}
+		if err := reset(*e.reset); err != nil {
 			return err
 		}
 		m.snapshots.WithLabelValues(l.region).Inc()

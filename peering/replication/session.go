@@ -84,13 +84,15 @@ func (l *link) open(ctx, life context.Context, up upstream, full bool) (_ *sessi
 	return s, nil
 }
 
-// recv waits for the next event; an error says why there is none.
+// recv waits for the next event; an error says why there is none. Only this wait counts as a stall,
+// not the time that the replica needs to apply a large snapshot.
 func (s *session) recv() (*pb.WatchEvent, error) {
+	s.timer.Reset(s.patience)
 	ev, err := s.stream.Recv()
+	s.timer.Stop()
 	if err != nil {
 		return nil, s.cause(err)
 	}
-	s.timer.Reset(s.patience)
 	return ev, nil
 }
 

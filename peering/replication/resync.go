@@ -1,0 +1,63 @@
+package replication
+
+import (
+	"reflect"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// resync is [Tee.Reset] for a snapshot that was just received, and whose records it may replace. Most
+// records of such a snapshot are usually unchanged. They are found before the view is locked, and
+// the cache writes only the others.
+func (t *Tee) resync(s catalog.Snapshot) error {
+	held, ok := t.View.Snapshot(s.Region)
+	if !ok || held.Partial || s.Partial || !s.Replaces(held.Version, false) {
+		return t.Reset(s)
+	}
+	changed := reuseRecords(held.Records, s.Records)
+	if err := t.View.Reset(s, t.Now()); err != nil {
+		return err
+	}
+	if t.Feed != nil {
+		t.Feed.Replaced(s.Region, s.Version)
+	}
+	if t.Cache != nil && !t.Cache.advance(s.Region, held.Version, &change{version: s.Version, records: changed}) {
+		t.Cache.Reset(s)
+	}
+	return nil
+}
+
+// reuseRecords replaces each received record with the held one if they are equal. It returns the
+// records that differ, with nil for those that were deleted.
+func reuseRecords(held, received []catalog.Record) map[catalog.RecordKey]*catalog.Record {
+	remaining := make(map[catalog.RecordKey]*catalog.Record, len(held))
+	for i := range held {
+		remaining[held[i].Key()] = &held[i]
+	}
+	changed := map[catalog.RecordKey]*catalog.Record{}
+	for i := range received {
+		r, key := &received[i], received[i].Key()
+		if before := remaining[key]; reflect.DeepEqual(before, r) {
+			*r = *before
+		} else {
+			changed[key] = r
+		}
+		delete(remaining, key)
+	}
+	for key := range remaining {
+		changed[key] = nil
+	}
+	return changed
+}
+
+// advance adds a change that leads from one version of a region to any later one. It returns false
+// unless the cache has exactly that version, with all fields.
+func (c *Cache) advance(region string, from catalog.Version, ch *change) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.versions[region] != from || c.partial[region] {
+		return false
+	}
+	c.add(region, ch)
+	return true
+}

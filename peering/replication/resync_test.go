@@ -1,0 +1,159 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"pgregory.net/rapid"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
+)
+
+func cachedTee(path string) *Tee {
+	cache, err := OpenCache(path, CacheConfig{Logger: slog.New(slog.DiscardHandler)})
+	must(err)
+	cache.db.NoSync = true
+	return &Tee{View: newModel(), Cache: cache, Now: time.Now}
+}
+
+// snapshotOf returns a snapshot with a service for each positive content.
+func snapshotOf(seq int, contents ...int) catalog.Snapshot {
+	s := catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: uint64(seq)}}
+	for i, content := range contents {
+		if content > 0 {
+			s.Records = append(s.Records, set(fmt.Sprintf("s%05d", i), content))
+		}
+	}
+	return s
+}
+
+func TestAResyncLeavesTheSameStateAsAReset(t *testing.T) {
+	fast, plain := cachedTee(cachePath(t)), cachedTee(cachePath(t))
+	defer fast.Cache.Close()
+	defer plain.Cache.Close()
+	rapid.Check(t, func(rt *rapid.T) {
+		fast.Forget("eu")
+		plain.Forget("eu")
+		for range rapid.IntRange(1, 6).Draw(rt, "snapshots") {
+			seq, contents := 2*rapid.IntRange(1, 10).Draw(rt, "seq"), rapid.SliceOfN(rapid.IntRange(0, 2), 4, 4).Draw(rt, "contents")
+			must(fast.resync(snapshotOf(seq, contents...)))
+			must(plain.Reset(snapshotOf(seq, contents...)))
+			switch rapid.IntRange(0, 4).Draw(rt, "then") {
+			case 0, 1:
+				must(fast.Cache.Flush())
+			case 2: // the cache falls behind the view
+				must(fast.View.Reset(snapshotOf(seq+1, 2, 2), time.Now()))
+				must(plain.View.Reset(snapshotOf(seq+1, 2, 2), time.Now()))
+			}
+		}
+		var results [2][]catalog.Snapshot
+		for i, tee := range []*Tee{fast, plain} {
+			must(tee.Cache.Flush())
+			stored, err := readAll(tee.Cache.db)
+			must(err)
+			view, _ := tee.View.Snapshot("eu")
+			results[i] = append(stored, view)
+		}
+		if !reflect.DeepEqual(results[0], results[1]) {
+			rt.Fatalf("got %+v, want %+v", results[0], results[1])
+		}
+	})
+}
+
+func TestAResyncKeepsAndDoesNotRewriteUnchangedRecords(t *testing.T) {
+	tee := cachedTee(cachePath(t))
+	defer tee.Cache.Close()
+	first := snapshotOf(1, 1, 1, 1, 1)
+	must(tee.resync(first))
+	must(tee.Cache.Flush())
+	must(tee.resync(snapshotOf(9, 1, 1, 2, 0)))
+	if pending := tee.Cache.pending["eu"]; pending.replace || len(pending.records) != 2 {
+		t.Errorf("the cache is to write %+v, want one changed and one deleted record", pending)
+	}
+	if held, _ := tee.View.Snapshot("eu"); held.Records[0].Set != first.Records[0].Set {
+		t.Error("the view has a new copy of an unchanged record")
+	}
+}
+
+func TestLargeRegionsAreWrittenInTransactionsOfTheirOwn(t *testing.T) {
+	tee := cachedTee(cachePath(t))
+	defer tee.Cache.Close()
+	records := make([]catalog.Record, transactionRecords)
+	for i := range records {
+		records[i] = set(fmt.Sprint("s", i), 1)
+	}
+	transaction := func() int {
+		tx, err := tee.Cache.db.Begin(false)
+		must(err)
+		defer func() { must(tx.Rollback()) }()
+		return tx.ID()
+	}
+	before := transaction()
+	for _, region := range []string{"eu", "us"} {
+		tee.Cache.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records})
+	}
+	must(tee.Cache.Flush())
+	if stored, err := readAll(tee.Cache.db); err != nil || len(stored) != 2 || transaction() != before+2 {
+		t.Errorf("got %d regions in %d transactions and error %v, want 2 in 2", len(stored), transaction()-before, err)
+	}
+}
+
+func TestEndpointsWithEqualPortsCostNoMoreToDecode(t *testing.T) {
+	allocations := func(ports map[string]uint32) float64 {
+		p := SetToPB(set("web", 1).Set)
+		p.Endpoints = nil
+		for i := range 200 {
+			p.Endpoints = append(p.Endpoints, &pb.Endpoint{Id: fmt.Sprint(i), Address: []byte{10, 0, 0, 1}, Weight: 1, Health: healthStateToPB(catalog.Healthy), Ports: ports})
+		}
+		return testing.AllocsPerRun(5, func() {
+			_, err := SetFromPB(p)
+			must(err)
+		})
+	}
+	if with, without := allocations(map[string]uint32{"http": 8080}), allocations(nil); with > without+50 {
+		t.Errorf("200 endpoints take %.0f allocations with ports and %.0f without", with, without)
+	}
+}
+
+// queuedStream delivers the events of a channel until its context ends.
+type queuedStream struct {
+	grpc.ClientStream
+	ctx    context.Context
+	events chan *pb.WatchEvent
+}
+
+func (s queuedStream) Recv() (*pb.WatchEvent, error) {
+	select {
+	case <-s.ctx.Done():
+		return nil, s.ctx.Err()
+	case event := <-s.events:
+		return event, s.ctx.Err()
+	}
+}
+
+func TestTheTimeToApplyASnapshotIsNotAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, events := &session{patience: stall}, make(chan *pb.WatchEvent, 1)
+		s.ctx, s.cancel = context.WithCancelCause(t.Context())
+		s.stream, s.timer = queuedStream{ctx: s.ctx, events: events}, time.AfterFunc(stall, func() { s.cancel(errStalled) })
+		for range 2 {
+			events <- &pb.WatchEvent{}
+			if _, err := s.recv(); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(10 * stall)
+		}
+		began := time.Now()
+		if _, err := s.recv(); !errors.Is(err, errStalled) || time.Since(began) != stall {
+			t.Errorf("got %v after %s without an event, want a stall after %s", err, time.Since(began), stall)
+		}
+	})
+}
