@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/test/e2e/fleet"
 	"github.com/federator/federator/test/performance/result"
@@ -124,10 +125,24 @@ func (r importRun) queryUntil(conn *dns.Conn, done <-chan struct{}) (stats query
 
 // queryEveryName checks that every name resolves. It also makes the replica prepare all its answers.
 func (r importRun) queryEveryName() {
-	conn := r.dialDNS()
-	for i := range r.shape.names() {
-		Poll(r, "an answer for "+importedName(i).String(), func() error { return queryImported(conn, i) })
+	const clients, attempts = 100, 5
+	var group errgroup.Group
+	for client := range clients {
+		conn := r.dialDNS()
+		group.Go(func() error {
+			for i := client; i < r.shape.names(); i += clients {
+				err := queryImported(conn, i)
+				for attempt := 1; err != nil && attempt < attempts; attempt++ {
+					err = queryImported(conn, i)
+				}
+				if err != nil {
+					return fmt.Errorf("query %s: %w", importedName(i), err)
+				}
+			}
+			return nil
+		})
 	}
+	failOn(r.T, group.Wait())
 }
 
 func (r importRun) dialDNS() *dns.Conn {
