@@ -10,7 +10,7 @@ func TestTheHarnessEditsAndRestartsASmallAgent(t *testing.T) {
 	a.editFile(1)
 	a.editByCommand()
 	a.editByCall()
-	a.applyPolicy(0, 0)
+	a.applyPolicy(0)
 	a.Token()
 	a.Kill()
 	a.restart(1)

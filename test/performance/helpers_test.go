@@ -55,9 +55,9 @@ func (a *Agent) applyServices(document string) {
 	}))
 }
 
-// applyPolicy gives service i a policy. Different variants up to 99 give different policies.
-func (a *Agent) applyPolicy(i, variant int) {
-	spec := fmt.Appendf(nil, `{"overprovisioningPercent":%d}`, 101+variant%100)
+// applyPolicy gives service i a policy.
+func (a *Agent) applyPolicy(i int) {
+	spec := fmt.Appendf(nil, `{"overprovisioningPercent":%d}`, 101+i%100)
 	a.must(a.Call(func(ctx context.Context, agent pb.OperatorClient) error {
 		_, err := agent.ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: a.Services.Name(i), Spec: spec})
 		return err

@@ -13,7 +13,7 @@ func TestPerformanceIdle(t *testing.T) {
 	policies := result.Size(2000, 20)
 	large, empty := StartAgent(t, WithEndpoints(largeEndpoints())), StartAgent(t, WithEndpoints(0))
 	for i := range policies {
-		large.applyPolicy(i, i)
+		large.applyPolicy(i)
 	}
 	large.AwaitIdle(result.Size(3*time.Second, 100*time.Millisecond))
 

@@ -21,17 +21,25 @@ import (
 func TestPerformanceReplay(t *testing.T) {
 	result.Require(t)
 	a := StartAgent(t, WithEndpoints(largeEndpoints()))
+	// Begin with a snapshot of the whole state. One taken during the first load is smaller, and
+	// would make the next one come earlier.
 	a.AwaitIdle(result.Size(2*time.Second, 100*time.Millisecond))
+	a.writeUntilSnapshot(func(int) { a.editApplied(100) })
 	previous := a.raftStatus().GetSnapshotIndex()
-	snapshot, policies := a.writeUntilSnapshot()
-	a.Token() // the last entry of the log
-	Poll(t, "the snapshot", func() error {
-		if a.raftStatus().GetSnapshotIndex() == previous {
-			return errors.New("it is not complete")
+	policies := 0
+	snapshot := a.writeUntilSnapshot(func(round int) {
+		if round%4 == 0 {
+			a.applyPolicy(policies)
+			policies++
 		}
-		return nil
+		a.editApplied(result.Size(5, 100))
 	})
+	a.Token() // the last entry of the log
 	entries := int(a.raftStatus().GetAppliedIndex() - previous)
+	if entries > retainedEntries {
+		t.Fatalf("the agent took a snapshot after %d entries and keeps only %d, so the full log cannot be restored", entries, retainedEntries)
+	}
+	t.Logf("the agent used %v of CPU time until its log was full", a.CPUTime())
 	a.Stop()
 
 	full, compacted := filepath.Join(t.TempDir(), "full"), filepath.Join(t.TempDir(), "compacted")
@@ -51,29 +59,42 @@ func TestPerformanceReplay(t *testing.T) {
 	})
 }
 
-const snapshotsDir = "raft/snapshots"
+const (
+	snapshotsDir    = "raft/snapshots"
+	retainedEntries = 8192 // the default of raft.snapshotThreshold
+)
 
-// writeUntilSnapshot alternates between policies and edits of a few services until the agent
-// begins a snapshot. It returns the name of the snapshot and the number of policies.
-func (a *Agent) writeUntilSnapshot() (snapshot string, policies int) {
-	const maxPolicies = 2000
-	first, end := a.Services.Count, a.Services.Count+result.Size(5, 100)
+// editApplied edits n services that are not in the services file, with one call.
+func (a *Agent) editApplied(n int) {
+	first := a.Services.Count
+	for i := range n {
+		a.Services.Edit(first + i)
+	}
+	a.applyServices(a.Services.Document(first, first+n))
+}
+
+// writeUntilSnapshot calls write until the agent begins a snapshot. It returns the name of the
+// snapshot once that is complete.
+func (a *Agent) writeUntilSnapshot(write func(round int)) string {
 	old := a.snapshots()
-	for round := 0; ; round++ {
-		a.applyPolicy(round%maxPolicies, round/maxPolicies)
-		for i := first; i < end; i++ {
-			a.Services.Edit(i)
-		}
-		a.applyServices(a.Services.Document(first, end))
+	for round := range 2 * retainedEntries {
+		write(round)
 		for _, name := range a.snapshots() {
-			if !slices.Contains(old, name) {
-				return name, min(round+1, maxPolicies)
+			if slices.Contains(old, name) {
+				continue
 			}
-		}
-		if round > 4000 {
-			a.Fleet.Fatal("the agent took no snapshot within the 8,192 entries that it keeps after one, so the log before the snapshot cannot be restored")
+			Poll(a.Fleet, "the snapshot "+name, func() error {
+				// The name has the form TERM-INDEX-TIME.
+				if index := a.raftStatus().GetSnapshotIndex(); !strings.Contains(name, fmt.Sprintf("-%d-", index)) {
+					return fmt.Errorf("the latest snapshot has the index %d", index)
+				}
+				return nil
+			})
+			return name
 		}
 	}
+	a.Fleet.Fatal("the agent takes no snapshot")
+	return ""
 }
 
 // snapshots returns the names of the agent's snapshots, including an incomplete one.
