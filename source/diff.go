@@ -30,6 +30,9 @@ func Diff(previous, desired []catalog.EndpointSet, now time.Time) Changes {
 		published[previous[i].SetKey] = &previous[i]
 	}
 	var c Changes
+	if added := len(desired) - len(previous); added > 0 {
+		c.Upserts = make([]catalog.EndpointSet, 0, added)
+	}
 	for _, set := range desired {
 		old := published[set.SetKey]
 		delete(published, set.SetKey)

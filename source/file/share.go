@@ -3,6 +3,7 @@ package file
 import (
 	"runtime/debug"
 	"slices"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/source"
@@ -11,9 +12,10 @@ import (
 const (
 	// shareAbove is how many endpoints must be in memory twice before sharing them pays.
 	shareAbove = 10_000
-	// shareAttempts is how many polls wait for the parsed services to be published. They may never
-	// be, if this replica's file differs from the owner's.
-	shareAttempts = 30
+	// shareEvery is how often the source then checks whether its services are published. It stops
+	// waiting after shareAttempts, because this replica's file may differ from the owner's.
+	shareEvery    = 200 * time.Millisecond
+	shareAttempts = 300
 )
 
 // ShareWith lets the source save memory. published returns the published set of a service, or nil.
@@ -23,14 +25,25 @@ func (s *Source) ShareWith(published func(catalog.ServiceName) *catalog.Endpoint
 	s.published = published
 }
 
-// share runs at each poll. It does nothing unless many endpoints were parsed recently.
-func (s *Source) share(out func(source.Update)) {
+// nextShare returns when to call share. It returns nil unless many endpoints were parsed recently.
+func (s *Source) nextShare() <-chan time.Time {
 	if s.published == nil || s.cache.parsed < shareAbove || !s.said || s.failing != "" {
+		return nil
+	}
+	return time.After(shareEvery)
+}
+
+// share sends an update with shared endpoints, once nearly all are published.
+func (s *Source) share(out func(source.Update)) {
+	if !s.said || s.failing != "" {
 		return
 	}
-	sets, unshared := sharedSets(s.judged.sets, s.published)
-	if s.attempts++; unshared >= shareAbove/10 && s.attempts < shareAttempts {
+	if s.attempts++; s.attempts < shareAttempts && !mostlyPublished(s.judged.sets, s.published) {
 		return
+	}
+	sets := make([]*catalog.EndpointSet, len(s.judged.sets))
+	for i, set := range s.judged.sets {
+		sets[i] = shared(set, s.published(set.Service))
 	}
 	for _, service := range s.cache.latest {
 		if at, ok := source.Find(sets, service.set.Service); ok && s.judged.sets[at] == service.set {
@@ -39,38 +52,39 @@ func (s *Source) share(out func(source.Update)) {
 	}
 	s.judged.sets, s.cache.parsed, s.attempts = sets, 0, 0
 	s.tell(out)
-	s.releaseMemory = true
+	// Parsing and publishing took several times the memory that is still needed, and an idle
+	// process would keep it for minutes.
+	debug.FreeOSMemory()
 }
 
-// release returns the memory of a large parse and its publication to the system. An idle process
-// would keep it for minutes. It runs one poll after share, when the old sets are unreferenced.
-func (s *Source) release() {
-	if s.releaseMemory {
-		s.releaseMemory = false
-		debug.FreeOSMemory()
+// mostlyPublished reports whether few endpoints differ from the published ones. Sets are published
+// in order, so it starts at the end and usually gives up early.
+func mostlyPublished(sets []*catalog.EndpointSet, published func(catalog.ServiceName) *catalog.EndpointSet) bool {
+	differing := 0
+	for _, set := range slices.Backward(sets) {
+		if sameEndpoints(set, published(set.Service)) {
+			continue
+		}
+		if differing += len(set.Endpoints); differing >= shareAbove/10 {
+			return false
+		}
 	}
+	return true
 }
 
-// sharedSets returns sets that are equal to the given ones, and use the endpoints of the
-// published sets where they can. It also counts the endpoints for which they cannot.
-func sharedSets(sets []*catalog.EndpointSet, published func(catalog.ServiceName) *catalog.EndpointSet) (shared []*catalog.EndpointSet, unshared int) {
-	shared = slices.Clone(sets)
-	for i, own := range sets {
-		other := published(own.Service)
-		if other == nil || len(own.Endpoints) == 0 {
-			unshared += len(own.Endpoints)
-			continue
-		}
-		next := *own
-		next.Endpoints = other.Endpoints
-		if source.Compare(own, &next) != source.Same {
-			unshared += len(own.Endpoints)
-			continue
-		}
-		if slices.Equal(own.Ports, other.Ports) {
-			next.Ports = other.Ports
-		}
-		shared[i] = &next
+func sameEndpoints(own, published *catalog.EndpointSet) bool {
+	return published != nil && source.Compare(&catalog.EndpointSet{Endpoints: own.Endpoints}, &catalog.EndpointSet{Endpoints: published.Endpoints}) == source.Same
+}
+
+// shared returns a set that equals own, and uses the memory of published where it can.
+func shared(own, published *catalog.EndpointSet) *catalog.EndpointSet {
+	if !sameEndpoints(own, published) {
+		return own
 	}
-	return shared, unshared
+	next := *own
+	next.Endpoints = published.Endpoints
+	if slices.Equal(own.Ports, published.Ports) {
+		next.Ports = published.Ports
+	}
+	return &next
 }

@@ -17,9 +17,9 @@ func TestALargeFileSharesThePublishedEndpoints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	published, lookups := map[catalog.ServiceName]*catalog.EndpointSet{}, 0
+	published := map[catalog.ServiceName]*catalog.EndpointSet{}
 	s := New(path, "c", slog.New(slog.DiscardHandler))
-	s.ShareWith(func(name catalog.ServiceName) *catalog.EndpointSet { lookups++; return published[name] })
+	s.ShareWith(func(name catalog.ServiceName) *catalog.EndpointSet { return published[name] })
 	var last source.Update
 	out := func(u source.Update) { last = u }
 	s.read(true, out)
@@ -44,22 +44,22 @@ func TestALargeFileSharesThePublishedEndpoints(t *testing.T) {
 	replace(t, path, largeFile("yaml", services, 100, 3))
 	s.read(true, out)
 	expect("10.255.0.3")
-	lookups = 0
-	if s.share(out); lookups > 0 {
-		t.Errorf("a poll after a small edit looked up %d services", lookups)
+	if s.nextShare() != nil {
+		t.Error("a small edit is shared too")
 	}
 }
 
 func TestSharingGivesUpOnAFileThatIsNeverPublished(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "services")
 	write(t, path, largeFile("yaml", 1, shareAbove, 1))
-	s, lookups := New(path, "c", slog.New(slog.DiscardHandler)), 0
-	s.ShareWith(func(catalog.ServiceName) *catalog.EndpointSet { lookups++; return nil })
+	s := New(path, "c", slog.New(slog.DiscardHandler))
+	s.ShareWith(func(catalog.ServiceName) *catalog.EndpointSet { return nil })
 	s.read(true, func(source.Update) {})
-	for range 2 * shareAttempts {
+	attempts := 0
+	for ; s.nextShare() != nil && attempts <= shareAttempts; attempts++ {
 		s.share(func(source.Update) {})
 	}
-	if lookups != shareAttempts {
-		t.Errorf("got %d attempts, want %d", lookups, shareAttempts)
+	if attempts != shareAttempts {
+		t.Errorf("got %d attempts, want %d", attempts, shareAttempts)
 	}
 }

@@ -55,9 +55,8 @@ type Source struct {
 	staleSince       time.Time // since when it fails, or is silent
 
 	// These fields belong to share.go.
-	published     func(catalog.ServiceName) *catalog.EndpointSet
-	attempts      int
-	releaseMemory bool
+	published func(catalog.ServiceName) *catalog.EndpointSet
+	attempts  int
 }
 
 // New returns the services file at path as the source of a cluster. The file
@@ -95,6 +94,7 @@ func (s *Source) follow(ctx context.Context, out func(source.Update)) {
 	defer check.Stop()
 	read.within(0)
 	poll := wait.NextPoll(ctx, pollEvery)
+	var share <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -111,8 +111,6 @@ func (s *Source) follow(ctx context.Context, out func(source.Update)) {
 			read.within(0)
 		case <-poll:
 			poll = wait.NextPoll(ctx, pollEvery)
-			s.release()
-			s.share(out)
 			s.guard(watch.renew)
 			if s.unreadable || s.changed() {
 				read.within(debounce)
@@ -126,6 +124,12 @@ func (s *Source) follow(ctx context.Context, out func(source.Update)) {
 			again := s.read(watch.came, out)
 			watch.came = false
 			read.ring(again)
+			if share == nil {
+				share = s.nextShare()
+			}
+		case <-share:
+			s.share(out)
+			share = s.nextShare()
 		}
 	}
 }

@@ -60,12 +60,12 @@ func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state
 	}
 	var cmd *state.PutSets
 	endpoints, properties := 0, 0
-	for _, set := range c.Upserts {
+	for i, set := range c.Upserts {
 		full := cmd == nil || len(cmd.Upserts) >= maxSetsAtOnce || endpoints+len(set.Endpoints) > maxEndpointsAtOnce
 		if full || properties+set.Properties.Bytes() > maxPropertiesAtOnce {
 			cmd, endpoints, properties = next(), 0, 0
 		}
-		cmd.Upserts = append(cmd.Upserts, set)
+		cmd.Upserts = c.Upserts[i-len(cmd.Upserts) : i+1 : i+1]
 		endpoints += len(set.Endpoints)
 		properties += set.Properties.Bytes()
 	}

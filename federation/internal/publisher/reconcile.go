@@ -239,8 +239,9 @@ func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, own
 // changes returns the writes that turn the source's published sets into desired. It withdraws nothing while
 // the source is incomplete.
 func (w sourceState) changes(own map[catalog.ServiceName]*catalog.EndpointSet, desired []*catalog.EndpointSet, knows supportedFields) source.Changes {
-	var published, next []catalog.EndpointSet
-	same := make(map[*catalog.EndpointSet]bool, len(desired))
+	var published []catalog.EndpointSet
+	next := make([]catalog.EndpointSet, 0, max(0, len(desired)-len(own)))
+	same := make(map[*catalog.EndpointSet]bool, min(len(own), len(desired)))
 	for _, said := range desired {
 		old := own[said.Service]
 		if set := w.toPublish(*said, old, knows); old != nil && isUnchanged(set, old) {
