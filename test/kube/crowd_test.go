@@ -69,7 +69,10 @@ func (c crowd) slice(i int) *discoveryv1.EndpointSlice {
 }
 
 // export makes all services in a cluster, and exports them.
-func (c crowd) export(cluster *controlplane.Cluster) error {
+func (c crowd) export(cluster *controlplane.Cluster) error { return c.exportFrom(cluster, 0) }
+
+// exportFrom is export without the services before first.
+func (c crowd) exportFrom(cluster *controlplane.Cluster, first int) error {
 	config := rest.CopyConfig(cluster.Config)
 	config.QPS = -1 // unbounded
 	clients, err := kube.New(config)
@@ -78,7 +81,7 @@ func (c crowd) export(cluster *controlplane.Cluster) error {
 	}
 	var g errgroup.Group
 	g.SetLimit(16)
-	for i := range c.services {
+	for i := first; i < c.services; i++ {
 		g.Go(func() error {
 			ctx, meta := context.Background(), metav1.ObjectMeta{Namespace: shop, Name: c.name(i)}
 			spec := corev1.ServiceSpec{Ports: []corev1.ServicePort{{Name: "http", Port: 80}}}
