@@ -131,8 +131,9 @@ func (r *Replica) openHealth() error {
 	}
 	if r.cfg.Services != "" {
 		r.services = file.New(r.cfg.Services, r.info.Replica.Cluster, r.log)
-		r.services.ShareWith(func(name catalog.ServiceName) *catalog.EndpointSet {
-			return r.catalog.Set(c.Self.Region, catalog.SetKey{Cluster: c.Self.Cluster, Service: name})
+		r.services.ShareWith(func(name catalog.ServiceName) (set *catalog.EndpointSet) {
+			r.region.Read(func(s *state.State) { set = s.Set(catalog.SetKey{Cluster: c.Self.Cluster, Service: name}) })
+			return set
 		})
 		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: file.SourceName, Source: r.services})
 	}
