@@ -235,7 +235,9 @@ func try(ctx context.Context, a netip.AddrPort, readers int) (*listener, error) 
 		return nil, err
 	}
 	bound := netip.AddrPortFrom(a.Addr(), l.Addr().(*net.TCPAddr).AddrPort().Port())
-	udp, err := openUDP(ctx, bound, min(readers, runtime.GOMAXPROCS(0)))
+	// One reader for every two cores: fewer readers get larger batches and wake fewer threads, and
+	// a flood of queries leaves cores for Raft and the health checks.
+	udp, err := openUDP(ctx, bound, min(readers, (runtime.GOMAXPROCS(0)+1)/2))
 	if err != nil {
 		l.Close()
 		return nil, err

@@ -2,6 +2,8 @@ package dns
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"net"
@@ -180,5 +182,34 @@ func TestAFloodOfUnusualMessagesIsDroppedAndOrdinaryQueriesAreNot(t *testing.T) 
 			t.Errorf("unusual and ordinary messages answered in one second: %s, want %s", got, want)
 		}
 		s.turn()
+	}
+}
+
+func TestStoppingTheServerClosesItsTCPConnections(t *testing.T) {
+	s := newFixture(t).server()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- s.serveTCP(ctx, l) }()
+	conn, err := mdns.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for queries := 0; err == nil; queries++ { // so the connection is never idle
+		if queries == maxPipelined-1 {
+			t.Fatal("the connection stays open")
+		}
+		conn.Write(packQuery(t, svc, typeA))
+		_, err = conn.ReadMsg()
+		cancel()
+		l.Close()
+	}
+	if err := <-done; !errors.Is(err, net.ErrClosed) || s.conns.open.Load() != 0 {
+		t.Errorf("the server returned %v with %d open connections", err, s.conns.open.Load())
 	}
 }

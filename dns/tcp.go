@@ -136,7 +136,8 @@ type tcpReader struct {
 // would send FORMERR without an OPT record, even for some valid options such as an empty
 // ZONEVERSION (RFC 9660). An error closes the connection.
 func (r tcpReader) ReadTCP(c net.Conn, timeout time.Duration) ([]byte, error) {
-	for deadline := time.Now().Add(timeout); ; {
+	for {
+		deadline := time.Now().Add(timeout)
 		c.SetReadDeadline(deadline)
 		length, err := c.(*tcpConn).in.Peek(2)
 		if err != nil {

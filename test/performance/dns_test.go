@@ -140,6 +140,9 @@ func (b *dnsBench) compareWithRest() {
 		b.Errorf("only %.0f health changes a second, want %d; measure on a quiet machine", rate, changesPerSecond)
 	}
 	for _, kind := range queryKinds {
+		if result.Size(result.Median(changing[kind]) <= 0, false) {
+			b.Errorf("the CPU time of the health changes varies by more than the queries cost; measure on a quiet machine")
+		}
 		result.Record(b, result.Row{
 			Table: "dns", What: fmt.Sprintf("CPU for a query during %s health changes a second: %s, %s", result.Thousands(changesPerSecond), kind.label, b.names),
 			Unit: result.Seconds, Value: result.Median(changing[kind]), Baseline: result.Median(rest[kind]), BaselineName: "at rest", MaxRatio: 1.1,
