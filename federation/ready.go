@@ -81,9 +81,13 @@ func (r *Replica) importsKnown() bool {
 	return true
 }
 
-// sourceKnown reports whether the services of the local cluster are loaded, if the replica has a source.
+// sourceKnown reports whether the services of the local cluster are loaded, if the replica has a source. After
+// a restart the stored services suffice, and DNS does not wait until the source is read again.
 func (r *Replica) sourceKnown() bool {
-	return r.publisher.IsEmpty() || len(r.publisher.Published()) > 0
+	self := r.info.Replica
+	var set *catalog.EndpointSet
+	r.region.Read(func(s *state.State) { set = s.AnySet(self.Cluster) })
+	return r.publisher.IsEmpty() || set != nil && r.catalog.Set(self.Region, set.SetKey) != nil
 }
 
 // vipsKnown reports whether the clusterset IPs of the local Kubernetes cluster are loaded, if there is such a

@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/datadir"
+	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/state"
 )
 
@@ -48,6 +49,19 @@ func TestAfterARestartTheCatalogSharesItsSetsWithTheRaftState(t *testing.T) {
 	r.region.Read(func(s *state.State) { stored = s.Set(restartedSet) })
 	if cached := r.catalog.Set("west", restartedSet); cached == nil || cached != stored {
 		t.Errorf("the catalog has the set %p, the Raft state has %p", cached, stored)
+	}
+}
+
+func TestAfterARestartDNSDoesNotWaitForTheServicesFile(t *testing.T) {
+	t.Parallel()
+	r := reopen(t, snapshotted(t))
+	r.publisher = publisher.New(publisher.Config{Feeds: []*publisher.Feed{{Origin: "file"}}}, nil, r.metrics) // not read yet
+	if !r.sourceKnown() {
+		t.Error("DNS waits although the cluster's services are stored")
+	}
+	r.catalog.Forget("west")
+	if r.sourceKnown() {
+		t.Error("DNS does not wait although the catalog lacks the cluster's services")
 	}
 }
 

@@ -179,6 +179,17 @@ func (s *State) Sets() []*catalog.EndpointSet {
 	return collect(s, catalog.RecordSet, func(r catalog.Record) *catalog.EndpointSet { return r.Set })
 }
 
+// AnySet returns an arbitrary endpoint set of the cluster, or nil if it has none. Commands must
+// not use it, because it is not deterministic.
+func (s *State) AnySet(cluster string) *catalog.EndpointSet {
+	for _, r := range s.facts[catalog.RecordSet] {
+		if r.Set.Cluster == cluster {
+			return r.Set
+		}
+	}
+	return nil
+}
+
 // Health returns the folded health of the set, or nil.
 func (s *State) Health(key catalog.SetKey) *catalog.HealthTable {
 	return s.facts[catalog.RecordHealth][healthKey(key)].Health
