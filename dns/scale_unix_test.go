@@ -14,8 +14,7 @@ import (
 // changeCost is the cost of one health change, including its share of the garbage collection.
 type changeCost struct{ seconds, allocations, bytes float64 }
 
-func measureHealthChanges(t *testing.T, z *scaled) changeCost {
-	changes := result.Size(200_000, 1000) // enough for several garbage collections of the large heap
+func measureHealthChanges(t *testing.T, services, changes int) changeCost {
 	cpuTime := func() time.Duration {
 		var usage syscall.Rusage
 		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
@@ -23,6 +22,7 @@ func measureHealthChanges(t *testing.T, z *scaled) changeCost {
 		}
 		return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	}
+	z := newScaled(t, 1, services)
 	z.queryAll()
 	runtime.GC()
 	var before, after runtime.MemStats
@@ -38,12 +38,9 @@ func measureHealthChanges(t *testing.T, z *scaled) changeCost {
 
 func TestPerformanceHealthChange(t *testing.T) {
 	result.Require(t)
-	few := result.Size(1000, 10)
-	small := measureHealthChanges(t, newScaled(t, 1, few))
-	z := newScaled(t, 1, result.Size(100_000, 1000))
-	large := measureHealthChanges(t, z)
-	z.queries = z.queries[:few] // as many changing services as in the baseline, to show the effect of the CPU's caches
-	cached := measureHealthChanges(t, z)
+	changes := result.Size(200_000, 1000) // enough for several garbage collections of the large heap
+	small := measureHealthChanges(t, result.Size(1000, 10), changes)
+	large := measureHealthChanges(t, result.Size(100_000, 1000), changes)
 	record := func(what string, unit result.Unit, value, baseline float64) {
 		result.Record(t, result.Row{
 			Table: "changes", What: what + " for one health change among 100,000 services", Unit: unit,
@@ -51,10 +48,6 @@ func TestPerformanceHealthChange(t *testing.T) {
 		})
 	}
 	record("CPU", result.Seconds, large.seconds, small.seconds)
-	result.Record(t, result.Row{
-		Table: "changes", What: "The same, if only 1,000 of the 100,000 services change", Unit: result.Seconds,
-		Value: cached.seconds, Baseline: small.seconds, BaselineName: "1,000 services",
-	})
 	record("Allocations", result.Count, large.allocations, small.allocations)
 	record("Allocated memory", result.Bytes, large.bytes, small.bytes)
 }
