@@ -78,11 +78,14 @@ func (r Row) Cells() []string {
 	if r.Max > 0 {
 		targets = append(targets, "under "+r.Unit.Format(r.Max))
 	}
-	if len(targets) > 0 {
+	switch {
+	case len(targets) == 0:
+	case r.Value < 0 || r.Baseline < 0: // a difference that is smaller than the noise
+		met = "**inconclusive**"
+	case (r.MaxRatio == 0 || r.Value <= r.MaxRatio*r.Baseline) && (r.Max == 0 || r.Value < r.Max):
+		met = "yes"
+	default:
 		met = "**no**"
-		if (r.MaxRatio == 0 || r.Value <= r.MaxRatio*r.Baseline) && (r.Max == 0 || r.Value < r.Max) {
-			met = "yes"
-		}
 	}
 	return []string{r.What, r.Unit.Format(r.Value), baseline, ratio, strings.Join(targets, ", and "), met}
 }

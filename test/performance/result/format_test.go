@@ -11,6 +11,7 @@ func TestARowShowsWhetherItsTargetsAreMet(t *testing.T) {
 		"4.1 µs|4 µs (a)|1.02|1.0 times|**no**":              {Unit: Seconds, Value: 4.099e-6, Baseline: 4e-6, BaselineName: "a", MaxRatio: 1},
 		"1.1 %|1 % (a)|1.10|1.2 times, and under 1 %|**no**": {Unit: Percent, Value: 1.1, Baseline: 1, BaselineName: "a", MaxRatio: 1.2, Max: 1},
 		"250 MiB|||under 1.5 GiB|yes":                        {Unit: Bytes, Value: 250 << 20, Max: 1536 << 20},
+		"-1|2 (a)|-0.50|1.1 times|**inconclusive**":          {Value: -1, Baseline: 2, BaselineName: "a", MaxRatio: 1.1},
 		"0|0 (a)||1.2 times|yes":                             {Baseline: 0, BaselineName: "a", MaxRatio: 1.2},
 		"1,002,003 queries||||":                              {Unit: "queries", Value: 1002003},
 	} {
