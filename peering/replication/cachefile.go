@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"runtime"
 	"runtime/debug"
 
 	bolt "go.etcd.io/bbolt"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
@@ -177,21 +179,49 @@ func readRegion(b *bolt.Bucket, name string) (s catalog.Snapshot, err error) {
 		if records == nil {
 			return fmt.Errorf("region %q has no records", name)
 		}
+		var entries []storedRecord
 		if err := records.ForEach(func(k, v []byte) error {
-			r, err := parseRecord(name, string(k), v)
-			if s.Records = append(s.Records, r); uint64(len(s.Records)) > h.count {
+			if entries = append(entries, storedRecord{k, v}); uint64(len(entries)) > h.count {
 				return fmt.Errorf("region %q has more than its %d records", name, h.count)
 			}
-			return err
+			return nil
 		}); err != nil {
 			return err
 		}
-		if uint64(len(s.Records)) != h.count {
-			return fmt.Errorf("region %q has %d records, expected %d", name, len(s.Records), h.count)
+		if uint64(len(entries)) != h.count {
+			return fmt.Errorf("region %q has %d records, expected %d", name, len(entries), h.count)
 		}
-		return nil
+		s.Records, err = parseRecords(name, entries)
+		return err
 	})
 	return s, err
+}
+
+// storedRecord points into the mapped file, and is valid during its transaction.
+type storedRecord struct{ key, value []byte }
+
+// parseBatch is how many records one goroutine parses.
+const parseBatch = 512
+
+// parseRecords parses records on all cores, because DNS waits for them at startup.
+func parseRecords(region string, entries []storedRecord) ([]catalog.Record, error) {
+	if len(entries) == 0 {
+		return nil, nil
+	}
+	records := make([]catalog.Record, len(entries))
+	var group errgroup.Group
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for first := 0; first < len(entries); first += parseBatch {
+		group.Go(func() error {
+			return guarded(func() (err error) {
+				for i := first; i < min(first+parseBatch, len(entries)) && err == nil; i++ {
+					records[i], err = parseRecord(region, string(entries[i].key), entries[i].value)
+				}
+				return err
+			})
+		})
+	}
+	return records, group.Wait()
 }
 
 // transactionRecords is the number of records after which a transaction takes no further region.

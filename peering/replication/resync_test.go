@@ -101,8 +101,12 @@ func TestLargeRegionsAreWrittenInTransactionsOfTheirOwn(t *testing.T) {
 		tee.Cache.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records})
 	}
 	must(tee.Cache.Flush())
-	if stored, err := readAll(tee.Cache.db); err != nil || len(stored) != 2 || transaction() != before+2 {
-		t.Errorf("got %d regions in %d transactions and error %v, want 2 in 2", len(stored), transaction()-before, err)
+	stored, err := readAll(tee.Cache.db)
+	if err != nil || len(stored) != 2 || transaction() != before+2 {
+		t.Fatalf("got %d regions in %d transactions and error %v, want 2 in 2", len(stored), transaction()-before, err)
+	}
+	if !reflect.DeepEqual(byKey(stored[0]), byKey(catalog.Snapshot{Records: records})) {
+		t.Error("the records that were read differ from those that were written")
 	}
 }
 
