@@ -40,6 +40,7 @@ func measureImports(t *testing.T, name string, shape importShape) {
 	replica, sources, f := joinSources(t, shape)
 	run := importRun{T: t, name: name, shape: shape, agent: &Agent{Replica: replica, Fleet: f}, sources: sources}
 	run.start("first import")
+	run.agent.ProfileHeap("imports-" + name + "-unqueried")
 	run.queryEveryName()
 	resident, _ := Memory(t, replica.PID())
 	run.record("resident memory after a query for every name", result.Bytes, resident, importMemoryTarget)

@@ -2,11 +2,13 @@ package performance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -28,7 +30,11 @@ type importShape struct {
 	shared bool
 }
 
-const endpointsPerSet = 10
+const (
+	endpointsPerSet = 10
+	importerRegion  = "importer"
+	joinedService   = "services: [{name: marker/joined, ports: [{port: 9}], endpoints: [{address: 127.127.0.1}]}]"
+)
 
 func (s importShape) clusters() int { return s.regions * s.clustersPerRegion }
 
@@ -66,8 +72,8 @@ func (s importShape) set(cluster, i, generation int) *catalog.EndpointSet {
 	return set
 }
 
-// sourceRegion stands in for the agent of a region. It uses that agent's certificate and address to
-// run the real replication server over generated records.
+// sourceRegion uses the certificate and the advertised address of a region's agent to run the real
+// replication server over generated records. The agent itself keeps answering heartbeats.
 type sourceRegion struct {
 	*fleet.Replica
 	shape importShape
@@ -123,10 +129,10 @@ func (s *sourceRegion) publish(round sourceRound) {
 }
 
 // serve serves the region over mTLS until the test ends.
-func (s *sourceRegion) serve(t *testing.T, trustList string) {
+func (s *sourceRegion) serve(t *testing.T) {
 	source, err := identity.OpenSource(filepath.Join(s.Dir, "identity"))
 	failOn(t, err)
-	verifier, err := identity.LoadVerifier(fleet.TrustDomain, trustList)
+	verifier, err := identity.LoadVerifier(fleet.TrustDomain, filepath.Join(s.Dir, "identity", "trust.list"))
 	failOn(t, err)
 	log := slog.New(slog.DiscardHandler)
 	peerPort, err := port.Listen(port.Options{
@@ -140,6 +146,9 @@ func (s *sourceRegion) serve(t *testing.T, trustList string) {
 		Region: s.Region, Replica: s.Name, Exports: s.feed,
 		Caller: func(ctx context.Context) (replication.Caller, error) {
 			id, _ := rpc.PeerID(ctx)
+			if id.Region != importerRegion { // the machine cannot hold a million endpoints in every agent
+				return replication.Caller{}, errors.New("this source serves only the measured replica")
+			}
 			return replication.Caller{Region: id.Region, Replica: id.Name}, nil
 		},
 	})
@@ -159,41 +168,52 @@ func failOn(t *testing.T, err error) {
 	}
 }
 
-// joinSources creates a federation of the source regions and one more, and replaces the agents of the
-// sources with [sourceRegion]. It returns the replica of the remaining region, which is stopped.
+// joinSources creates a federation of the source regions and one more, and lets a [sourceRegion] take
+// over the peer address of each source. It returns the replica of the remaining region, which is stopped.
 func joinSources(t *testing.T, shape importShape) (importer *fleet.Replica, sources []*sourceRegion, f *fleet.Fleet) {
 	f = NewFleet(t)
-	f.Serve("source-0", "services: [{name: marker/joined, ports: [{port: 9}], endpoints: [{address: 127.127.0.1}]}]")
-	authority := f.Init("source-0")
+	var regions []string
 	for i := range shape.regions {
-		s := &sourceRegion{Replica: authority, shape: shape, index: i, base: catalog.Snapshot{Version: catalog.Version{Epoch: 1, Seq: 1}}}
-		if i > 0 {
-			s.Replica = f.Place(fmt.Sprint("source-", i), "only")
-			failOn(t, s.JoinBy(authority.Token()))
-		}
+		regions = append(regions, fmt.Sprint("source-", i))
+	}
+	f.Serve(importerRegion, joinedService)
+	f.Grow(1, regions...)
+	importer = f.Join(f.Replicas(regions[0])[0], importerRegion, "only")
+	for i, region := range regions {
+		s := &sourceRegion{Replica: f.Replicas(region)[0], shape: shape, index: i}
+		Poll(t, region+" and the importer to know each other", func() error {
+			if status, err := importer.RegionStatus(region); err != nil || status.GetSeq() == 0 {
+				return errors.Join(errors.New("the importer has no records of the region"), err)
+			}
+			return s.Answers(fleet.ServiceName("marker/joined"), "127.127.0.1")
+		})
 		sources = append(sources, s)
 	}
-	importer = f.Join(authority, "importer", "only")
-	Poll(t, "the authority's records", func() error { return importer.Answers(fleet.ServiceName("marker/joined"), "127.127.0.1") })
 	importer.Stop()
-	authority.Stop()
-	sources[0].base = cachedRegion(t, importer, authority.Region)
+	cached := cachedRegions(t, importer)
+	var moving sync.WaitGroup
 	for _, s := range sources {
-		s.register(sources[0].base.Records)
+		s.base = cached[s.Region]
+		s.register(cached[regions[0]].Records)
 		s.round.Store(&sourceRound{number: 1})
 		s.feed = replication.NewFeed(s)
+		moving.Go(s.Stop)
+	}
+	moving.Wait()
+	for _, s := range sources {
+		s.serve(t)
+		s.Start("--listen-peer", strings.Replace(s.Peer, ":7443", ":7543", 1))
 	}
 	for _, s := range sources {
-		s.serve(t, filepath.Join(importer.Dir, "identity", "trust.list")) // the only list with all regions
+		s.Ready()
 	}
 	return importer, sources, f
 }
 
-// register gives the region its clusters in the authority's records, and takes its epoch from there.
+// register gives the region its clusters in the authority's records.
 func (s *sourceRegion) register(registry []catalog.Record) {
 	for _, record := range registry {
 		if r := record.Region; r != nil && r.Name == s.Region {
-			s.base.Version.Epoch = r.Epoch
 			for _, cluster := range s.clusterNumbers() {
 				r.Clusters = append(r.Clusters, clusterName(cluster))
 			}
@@ -201,15 +221,14 @@ func (s *sourceRegion) register(registry []catalog.Record) {
 	}
 }
 
-// cachedRegion reads what a stopped replica has imported from a region.
-func cachedRegion(t *testing.T, r *fleet.Replica, name string) catalog.Snapshot {
+// cachedRegions reads what a stopped replica has imported.
+func cachedRegions(t *testing.T, r *fleet.Replica) map[string]catalog.Snapshot {
 	cache, err := replication.OpenCache(filepath.Join(r.Dir, "imports.db"), replication.CacheConfig{})
 	failOn(t, err)
-	all := cache.Load()
-	failOn(t, cache.Close())
-	i := slices.IndexFunc(all, func(s catalog.Snapshot) bool { return s.Region == name })
-	if i < 0 {
-		t.Fatalf("%s has not imported region %s", r, name)
+	regions := map[string]catalog.Snapshot{}
+	for _, s := range cache.Load() {
+		regions[s.Region] = s
 	}
-	return all[i]
+	failOn(t, cache.Close())
+	return regions
 }
