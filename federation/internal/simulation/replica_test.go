@@ -212,6 +212,7 @@ func (r *replica) followState(ctx context.Context) error {
 	watch := r.catalog.Watch()
 	defer watch.Close()
 	var known []catalog.Replica
+	var conditions *catalog.Conditions
 	for membersChanged := true; ; {
 		deltas, ok := r.region.DeltasSince(r.catalog.Version(r.self.Region))
 		if !ok {
@@ -223,7 +224,6 @@ func (r *replica) followState(ctx context.Context) error {
 			}
 		}
 		if membersChanged {
-			r.revision.Add(1)
 			known = r.followMembers(known)
 		}
 		select {
@@ -232,8 +232,12 @@ func (r *replica) followState(ctx context.Context) error {
 		case <-changed:
 			membersChanged = false
 		case <-watch.Changed():
-			changes := watch.Take()
-			membersChanged = changes.All || changes.Conditions
+			if changes := watch.Take(); changes.All || changes.Conditions {
+				r.revision.Add(1)
+			}
+			before := conditions
+			conditions = r.catalog.Conditions()
+			membersChanged = conditions != before
 		}
 	}
 }

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"runtime/debug"
 	"testing"
 
 	"github.com/federator/federator/test/performance/result"
@@ -9,6 +10,9 @@ import (
 
 func TestPerformanceRegions(t *testing.T) {
 	result.Require(t)
+	// 100 regions keep 1 GiB alive. Collecting less often shortens the run.
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(3400 << 20))
 	var all []measurements
 	for _, regions := range result.Size([]int{3, 10, 30, 100}, []int{3, 4}) {
 		t.Run(fmt.Sprint(regions), func(t *testing.T) { all = append(all, simulate(t, regions)) })

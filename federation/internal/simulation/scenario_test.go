@@ -24,7 +24,6 @@ type cost struct {
 type measurements struct {
 	regions                                     int
 	rest                                        [classes]traffic // per second
-	restAllocations                             float64          // per second
 	heap, goroutines, streams, objectCopies     float64
 	health, edit, policy, deletion, join, death cost
 }
@@ -60,12 +59,6 @@ func liveHeap() float64 {
 	runtime.GC()
 	runtime.ReadMemStats(&stats)
 	return float64(stats.HeapAlloc)
-}
-
-func allocations() float64 {
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return float64(stats.Mallocs)
 }
 
 // observation is all traffic during an interval.
@@ -118,9 +111,7 @@ func (o observation) above(rest [classes]traffic, counted ...class) cost {
 func (f *federation) measureRest(m *measurements) {
 	// Each replica exchanges members every ten seconds or less often. Many replicas give a good sample sooner.
 	interval := max(2*time.Second, time.Duration(30/len(f.replicas))*time.Second)
-	before := allocations()
 	o := f.record(func() { time.Sleep(interval) })
-	m.restAllocations = (allocations() - before) / interval.Seconds()
 	for c, sum := range o.traffic {
 		m.rest[c] = traffic{sum.messages / interval.Seconds(), sum.bytes / interval.Seconds()}
 	}
