@@ -77,7 +77,7 @@ func (l Limit) check(used, added int) error {
 
 // refusal omits the current usage, so that the status of a source does not change with every other write.
 func (l Limit) refusal() error {
-	return state.FromCode(ErrReached.Code, fmt.Sprintf("federator supports at most %s; %s", l, l.Remedy))
+	return state.FromCode(ErrReached.Code, fmt.Sprintf("there can be at most %s; %s", l, l.Remedy))
 }
 
 // Use is the current amount of a resource.

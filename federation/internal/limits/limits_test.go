@@ -43,7 +43,7 @@ func TestJoinsAtTheLimits(t *testing.T) {
 		"one too many in the region":         {Usage{RegionReplicas: MaxRegionReplicas}, cluster, "128 replicas in a region"},
 		"a region beside a full one":         {Usage{RegionReplicas: MaxRegionReplicas}, region, ""},
 		"the objects fit one more region":    {Usage{Regions: 99, Objects: 5000}, region, ""},
-		"the objects do not":                 {Usage{Regions: 99, Objects: 5001}, region, "with 100 regions, federator supports at most 5,000 routes and policies"},
+		"the objects do not":                 {Usage{Regions: 99, Objects: 5001}, region, "with 100 regions, there can be at most 5,000 routes and policies"},
 		"a replacement beyond all limits":    {beyond, Join{NewReplica: true, LiveInCluster: fullCluster - 1}, ""},
 		"a repeated join beyond all limits":  {beyond, Join{LiveInCluster: 200}, ""},
 	} {
@@ -96,7 +96,7 @@ func TestObjectsAtTheLimit(t *testing.T) {
 		want   string
 	}{
 		"the last one":         {499, state.PutObject{ObjectKey: policy(9999)}, ""},
-		"one too many":         {500, state.PutObject{ObjectKey: policy(9999)}, "policy/shop/s9999 cannot be created: federator supports at most 500 routes and policies"},
+		"one too many":         {500, state.PutObject{ObjectKey: policy(9999)}, "policy/shop/s9999 cannot be created: there can be at most 500 routes and policies"},
 		"one that was deleted": {500, state.PutObject{ObjectKey: policy(-1)}, "cannot be created"},
 		"a change beyond":      {600, state.PutObject{ObjectKey: policy(0)}, ""},
 		"a deletion beyond":    {600, state.PutObject{ObjectKey: policy(9999), Deleted: true}, ""},
