@@ -116,6 +116,7 @@ func (r *Replica) followState(ctx context.Context) error {
 	watch := r.catalog.Watch()
 	defer watch.Close()
 	var known []catalog.Replica
+	var conditions *catalog.Conditions
 	tick := wait.NextPoll(ctx, time.Second)
 	members := true // may have changed; flips and sets are most of what comes, and change none
 	for {
@@ -131,8 +132,10 @@ func (r *Replica) followState(ctx context.Context) error {
 		case <-changed:
 			members = false // if it did, the catalog says so
 		case <-watch.Changed():
-			ch := watch.Take()
-			members = ch.All || ch.Conditions
+			watch.Take()
+			before := conditions
+			conditions = r.catalog.Conditions() // a change of a replica or region replaces them
+			members = conditions != before
 		case <-tick:
 			tick, members = wait.NextPoll(ctx, time.Second), true
 		}

@@ -86,3 +86,20 @@ func TestSizeFollowsSnapshotsDeltasAndRemovals(t *testing.T) {
 	c.Forget("eu")
 	expect(nil, "0 0")
 }
+
+func TestUnadoptedObjectsLeaveOutOnlyWhatIsStoredInTheSameVersion(t *testing.T) {
+	f := newCopyFeeder(t.Fatal, "own", "a")
+	expect := func(when string, local Version, want int) {
+		t.Helper()
+		if got := f.UnadoptedObjects("a", local); len(got) != want {
+			t.Errorf("%s: got %v, want %d objects", when, got, want)
+		}
+	}
+	f.hold("a", 2)
+	expect("not stored", f.Version("own"), 1)
+	f.hold("own", 2)
+	expect("stored", f.Version("own"), 0)
+	expect("the catalog lags behind the Raft state", Version{Epoch: 1, Seq: 9}, 1)
+	f.hold("own", 3)
+	expect("an older version, which may be a lost write", f.Version("own"), 1)
+}

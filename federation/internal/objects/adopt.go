@@ -49,8 +49,10 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 // changedObjects returns the objects from other regions that change the local state and are allowed to.
 // It also reports whether the state refuses any, for example because their time is still ahead.
 func (d *Reconciler) changedObjects(members []string, now time.Time) (changed []catalog.Object, refused bool) {
+	var stored catalog.Version
+	d.Region.Read(func(s *state.State) { stored = s.Version() })
 	for _, holder := range d.Members.Others() {
-		copies, trusted := d.Members.ObjectsOf(holder), d.Members.Catalog.Trusts(holder)
+		copies, trusted := d.Members.Catalog.UnadoptedObjects(holder, stored), d.Members.Catalog.Trusts(holder)
 		d.Region.Read(func(s *state.State) {
 			if !trusted {
 				ownAcksOnly(s, holder, copies)
