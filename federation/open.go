@@ -127,6 +127,7 @@ func (r *Replica) openHealth() error {
 		Alive:       r.gossip.Alive,
 		HaveLeader:  func() bool { _, ok := r.region.Leader(); return ok },
 		Understands: r.region.Understands,
+		CatchUp:     r.catchUp,
 		Log:         r.log,
 	}
 	if r.cfg.Services != "" {

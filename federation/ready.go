@@ -63,13 +63,26 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 	}
 	patience, cancel := context.WithTimeout(ctx, xdsStartupWait)
 	defer cancel()
-	for r.region.CatchUp(patience) != nil && wait.For(patience, time.Second) {
+	for r.catchUp(patience) != nil && wait.For(patience, time.Second) {
+	}
+	for !r.importsKnown() && wait.For(patience, 20*time.Millisecond) {
+	}
+	return r.xds.Run(ctx)
+}
+
+// catchUp waits until the catalog has every change that the local region has committed.
+func (r *Replica) catchUp(ctx context.Context) error {
+	if err := r.region.CatchUp(ctx); err != nil {
+		return err
 	}
 	var agreed catalog.Version
 	r.region.Read(func(s *state.State) { agreed = s.Version() })
-	for (r.catalog.Version(r.info.Replica.Region).Compare(agreed) < 0 || !r.importsKnown()) && wait.For(patience, 20*time.Millisecond) {
+	for r.catalog.Version(r.info.Replica.Region).Compare(agreed) < 0 {
+		if !wait.For(ctx, 10*time.Millisecond) {
+			return ctx.Err()
+		}
 	}
-	return r.xds.Run(ctx)
+	return nil
 }
 
 func (r *Replica) importsKnown() bool {

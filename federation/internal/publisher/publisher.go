@@ -63,6 +63,9 @@ type Publisher struct {
 	dueSince time.Time
 	unfolded string
 	knows    supportedFields
+	// cached is true while the catalog may still be the copy from before a restart. A write that is
+	// computed from it could bring back removed endpoints. Only run uses it.
+	cached bool
 
 	mu       sync.Mutex
 	owned    ownership
@@ -89,12 +92,15 @@ type Config struct {
 	// Understands reports whether all replicas of the region support a protocol version. Until they do, the
 	// fields of that version are omitted.
 	Understands func(protocol int) bool
-	Log         *slog.Logger
+	// CatchUp waits until the catalog has all changes that the region has committed. It is nil if the
+	// catalog starts empty.
+	CatchUp func(context.Context) error
+	Log     *slog.Logger
 }
 
 // New returns a publisher that calls once to probe an endpoint.
 func New(c Config, once func(context.Context, probe.Target) error, metrics prometheus.Registerer) *Publisher {
-	p := &Publisher{Config: c, wake: make(chan struct{}, 1), probing: map[catalog.SetKey]*catalog.EndpointSet{}}
+	p := &Publisher{Config: c, cached: c.CatchUp != nil, wake: make(chan struct{}, 1), probing: map[catalog.SetKey]*catalog.EndpointSet{}}
 	p.prober = probe.New(probe.Options{
 		Once: once, Log: p.Log, Metrics: metrics,
 		Flip: func(f probe.Flip) {
@@ -226,9 +232,12 @@ func (p *Publisher) take(f *Feed, u source.Update) {
 	if said {
 		p.broadcast(changes)
 	}
-	if !n.more {
-		return
+	if n.more {
+		p.reconcileSoon()
 	}
+}
+
+func (p *Publisher) reconcileSoon() {
 	select {
 	case p.wake <- struct{}{}:
 	default:

@@ -103,7 +103,21 @@ func (p *Publisher) reconcile(ctx context.Context) {
 	defer cancel()
 	if !p.write(ctx, mine.term, said, in) {
 		p.enqueue(in)
+		p.leaveCache(ctx)
 	}
+}
+
+// leaveCache waits for the region's current state before the first write after a restart.
+func (p *Publisher) leaveCache(ctx context.Context) {
+	if !p.cached {
+		return
+	}
+	if err := p.CatchUp(ctx); err != nil {
+		p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "error", err)
+		return
+	}
+	p.cached = false
+	p.reconcileSoon()
 }
 
 // write publishes the services in scope that differ from the sources, and reports whether all writes
@@ -212,6 +226,9 @@ func (p *Publisher) describe(ctx context.Context, term uint64, said []sourceStat
 	if cluster.SourceError == now.fault && slices.Equal(cluster.Prefixes, now.prefixes) {
 		return true
 	}
+	if p.cached {
+		return false
+	}
 	if err := p.Ledger.DescribeCluster(ctx, p.Self.Cluster, term, now.prefixes, now.fault, now.since); err != nil {
 		p.Log.Warn("could not record the state of the source; trying again", "cluster", p.Self.Cluster, "error", err)
 		return false
@@ -226,6 +243,9 @@ func (p *Publisher) describe(ctx context.Context, term uint64, said []sourceStat
 // succeeded.
 func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, own map[catalog.ServiceName]*catalog.EndpointSet, desired []*catalog.EndpointSet) bool {
 	if changes := w.changes(own, desired, p.knows); !changes.Empty() {
+		if p.cached {
+			return false
+		}
 		if err := p.Ledger.PutSets(ctx, p.Self.Cluster, w.Origin, term, changes); err != nil {
 			p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "source", w.Origin, "error", err)
 			return false

@@ -1,0 +1,39 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/source"
+)
+
+// After a crash, the cached catalog can lack the last edit, and a recently written file counts as
+// unfinished. Merging the two would publish the removed endpoint again.
+func TestNothingIsWrittenFromTheCachedCatalog(t *testing.T) {
+	p, ledger, _ := publisherOfSources(t, "file")
+	commit := func(ctx context.Context, set catalog.EndpointSet) error {
+		return ledger.PutSets(ctx, "c", "file", 256, source.Changes{Upserts: []catalog.EndpointSet{set}})
+	}
+	old, edited := setOf("file", "s", catalog.Healthy), setOf("file", "s", catalog.Healthy, catalog.Healthy)
+	edited.Endpoints = edited.Endpoints[1:]
+	if err := commit(t.Context(), old); err != nil {
+		t.Fatal(err)
+	}
+	update := saying(edited, setOf("file", "t", catalog.Healthy))
+	update.Unfinished = true
+	p.take(p.Feeds[0], update)
+
+	p.cached, p.CatchUp = true, func(context.Context) error { return errors.New("no leader") }
+	p.reconcile(t.Context())
+	p.CatchUp = func(ctx context.Context) error { return commit(ctx, edited) }
+	p.reconcile(t.Context())
+	if len(ledger.puts) != 2 {
+		t.Fatalf("expected no write before the catalog is current, found %+v", ledger.puts[1:])
+	}
+
+	p.reconcile(t.Context())
+	expectHealth(t, p, "s", catalog.Healthy)
+	expectHealth(t, p, "t", catalog.Healthy)
+}
