@@ -18,12 +18,12 @@ const (
 )
 
 // gcPercent returns by how much the heap may grow between two collections: by 100 % while it is small,
-// then by about largeHeap, and by 50 % from twice that size.
+// then by about largeHeap, and by at least 40 %.
 func gcPercent(live uint64) int {
 	if live <= largeHeap {
 		return defaultGCPercent
 	}
-	return max(50, int(10*largeHeap/live)*10)
+	return max(40, int(10*largeHeap/live)*10)
 }
 
 // limitHeapGrowth trades CPU time for memory in a replica with a very large catalog. It does nothing if
