@@ -33,7 +33,7 @@ func TestAnObjectTaskRunsOnlyAfterAChangeAFailureOrItsDeadline(t *testing.T) {
 			{"while it fails", func() { inputs.revision++; failure = errors.New("no quorum") }, 3},
 			{"until it succeeds", func() { failure, again = nil, time.Now().Add(time.Minute) }, 1},
 			{"before its deadline", func() { time.Sleep(time.Minute - 1) }, 0},
-			{"at its deadline", func() { time.Sleep(1); again = time.Time{} }, 1},
+			{"at its deadline", func() { time.Sleep(time.Nanosecond); again = time.Time{} }, 1},
 		} {
 			step.change()
 			runs = 0
