@@ -100,7 +100,7 @@ func (r *Replica) sourceKnown() bool {
 	self := r.info.Replica
 	var set *catalog.EndpointSet
 	r.region.Read(func(s *state.State) { set = s.AnySet(self.Cluster) })
-	return r.publisher.IsEmpty() || set != nil && r.catalog.Set(self.Region, set.SetKey) != nil
+	return r.publisher.IsEmpty() || set != nil && r.catalog.Set(self.Region, set.SetKey) != nil && !r.publisher.IsFilling()
 }
 
 // vipsKnown reports whether the clusterset IPs of the local Kubernetes cluster are loaded, if there is such a

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -66,6 +67,8 @@ type Publisher struct {
 	// cached is true while the catalog may still be the copy from before a restart. A write that is
 	// computed from it could bring back removed endpoints. Only run uses it.
 	cached bool
+
+	filling atomic.Bool // see [Publisher.IsFilling]
 
 	mu       sync.Mutex
 	owned    ownership
@@ -262,6 +265,10 @@ func (p *Publisher) IsEmpty() bool {
 	defer p.mu.Unlock()
 	return !slices.ContainsFunc(p.Feeds, func(f *Feed) bool { return f.latest == nil || len(f.latest.Sets) > 0 })
 }
+
+// IsFilling reports whether the cluster's first services are being written. That takes several commands
+// if there are many, and the catalog has only some of them meanwhile.
+func (p *Publisher) IsFilling() bool { return p.filling.Load() }
 
 // claim finds out who owns the cluster now, and reports whether that changed.
 func (p *Publisher) claim() bool {

@@ -135,6 +135,10 @@ func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, 
 	if len(said) == len(p.Feeds) && !p.describe(ctx, term, said) {
 		return false
 	}
+	if in.all && len(own) == 0 && !p.cached {
+		p.filling.Store(true)
+		defer p.endFilling(ctx)
+	}
 	done := true
 	for i, w := range said {
 		if w.latest.SaysServices() {
@@ -142,6 +146,14 @@ func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, 
 		}
 	}
 	return done
+}
+
+// endFilling waits until the catalog has the first services, or until ctx ends.
+func (p *Publisher) endFilling(ctx context.Context) {
+	if p.CatchUp != nil {
+		_ = p.CatchUp(ctx) // a failed write has been logged
+	}
+	p.filling.Store(false)
 }
 
 // isBare reports whether no service of a source is published. changed holds the published sets that may

@@ -37,3 +37,19 @@ func TestNothingIsWrittenFromTheCachedCatalog(t *testing.T) {
 	expectHealth(t, p, "s", catalog.Healthy)
 	expectHealth(t, p, "t", catalog.Healthy)
 }
+
+func TestFillingLastsUntilTheCatalogHasTheFirstServices(t *testing.T) {
+	p, _, _ := publisherOfSources(t, "file")
+	var whileCatchingUp []bool
+	p.CatchUp = func(context.Context) error {
+		whileCatchingUp = append(whileCatchingUp, p.IsFilling())
+		return nil
+	}
+	p.take(p.Feeds[0], saying(setOf("file", "s", catalog.Healthy)))
+	p.reconcile(t.Context())
+	p.take(p.Feeds[0], saying(setOf("file", "s", catalog.Healthy), setOf("file", "t", catalog.Healthy)))
+	p.reconcile(t.Context())
+	if len(whileCatchingUp) != 1 || !whileCatchingUp[0] || p.IsFilling() {
+		t.Errorf("expected only the first write to count as filling, found %v and then %v", whileCatchingUp, p.IsFilling())
+	}
+}
