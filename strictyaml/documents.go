@@ -58,7 +58,7 @@ func Documents[T any](data []byte, form Form[T]) ([]Named[T], error) {
 		return nil, fmt.Errorf("%s: expected at most %d bytes, found %d: split the file", form.Many, MaxBytes, len(data))
 	}
 	f := file[T]{form: form, seen: make(map[string]int)}
-	decoder := yaml.NewDecoder(bytes.NewReader(data))
+	decoder := yaml.NewDecoder(bytes.NewReader(UnescapeSlashes(data)))
 	for n := 0; ; n++ {
 		var doc yaml.Node
 		err := decoder.Decode(&doc)

@@ -69,7 +69,7 @@ type input struct {
 // Load adds the objects of a file. readFile reads the files that it refers to, such as the caFile
 // of a health check.
 func (l *Loader) Load(path string, data []byte, readFile file.ReadFile) {
-	in := input{Loader: l, path: path, data: data, readFile: readFile}
+	in := input{Loader: l, path: path, data: strictyaml.UnescapeSlashes(data), readFile: readFile}
 	roots := in.parse()
 	for _, root := range roots {
 		if isServicesFile(root) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/source"
+	"github.com/federator/federator/strictyaml"
 )
 
 // judgement is the result of parsing one version of a services file.
@@ -28,7 +29,7 @@ func (j *judgement) empty() bool { return j.digest == fingerprint{} }
 
 func judge(cache *serviceCache, data []byte, digest fingerprint, cluster string, read ReadFile) judgement {
 	named := map[string][32]byte{}
-	c, sets, err := cache.parse(data, cluster, func(path string) ([]byte, error) {
+	c, sets, err := cache.parse(strictyaml.UnescapeSlashes(data), cluster, func(path string) ([]byte, error) {
 		content, err := read(path)
 		named[path] = sha256.Sum256(content)
 		return content, err
