@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -62,5 +63,18 @@ func TestAFileOfConsulIsConverted(t *testing.T) {
 	}
 	if out, errOut, code := runCLI(t, services, "services", "check", "-f", "-"); code != exitOK || !strings.Contains(out, "1 services, 1 endpoints") {
 		t.Errorf("exit code %d: %s%s", code, out, errOut)
+	}
+}
+
+func TestServicesCheckWarnsOfAHugeServiceInAFewLines(t *testing.T) {
+	var endpoints []string
+	for i := range 10_001 {
+		endpoints = append(endpoints, fmt.Sprintf(`{"address": "127.0.%d.%d"}`, i/250, i%250+1))
+	}
+	document := `{"services": [{"name": "shop\/big", "ports": [{"port": 80}], "endpoints": [` + strings.Join(endpoints, ", ") + `]}]}`
+	out, errOut, code := runCLI(t, document, "services", "check", "-f", "-")
+	out += errOut
+	if code != exitOK || !strings.Contains(out, "shop/big has 10001 endpoints and will not be published") || !strings.Contains(out, "9991 more") || strings.Count(out, "\n") > 15 {
+		t.Errorf("found the exit code %d and\n%.2000s", code, out)
 	}
 }

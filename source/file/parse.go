@@ -22,6 +22,10 @@ const (
 	MaxPorts     = 64      // of one service
 	MaxClients   = 4_096
 
+	// MaxServiceEndpoints limits the endpoints of one service. A larger service is not an error of
+	// its file, because the other services are still published.
+	MaxServiceEndpoints = 10_000
+
 	maxMistakes = 1_000
 )
 
@@ -57,6 +61,7 @@ func noOtherFile(string) ([]byte, error) { return nil, errors.New("no other file
 
 // ParseWith is [Parse] for a services file that may name other files, which read reads.
 func ParseWith(data []byte, cluster string, read ReadFile) (Services, error) {
+	data = strictyaml.UnescapeSlashes(data)
 	if f, ok := split(data); ok && len(data) <= MaxBytes {
 		if doc, sets, ok := assemble(&f, new(serviceCache).parseItems(&f, cluster, read), cluster); ok {
 			doc.Sets = make([]catalog.EndpointSet, len(sets))
@@ -73,7 +78,7 @@ func ParseWith(data []byte, cluster string, read ReadFile) (Services, error) {
 // parse parses a file as a whole, with the YAML library.
 func parse(data []byte, cluster string, read ReadFile) (document, error) {
 	if len(data) > MaxBytes {
-		return document{}, fmt.Errorf("%w: %d bytes, expected at most %d", errTooBig, len(data), MaxBytes)
+		return document{}, fmt.Errorf("%w: expected at most %d bytes; write it more compactly, or add some services with federator services apply -f FILE", errTooBig, MaxBytes)
 	}
 	if len(data) == 0 {
 		return document{}, fmt.Errorf("%w, found a file of 0 bytes", errBlank)

@@ -24,18 +24,38 @@ func (a *app) servicesCheckCmd() *cobra.Command {
 			warnings = append(warnings, `there is no "services:" key, so previously published services stay; use "services: []" to withdraw them`)
 		}
 		endpoints := 0
-		for i := range s.Sets {
-			if secret := secretHeader(s.Sets[i].Check); secret != "" {
-				warnings = append(warnings, fmt.Sprintf("service %s: the header %s of its check is published to all regions; do not put secrets in it", s.Sets[i].Service, secret))
+		for _, set := range s.Sets {
+			endpoints += len(set.Endpoints)
+			if len(set.Endpoints) > file.MaxServiceEndpoints {
+				warnings = append(warnings, fmt.Sprintf("service %s has %d endpoints and will not be published; split it into services of at most %d", set.Service, len(set.Endpoints), file.MaxServiceEndpoints))
 			}
-			for _, e := range s.Sets[i].Endpoints {
-				if endpoints++; e.Address.IsLoopback() || e.Address.IsLinkLocalUnicast() {
-					warnings = append(warnings, fmt.Sprintf("service %s: endpoint %s is reachable only from its own machine or link", s.Sets[i].Service, e.Address))
-				}
+			if secret := secretHeader(set.Check); secret != "" {
+				warnings = append(warnings, fmt.Sprintf("service %s: the header %s of its check is published to all regions; do not put secrets in it", set.Service, secret))
 			}
 		}
+		warnings = append(warnings, localEndpointWarnings(s.Sets)...)
 		return fmt.Sprintf("%d services, %d endpoints, %d client networks", len(s.Sets), endpoints, len(s.Prefixes)), warnings, nil
 	})
+}
+
+// localEndpointWarnings names the first few endpoints that other machines cannot reach, and counts the rest.
+func localEndpointWarnings(sets []catalog.EndpointSet) (warnings []string) {
+	const named = 10
+	found := 0
+	for _, set := range sets {
+		for _, e := range set.Endpoints {
+			if !e.Address.IsLoopback() && !e.Address.IsLinkLocalUnicast() {
+				continue
+			}
+			if found++; found <= named {
+				warnings = append(warnings, fmt.Sprintf("service %s: endpoint %s is reachable only from its own machine or link", set.Service, e.Address))
+			}
+		}
+	}
+	if found > named {
+		warnings = append(warnings, fmt.Sprintf("the same holds for %d more of the endpoints", found-named))
+	}
+	return warnings
 }
 
 // secretHeader returns a header of a check that usually is a secret, "" if there is none.
