@@ -45,7 +45,7 @@ func (f *fixture) changeAtRandom(r *rand.Rand, step uint64) {
 	}
 }
 
-// The reference steps the ramp of every service after every change, and prepares its answers anew.
+// The reference steps the ramp of every service after every change, and prepares its answers again.
 func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 	for seed := range uint64(8) {
 		r, f := rand.New(rand.NewPCG(seed, 0)), newFixture(t)

@@ -31,7 +31,7 @@ func TestAReadinessFlipReachesTheImportsOfAnotherCluster(t *testing.T) {
 	if controlplane.Wanted() && !slow() {
 		t.Skip("test/clusters measures it, too; FEDERATOR_E2E_SLOW=1 runs it here")
 	}
-	t.Logf("readiness flip -> EndpointSlice of the import in another cluster: %s", timely(t, timeHealthChanges(t, flips)))
+	t.Logf("from a readiness change until another cluster's EndpointSlice shows it: %s", timely(t, timeHealthChanges(t, flips)))
 }
 
 func TestPerformanceKubernetesHealth(t *testing.T) {
