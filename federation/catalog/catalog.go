@@ -48,8 +48,13 @@ type Catalog struct {
 	drills   drillStore
 	policies policyStore
 	access   accessStore
-	now      time.Time
-	watches  map[*Watch]struct{}
+
+	topology      *Topology
+	gatewayHealth map[string]GatewayHealth
+	lanes         laneIndex
+
+	now     time.Time
+	watches map[*Watch]struct{}
 }
 
 // regionState is the latest state that one region published. facts holds the records by kind,

@@ -20,6 +20,7 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		Prefixes:      map[netip.Prefix]Locality{},
 		Networks:      map[string][]ClientPrefix{},
 		ClusterRegion: map[string]string{},
+		Topology:      c.topology,
 	}
 	places := map[Locality]struct{}{}
 	for region, st := range c.regions {
@@ -66,11 +67,15 @@ func (c *Catalog) noteCluster(region string, r *Record, cond *Conditions) {
 	if !c.mayWrite(region, r.Cluster.Name) {
 		return
 	}
+	prefixes := r.Cluster.Prefixes
+	if c.topology.Remote(region) {
+		prefixes = nil
+	}
 	// Two regions can name one cluster until the registry is known.
 	if other, twice := cond.ClusterRegion[r.Cluster.Name]; !twice || c.nearer(Locality{Region: region}, Locality{Region: other}) {
-		cond.ClusterRegion[r.Cluster.Name], cond.Networks[r.Cluster.Name] = region, r.Cluster.Prefixes
+		cond.ClusterRegion[r.Cluster.Name], cond.Networks[r.Cluster.Name] = region, prefixes
 	}
-	for _, p := range r.Cluster.Prefixes {
+	for _, p := range prefixes {
 		at := Locality{Region: region, Zone: p.Zone}
 		if other, twice := cond.Prefixes[p.Prefix]; !twice || c.nearer(at, other) {
 			cond.Prefixes[p.Prefix] = at

@@ -56,6 +56,10 @@ type Endpoint struct {
 	Ports map[string]uint16 `json:"ports,omitempty"`
 	// Health is reported by the source. It is [Unknown] if a check decides.
 	Health Health `json:"health"`
+	// Slot selects the [Lane] by which other networks reach the endpoint, 1 to [MaxSlots]. It stays
+	// the same while the endpoint exists. Endpoints share a slot only if the set has too many. It
+	// is 0 if the federation has one network, or if the set cannot be tunnelled.
+	Slot uint8 `json:"slot,omitempty"`
 }
 
 // PortNumber returns the number of the service port p at this endpoint.

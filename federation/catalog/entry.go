@@ -171,5 +171,5 @@ func (c *Catalog) mergeBackends(e *serviceEntry, refused []Refusal, old []Backen
 func sameSet(a, b Backend) bool { return a.Set == b.Set && a.Region == b.Region }
 
 func sameState(a, b Backend) bool {
-	return a.Stale == b.Stale && slices.Equal(a.Health, b.Health) && slices.Equal(a.said, b.said)
+	return a.Stale == b.Stale && a.Lanes == b.Lanes && slices.Equal(a.Health, b.Health) && slices.Equal(a.said, b.said)
 }

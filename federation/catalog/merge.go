@@ -164,6 +164,10 @@ func (c *Catalog) settle(d *dirty) {
 	if d.ownership || d.rules {
 		c.reloadExportRules(d)
 	}
+	if d.affectsConditions() {
+		c.topology = c.buildTopology()
+		c.updateLanes(d)
+	}
 	for name := range d.services {
 		if e := c.entries[name]; e != nil {
 			c.publish(e)
@@ -186,7 +190,7 @@ func (c *Catalog) settle(d *dirty) {
 
 // backend is one cluster's part of a service.
 func (c *Catalog) backend(region string, set *EndpointSet) Backend {
-	b := Backend{Region: region, Set: set, Stale: c.isStale(region, set.Cluster)}
+	b := Backend{Region: region, Set: set, Stale: c.isStale(region, set.Cluster), Lanes: c.lanes.bySet[set.SetKey]}
 	b.Health, b.said = c.effectiveHealth(region, set)
 	return b
 }

@@ -3,6 +3,9 @@ package catalog
 // TrafficProtocol is the Raft protocol that came with routes, traffic policies and access policies.
 const TrafficProtocol = 9
 
+// NetworkProtocol is the Raft protocol that came with named networks and their gateways.
+const NetworkProtocol = 10
+
 // Protocol returns the Raft protocol that every replica of the federation must support before an
 // object of the kind is written. It is zero if older releases may safely pass the kind on unread.
 // A region that holds such an object puts the protocol in force, and can no longer be downgraded.
@@ -18,6 +21,8 @@ func (k ObjectKind) Protocol() int {
 		KindBreaker,
 		"rollout", KindRolloutRun, KindRolloutBallot, KindActiveBackend:
 		return TrafficProtocol
+	case KindGateway, KindTunnelGeneration, KindLanes:
+		return NetworkProtocol
 	}
 	return 0
 }

@@ -126,6 +126,8 @@ type Replica struct {
 	Region  string `json:"region"`
 	Cluster string `json:"cluster"`
 	Zone    string `json:"zone,omitempty"`
+	// Network is that of all replicas of the region. It is empty for [DefaultNetwork].
+	Network string `json:"network,omitempty"`
 	// DiskID is made with the data directory; Name and DiskID together are the
 	// Raft server id, so that an emptied disk is never mistaken for the old one.
 	DiskID string `json:"diskID"`

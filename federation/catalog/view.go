@@ -75,6 +75,9 @@ type Backend struct {
 	Health []Health
 	// Stale is set when the region or its source cannot confirm this state now.
 	Stale bool
+	// Lanes lead to the endpoints if the region is in another network ([Topology.Remote]). It is
+	// nil until the first one is open.
+	Lanes *SetLanes
 
 	said []Health // what the source says, where Health may be an own probe's; else nil
 }
@@ -131,12 +134,15 @@ type Conditions struct {
 	CutOff string
 	// Localities lists every place where an endpoint or a replica is, in order.
 	Localities []Locality
-	// Prefixes places clients by source address; the longest match wins.
+	// Prefixes places clients by source address; the longest match wins. It and Networks leave out the
+	// clusters in other networks ([Topology.Remote]), whose addresses mean nothing here.
 	Prefixes map[netip.Prefix]Locality
 	// Networks are the client networks that each cluster announces. Clusters with separate pod
 	// networks can announce the same prefix. Prefixes then holds only one of them, preferably
 	// that of the local region.
 	Networks map[string][]ClientPrefix
+	// Topology has the named networks and their gateways. It is nil if there are none.
+	Topology *Topology
 	// Headless-name lookups need to know which clusters exist, by name.
 	ClusterRegion map[string]string
 }

@@ -92,6 +92,7 @@ federation/inpod: federation kube kube/pod peering/enroll peering/token
 internal/api/loadpb:
 internal/convert: source/file
 internal/follow: locality
+internal/tunnel:
 internal/kube/mesh: internal/kube/podsigner internal/xds kube/exports kube/laptop
 internal/traffic/gatewayapi:
 internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file
