@@ -25,6 +25,9 @@ type Place struct {
 	Region  string
 	Cluster string
 	Zone    string
+	// Network names the network of the region, and is a DNS label. The workloads of one network connect
+	// to each other directly. Default: the network of the region if it exists, else "default".
+	Network string
 	// Name is unique in the region; default: the host's name.
 	Name string
 	// PeerAddress, GossipAddress and DNSAddress are the host:port at which other machines reach the replica.
@@ -212,6 +215,9 @@ func (p *Place) validate() error {
 	errs = append(errs, catalog.ValidateLabel("region", p.Region), catalog.ValidateCluster(p.Cluster), catalog.ValidateLabel("name", p.Name))
 	if p.Zone != "" {
 		errs = append(errs, catalog.ValidateLabel("zone", p.Zone))
+	}
+	if p.Network != "" {
+		errs = append(errs, catalog.ValidateLabel("network", p.Network))
 	}
 	errs = append(errs, validateReachable("peer address", p.PeerAddress), validateReachable("gossip address", p.GossipAddress))
 	if p.DNSAddress != "" {

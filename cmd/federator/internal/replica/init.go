@@ -46,6 +46,7 @@ func LocalityFlags(flags *pflag.FlagSet, p *federation.Place, env func(string) s
 	flags.StringVar(&p.Region, "region", "", "the replica's region, such as us-west")
 	flags.StringVar(&p.Cluster, "cluster", "", "the cluster whose services the replica publishes; one or two DNS labels")
 	flags.StringVar(&p.Zone, "zone", "", "the replica's zone, such as a")
+	flags.StringVar(&p.Network, "network", "", "the region's network, such as aws-east; workloads in different networks connect through gateways (default: that of the region if it exists, else \"default\")")
 	flags.StringVar(&p.Name, "name", "", "the replica's name, unique in its region (default: the host's name)")
 	flags.StringVar(&p.PeerAddress, "peer-address", "", "HOST:PORT at which other replicas reach the mTLS port (default: this machine's address where the default route leads, port 7443)")
 	flags.StringVar(&p.GossipAddress, "gossip-address", "", "HOST:PORT at which other replicas reach the gossip port (default: the host of the peer address, port 7946)")
