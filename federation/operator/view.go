@@ -26,6 +26,7 @@ func (s *Server) snapshot() *diagnose.View {
 	v.Rollouts, v.Usage = s.Catalog.Rollouts(), limits.Measure(s.Catalog, v.KnownRegions)
 	v.RegionTrust, v.UnsignedCopies = s.regionTrust(), s.Catalog.UnsignedCopies()
 	v.TrafficStatuses, v.AccessStatuses = s.Catalog.TrafficStatuses(), s.Catalog.AccessStatuses(s.TrustDomain)
+	v.Lanes = s.Catalog.LaneTable()
 	s.addOptionalParts(v)
 	foreign := s.Known.ForeignObjects()
 	s.Raft.Read(func(st *state.State) {

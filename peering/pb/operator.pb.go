@@ -220,8 +220,10 @@ type StatusResponse struct {
 	// What is wrong with the addresses at which this replica says that it is reached,
 	// as a sibling found when it tried them.
 	AddressProblems []string `protobuf:"bytes,19,rep,name=address_problems,json=addressProblems,proto3" json:"address_problems,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Unset if the federation has only the default network and no gateway.
+	Topology      *TopologyStatus `protobuf:"bytes,20,opt,name=topology,proto3" json:"topology,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -383,6 +385,13 @@ func (x *StatusResponse) GetImports() *ImportsStatus {
 func (x *StatusResponse) GetAddressProblems() []string {
 	if x != nil {
 		return x.AddressProblems
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetTopology() *TopologyStatus {
+	if x != nil {
+		return x.Topology
 	}
 	return nil
 }
@@ -649,7 +658,9 @@ type RegionStatus struct {
 	Services  uint32               `protobuf:"varint,22,opt,name=services,proto3" json:"services,omitempty"`
 	Endpoints uint32               `protobuf:"varint,23,opt,name=endpoints,proto3" json:"endpoints,omitempty"`
 	// In words, for people.
-	Note          string `protobuf:"bytes,24,opt,name=note,proto3" json:"note,omitempty"`
+	Note string `protobuf:"bytes,24,opt,name=note,proto3" json:"note,omitempty"`
+	// Empty if the federation has only the default network and no gateway.
+	Network       string `protobuf:"bytes,25,opt,name=network,proto3" json:"network,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -848,6 +859,13 @@ func (x *RegionStatus) GetEndpoints() uint32 {
 func (x *RegionStatus) GetNote() string {
 	if x != nil {
 		return x.Note
+	}
+	return ""
+}
+
+func (x *RegionStatus) GetNetwork() string {
+	if x != nil {
+		return x.Network
 	}
 	return ""
 }
@@ -10198,7 +10216,7 @@ var File_federator_v1_operator_proto protoreflect.FileDescriptor
 
 const file_federator_v1_operator_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfederator/v1/operator.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1dfederator/v1/federation.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x1bfederator/v1/workload.proto\x1a\x16federator/v1/xds.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x10\n" +
+	"\x1bfederator/v1/operator.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1dfederator/v1/federation.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x1bfederator/v1/topology.proto\x1a\x1bfederator/v1/workload.proto\x1a\x16federator/v1/xds.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x10\n" +
 	"\x0eVersionRequest\"\xe0\x01\n" +
 	"\x0fVersionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
@@ -10209,7 +10227,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\fmin_protocol\x18\x05 \x01(\rR\vminProtocol\x12!\n" +
 	"\fmax_protocol\x18\x06 \x01(\rR\vmaxProtocol\x12\x1a\n" +
 	"\bprotocol\x18\a \x01(\rR\bprotocol\"\x0f\n" +
-	"\rStatusRequest\"\xca\x06\n" +
+	"\rStatusRequest\"\x84\a\n" +
 	"\x0eStatusResponse\x12!\n" +
 	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12)\n" +
@@ -10231,7 +10249,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x05build\x18\x10 \x01(\v2\x1d.federator.v1.VersionResponseR\x05build\x12/\n" +
 	"\x06drills\x18\x11 \x03(\v2\x17.federator.v1.DrillInfoR\x06drills\x125\n" +
 	"\aimports\x18\x12 \x01(\v2\x1b.federator.v1.ImportsStatusR\aimports\x12)\n" +
-	"\x10address_problems\x18\x13 \x03(\tR\x0faddressProblems\"\x8a\x02\n" +
+	"\x10address_problems\x18\x13 \x03(\tR\x0faddressProblems\x128\n" +
+	"\btopology\x18\x14 \x01(\v2\x1c.federator.v1.TopologyStatusR\btopology\"\x8a\x02\n" +
 	"\rImportsStatus\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\bR\x06writer\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12E\n" +
@@ -10253,7 +10272,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x06voters\x18\b \x03(\tR\x06voters\x12\x1a\n" +
 	"\bstandbys\x18\t \x03(\tR\bstandbys\x12\x16\n" +
 	"\x06halted\x18\n" +
-	" \x01(\tR\x06halted\"\xef\x05\n" +
+	" \x01(\tR\x06halted\"\x89\x06\n" +
 	"\fRegionStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03own\x18\x02 \x01(\bR\x03own\x12\x1c\n" +
@@ -10282,7 +10301,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\bclusters\x18\x15 \x01(\rR\bclusters\x12\x1a\n" +
 	"\bservices\x18\x16 \x01(\rR\bservices\x12\x1c\n" +
 	"\tendpoints\x18\x17 \x01(\rR\tendpoints\x12\x12\n" +
-	"\x04note\x18\x18 \x01(\tR\x04note\"\xb0\x02\n" +
+	"\x04note\x18\x18 \x01(\tR\x04note\x12\x18\n" +
+	"\anetwork\x18\x19 \x01(\tR\anetwork\"\xb0\x02\n" +
 	"\rClusterStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12!\n" +
@@ -11221,22 +11241,23 @@ var file_federator_v1_operator_proto_goTypes = []any{
 	(*Replica)(nil),                    // 154: federator.v1.Replica
 	(*timestamppb.Timestamp)(nil),      // 155: google.protobuf.Timestamp
 	(*durationpb.Duration)(nil),        // 156: google.protobuf.Duration
-	(*structpb.Value)(nil),             // 157: google.protobuf.Value
-	(*Region)(nil),                     // 158: federator.v1.Region
-	(*XDSServer)(nil),                  // 159: federator.v1.XDSServer
-	(*XDSClient)(nil),                  // 160: federator.v1.XDSClient
-	(*IssueJWTRequest)(nil),            // 161: federator.v1.IssueJWTRequest
-	(*GetBundlesRequest)(nil),          // 162: federator.v1.GetBundlesRequest
-	(*XDSConfigRequest)(nil),           // 163: federator.v1.XDSConfigRequest
-	(*RemoveRegionRequest)(nil),        // 164: federator.v1.RemoveRegionRequest
-	(*CAStatusRequest)(nil),            // 165: federator.v1.CAStatusRequest
-	(*ChangeCARequest)(nil),            // 166: federator.v1.ChangeCARequest
-	(*IssueJWTResponse)(nil),           // 167: federator.v1.IssueJWTResponse
-	(*GetBundlesResponse)(nil),         // 168: federator.v1.GetBundlesResponse
-	(*XDSConfigResponse)(nil),          // 169: federator.v1.XDSConfigResponse
-	(*RemoveRegionResponse)(nil),       // 170: federator.v1.RemoveRegionResponse
-	(*CAStatusResponse)(nil),           // 171: federator.v1.CAStatusResponse
-	(*ChangeCAResponse)(nil),           // 172: federator.v1.ChangeCAResponse
+	(*TopologyStatus)(nil),             // 157: federator.v1.TopologyStatus
+	(*structpb.Value)(nil),             // 158: google.protobuf.Value
+	(*Region)(nil),                     // 159: federator.v1.Region
+	(*XDSServer)(nil),                  // 160: federator.v1.XDSServer
+	(*XDSClient)(nil),                  // 161: federator.v1.XDSClient
+	(*IssueJWTRequest)(nil),            // 162: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),          // 163: federator.v1.GetBundlesRequest
+	(*XDSConfigRequest)(nil),           // 164: federator.v1.XDSConfigRequest
+	(*RemoveRegionRequest)(nil),        // 165: federator.v1.RemoveRegionRequest
+	(*CAStatusRequest)(nil),            // 166: federator.v1.CAStatusRequest
+	(*ChangeCARequest)(nil),            // 167: federator.v1.ChangeCARequest
+	(*IssueJWTResponse)(nil),           // 168: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),         // 169: federator.v1.GetBundlesResponse
+	(*XDSConfigResponse)(nil),          // 170: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),       // 171: federator.v1.RemoveRegionResponse
+	(*CAStatusResponse)(nil),           // 172: federator.v1.CAStatusResponse
+	(*ChangeCAResponse)(nil),           // 173: federator.v1.ChangeCAResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
 	154, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
@@ -11250,282 +11271,283 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	1,   // 8: federator.v1.StatusResponse.build:type_name -> federator.v1.VersionResponse
 	71,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
 	4,   // 10: federator.v1.StatusResponse.imports:type_name -> federator.v1.ImportsStatus
-	155, // 11: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
-	156, // 12: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
-	155, // 13: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
-	156, // 14: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
-	156, // 15: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
-	156, // 16: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
-	155, // 17: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
-	155, // 18: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
-	155, // 19: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
-	155, // 20: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
-	155, // 21: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
-	155, // 22: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
-	11,  // 23: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
-	155, // 24: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
-	12,  // 25: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
-	15,  // 26: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
-	154, // 27: federator.v1.Member.replica:type_name -> federator.v1.Replica
-	156, // 28: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
-	155, // 29: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
-	12,  // 30: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
-	18,  // 31: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
-	19,  // 32: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
-	20,  // 33: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
-	12,  // 34: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
-	23,  // 35: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
-	150, // 36: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
-	155, // 37: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
-	28,  // 38: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
-	31,  // 39: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
-	26,  // 40: federator.v1.ResolveResponse.split:type_name -> federator.v1.ResolvedSplit
-	27,  // 41: federator.v1.ResolvedSplit.versions:type_name -> federator.v1.ResolvedVersion
-	29,  // 42: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
-	30,  // 43: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
-	156, // 44: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
-	155, // 45: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
-	12,  // 46: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
-	34,  // 47: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
-	155, // 48: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	155, // 49: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
-	35,  // 50: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
-	157, // 51: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 52: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
-	36,  // 53: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
-	39,  // 54: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
-	155, // 55: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
-	157, // 56: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
-	36,  // 57: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
-	35,  // 58: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
-	157, // 59: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 60: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
-	45,  // 61: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
-	45,  // 62: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
-	51,  // 63: federator.v1.ApplyExportRulesResponse.rules:type_name -> federator.v1.ExportRuleChange
-	52,  // 64: federator.v1.ApplyExportRulesResponse.takes_away:type_name -> federator.v1.RefusedExport
-	52,  // 65: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
-	52,  // 66: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
-	52,  // 67: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
-	155, // 68: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
-	156, // 69: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
-	155, // 70: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
-	156, // 71: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
-	35,  // 72: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 73: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
-	57,  // 74: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	156, // 75: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
-	156, // 76: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
-	12,  // 77: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
-	71,  // 78: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	155, // 79: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	155, // 80: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	155, // 81: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	156, // 82: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	156, // 83: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	156, // 84: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	156, // 85: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	156, // 86: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	156, // 87: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
-	72,  // 88: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	156, // 89: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	156, // 90: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
-	73,  // 91: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	155, // 92: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	156, // 93: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
-	12,  // 94: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
-	81,  // 95: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	155, // 96: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
-	35,  // 97: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
-	88,  // 98: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
-	12,  // 99: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
-	88,  // 100: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
-	35,  // 101: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	155, // 102: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	157, // 103: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	151, // 104: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
-	94,  // 105: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
-	156, // 106: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	99,  // 107: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	155, // 108: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	155, // 109: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	155, // 110: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
-	12,  // 111: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
-	99,  // 112: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	156, // 113: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	155, // 114: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
-	35,  // 115: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 116: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
-	106, // 117: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	158, // 118: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
-	117, // 119: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	155, // 120: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	156, // 121: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
-	156, // 122: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
-	125, // 123: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
-	155, // 124: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
-	35,  // 125: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 126: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
-	125, // 127: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
-	155, // 128: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
-	155, // 129: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
-	35,  // 130: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
-	129, // 131: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
-	152, // 132: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
-	153, // 133: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
-	35,  // 134: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
-	136, // 135: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
-	12,  // 136: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
-	135, // 137: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
-	159, // 138: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
-	12,  // 139: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
-	160, // 140: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
-	145, // 141: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
-	12,  // 142: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
-	145, // 143: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
-	0,   // 144: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 145: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 146: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 147: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 148: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 149: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 150: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	32,  // 151: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	119, // 152: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	37,  // 153: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
-	40,  // 154: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
-	41,  // 155: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
-	43,  // 156: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
-	46,  // 157: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
-	48,  // 158: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
-	49,  // 159: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
-	53,  // 160: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
-	55,  // 161: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	58,  // 162: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
-	60,  // 163: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
-	61,  // 164: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
-	63,  // 165: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	65,  // 166: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	66,  // 167: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	67,  // 168: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	68,  // 169: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	70,  // 170: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	74,  // 171: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	76,  // 172: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
-	77,  // 173: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	78,  // 174: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	79,  // 175: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	82,  // 176: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
-	84,  // 177: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
-	86,  // 178: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	89,  // 179: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
-	91,  // 180: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	92,  // 181: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
-	95,  // 182: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
-	97,  // 183: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	100, // 184: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	102, // 185: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	104, // 186: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	107, // 187: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	109, // 188: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	121, // 189: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
-	161, // 190: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
-	162, // 191: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
-	123, // 192: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
-	126, // 193: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
-	102, // 194: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
-	128, // 195: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
-	130, // 196: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
-	132, // 197: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
-	134, // 198: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
-	137, // 199: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
-	139, // 200: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
-	141, // 201: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
-	143, // 202: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
-	163, // 203: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
-	111, // 204: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	164, // 205: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	146, // 206: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
-	148, // 207: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
-	113, // 208: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	115, // 209: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	118, // 210: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	165, // 211: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
-	166, // 212: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
-	1,   // 213: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 214: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 215: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 216: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 217: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 218: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 219: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	33,  // 220: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	120, // 221: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	38,  // 222: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	36,  // 223: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	42,  // 224: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	44,  // 225: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	47,  // 226: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	45,  // 227: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	50,  // 228: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	54,  // 229: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	56,  // 230: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	59,  // 231: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	57,  // 232: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	62,  // 233: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	64,  // 234: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	71,  // 235: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	71,  // 236: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	71,  // 237: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	69,  // 238: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	71,  // 239: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	75,  // 240: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	81,  // 241: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	81,  // 242: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	81,  // 243: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	80,  // 244: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	83,  // 245: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	85,  // 246: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	87,  // 247: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	90,  // 248: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	71,  // 249: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	93,  // 250: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	96,  // 251: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	98,  // 252: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	101, // 253: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	103, // 254: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	105, // 255: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	108, // 256: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	110, // 257: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	122, // 258: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	167, // 259: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
-	168, // 260: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
-	124, // 261: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
-	127, // 262: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
-	103, // 263: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
-	129, // 264: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
-	131, // 265: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
-	133, // 266: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
-	135, // 267: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	138, // 268: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	140, // 269: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	142, // 270: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	144, // 271: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	169, // 272: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	112, // 273: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	170, // 274: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	147, // 275: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
-	149, // 276: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
-	114, // 277: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	116, // 278: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	116, // 279: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	171, // 280: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
-	172, // 281: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
-	213, // [213:282] is the sub-list for method output_type
-	144, // [144:213] is the sub-list for method input_type
-	144, // [144:144] is the sub-list for extension type_name
-	144, // [144:144] is the sub-list for extension extendee
-	0,   // [0:144] is the sub-list for field type_name
+	157, // 11: federator.v1.StatusResponse.topology:type_name -> federator.v1.TopologyStatus
+	155, // 12: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
+	156, // 13: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
+	155, // 14: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
+	156, // 15: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
+	156, // 16: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
+	156, // 17: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
+	155, // 18: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
+	155, // 19: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
+	155, // 20: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
+	155, // 21: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
+	155, // 22: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
+	155, // 23: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
+	11,  // 24: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
+	155, // 25: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	12,  // 26: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
+	15,  // 27: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
+	154, // 28: federator.v1.Member.replica:type_name -> federator.v1.Replica
+	156, // 29: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
+	155, // 30: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
+	12,  // 31: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
+	18,  // 32: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
+	19,  // 33: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
+	20,  // 34: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
+	12,  // 35: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
+	23,  // 36: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
+	150, // 37: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
+	155, // 38: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
+	28,  // 39: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
+	31,  // 40: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
+	26,  // 41: federator.v1.ResolveResponse.split:type_name -> federator.v1.ResolvedSplit
+	27,  // 42: federator.v1.ResolvedSplit.versions:type_name -> federator.v1.ResolvedVersion
+	29,  // 43: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
+	30,  // 44: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
+	156, // 45: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
+	155, // 46: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
+	12,  // 47: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
+	34,  // 48: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
+	155, // 49: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	155, // 50: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
+	35,  // 51: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
+	158, // 52: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
+	12,  // 53: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
+	36,  // 54: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
+	39,  // 55: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
+	155, // 56: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
+	158, // 57: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
+	36,  // 58: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
+	35,  // 59: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
+	158, // 60: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
+	12,  // 61: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
+	45,  // 62: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
+	45,  // 63: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
+	51,  // 64: federator.v1.ApplyExportRulesResponse.rules:type_name -> federator.v1.ExportRuleChange
+	52,  // 65: federator.v1.ApplyExportRulesResponse.takes_away:type_name -> federator.v1.RefusedExport
+	52,  // 66: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
+	52,  // 67: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
+	52,  // 68: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
+	155, // 69: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
+	156, // 70: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
+	155, // 71: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
+	156, // 72: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
+	35,  // 73: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 74: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
+	57,  // 75: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
+	156, // 76: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
+	156, // 77: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	12,  // 78: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
+	71,  // 79: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
+	155, // 80: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	155, // 81: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	155, // 82: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	156, // 83: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	156, // 84: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	156, // 85: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	156, // 86: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	156, // 87: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	156, // 88: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	72,  // 89: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
+	156, // 90: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	156, // 91: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	73,  // 92: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
+	155, // 93: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	156, // 94: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	12,  // 95: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
+	81,  // 96: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
+	155, // 97: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	35,  // 98: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
+	88,  // 99: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
+	12,  // 100: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
+	88,  // 101: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
+	35,  // 102: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
+	155, // 103: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	158, // 104: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	151, // 105: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
+	94,  // 106: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
+	156, // 107: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	99,  // 108: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
+	155, // 109: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	155, // 110: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	155, // 111: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	12,  // 112: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
+	99,  // 113: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
+	156, // 114: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	155, // 115: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	35,  // 116: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 117: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
+	106, // 118: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
+	159, // 119: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	117, // 120: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
+	155, // 121: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	156, // 122: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	156, // 123: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
+	125, // 124: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
+	155, // 125: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
+	35,  // 126: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 127: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
+	125, // 128: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
+	155, // 129: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
+	155, // 130: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
+	35,  // 131: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
+	129, // 132: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
+	152, // 133: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	153, // 134: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	35,  // 135: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
+	136, // 136: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
+	12,  // 137: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
+	135, // 138: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
+	160, // 139: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	12,  // 140: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
+	161, // 141: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	145, // 142: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
+	12,  // 143: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
+	145, // 144: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
+	0,   // 145: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 146: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 147: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 148: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 149: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 150: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 151: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	32,  // 152: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	119, // 153: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	37,  // 154: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
+	40,  // 155: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
+	41,  // 156: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
+	43,  // 157: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
+	46,  // 158: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
+	48,  // 159: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
+	49,  // 160: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
+	53,  // 161: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
+	55,  // 162: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	58,  // 163: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
+	60,  // 164: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
+	61,  // 165: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
+	63,  // 166: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	65,  // 167: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	66,  // 168: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	67,  // 169: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	68,  // 170: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	70,  // 171: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	74,  // 172: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	76,  // 173: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
+	77,  // 174: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	78,  // 175: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	79,  // 176: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	82,  // 177: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
+	84,  // 178: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
+	86,  // 179: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	89,  // 180: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
+	91,  // 181: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	92,  // 182: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
+	95,  // 183: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
+	97,  // 184: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	100, // 185: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	102, // 186: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	104, // 187: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	107, // 188: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	109, // 189: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	121, // 190: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	162, // 191: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
+	163, // 192: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
+	123, // 193: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
+	126, // 194: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
+	102, // 195: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
+	128, // 196: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
+	130, // 197: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
+	132, // 198: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
+	134, // 199: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	137, // 200: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	139, // 201: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	141, // 202: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	143, // 203: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	164, // 204: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	111, // 205: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	165, // 206: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	146, // 207: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
+	148, // 208: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
+	113, // 209: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	115, // 210: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	118, // 211: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	166, // 212: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	167, // 213: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 214: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 215: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 216: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 217: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 218: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 219: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 220: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	33,  // 221: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	120, // 222: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	38,  // 223: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
+	36,  // 224: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
+	42,  // 225: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
+	44,  // 226: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
+	47,  // 227: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
+	45,  // 228: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
+	50,  // 229: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
+	54,  // 230: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
+	56,  // 231: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	59,  // 232: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
+	57,  // 233: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
+	62,  // 234: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
+	64,  // 235: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	71,  // 236: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	71,  // 237: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	71,  // 238: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	69,  // 239: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	71,  // 240: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	75,  // 241: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	81,  // 242: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
+	81,  // 243: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	81,  // 244: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	80,  // 245: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	83,  // 246: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
+	85,  // 247: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
+	87,  // 248: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	90,  // 249: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
+	71,  // 250: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	93,  // 251: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
+	96,  // 252: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
+	98,  // 253: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	101, // 254: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	103, // 255: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	105, // 256: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	108, // 257: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	110, // 258: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	122, // 259: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	168, // 260: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
+	169, // 261: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
+	124, // 262: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
+	127, // 263: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
+	103, // 264: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
+	129, // 265: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
+	131, // 266: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
+	133, // 267: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
+	135, // 268: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	138, // 269: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	140, // 270: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	142, // 271: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	144, // 272: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	170, // 273: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	112, // 274: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	171, // 275: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	147, // 276: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
+	149, // 277: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
+	114, // 278: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	116, // 279: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	116, // 280: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	172, // 281: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	173, // 282: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	214, // [214:283] is the sub-list for method output_type
+	145, // [145:214] is the sub-list for method input_type
+	145, // [145:145] is the sub-list for extension type_name
+	145, // [145:145] is the sub-list for extension extendee
+	0,   // [0:145] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }
@@ -11536,6 +11558,7 @@ func file_federator_v1_operator_proto_init() {
 	file_federator_v1_catalog_proto_init()
 	file_federator_v1_federation_proto_init()
 	file_federator_v1_rotation_proto_init()
+	file_federator_v1_topology_proto_init()
 	file_federator_v1_workload_proto_init()
 	file_federator_v1_xds_proto_init()
 	file_federator_v1_operator_proto_msgTypes[25].OneofWrappers = []any{}

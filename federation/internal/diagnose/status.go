@@ -22,7 +22,7 @@ func (v *View) Status() *pb.StatusResponse {
 		Time: timestamppb.New(v.Now), Uptime: durationpb.New(v.Now.Sub(v.Started)),
 		Ready: len(v.WaitingFor) == 0, WaitingFor: v.WaitingFor, Isolated: v.Conditions.Isolated,
 		Raft: v.raft(), Certificate: v.certificate(), Evacuations: v.Evacuations(), Drills: v.liveDrills(),
-		Services: uint32(len(v.Services)), Imports: v.Imports.toProto(),
+		Services: uint32(len(v.Services)), Imports: v.Imports.toProto(), Topology: v.topologyStatus(),
 	}
 	for _, u := range v.Unreached {
 		if u.Replica == v.Self.Name {
@@ -104,6 +104,9 @@ func (v *View) regionStatus(r *RegionView) *pb.RegionStatus {
 		Clusters: uint32(r.Clusters), Services: uint32(r.services), Endpoints: uint32(r.endpoints), Note: v.note(r),
 	}
 	_, out.Evacuated = v.Conditions.Evacuations[r.Name]
+	if t := v.Conditions.Topology; t != nil {
+		out.Network = t.Networks[r.Name]
+	}
 	if r.Own {
 		out.Leader = catalog.ReplicaName(v.Stats.Leader)
 	}

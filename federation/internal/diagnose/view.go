@@ -56,6 +56,8 @@ type View struct {
 	MissingRights []MissingRight
 	Usage         limits.Usage
 
+	Lanes *catalog.LaneTable // of this region; nil if it has none
+
 	TrafficStatuses []traffic.Status
 	AccessStatuses  []access.Status
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -50,10 +51,13 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 	if i := s.GetImports(); i != nil {
 		p.Line("imports\t%s", importsNote(i))
 	}
+	showOwnNetwork(p, s.GetTopology())
 	p.Gap()
 	showRegions(p, s.GetRegions())
 	p.Gap()
 	showClusters(p, s.GetClusters())
+	showGateways(p, s.GetTopology().GetGateways())
+	showPaths(p, s.GetTopology().GetPaths())
 	if len(s.GetEvacuations()) > 0 {
 		p.Gap()
 		drill.ShowEvacuations(p, s.GetEvacuations())
@@ -83,11 +87,18 @@ func importsNote(i *pb.ImportsStatus) string {
 }
 
 func showRegions(p *output.Printer, regions []*pb.RegionStatus) {
-	p.Row("REGION", "REACH", "DATA", "AGE", "LAG", "VERSION", "REPLICAS", "LEADER", "RTT", "NOTE")
+	networks := slices.ContainsFunc(regions, func(r *pb.RegionStatus) bool { return r.GetNetwork() != "" })
+	row := func(cells ...any) {
+		if !networks {
+			cells = slices.Delete(cells, 1, 2)
+		}
+		p.Row(cells...)
+	}
+	row("REGION", "NETWORK", "REACH", "DATA", "AGE", "LAG", "VERSION", "REPLICAS", "LEADER", "RTT", "NOTE")
 	for _, r := range regions {
 		replicas := output.Count(r.GetReplicasAlive()) + "/" + output.Count(r.GetReplicas())
 		version := output.Count(r.GetEpoch()) + "." + output.Count(r.GetSeq())
-		p.Row(r.GetName(), r.GetReach(), r.GetFreshness(), output.Rounded(r.GetDataAge()), r.GetLag(), version, replicas, r.GetLeader(), output.Rounded(r.GetRtt()), output.Remark(regionNote(r)))
+		row(r.GetName(), r.GetNetwork(), r.GetReach(), r.GetFreshness(), output.Rounded(r.GetDataAge()), r.GetLag(), version, replicas, r.GetLeader(), output.Rounded(r.GetRtt()), output.Remark(regionNote(r)))
 	}
 }
 
