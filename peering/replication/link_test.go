@@ -57,6 +57,7 @@ func TestAReconnectResumesWithDeltasAndAfterTooLongWithASnapshot(t *testing.T) {
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
 	eventually(t, "synced", func() bool { return us.holds(eu) })
+	// A snapshot is counted just after it has been applied or sent, so tests wait for the counter.
 	snapshots := func() float64 { return us.metric("received_snapshots_total", "eu") }
 	for _, c := range []struct {
 		changes int
@@ -69,9 +70,7 @@ func TestAReconnectResumesWithDeltasAndAfterTooLongWithASnapshot(t *testing.T) {
 		}
 		n.cut("us-0", "eu-0", false)
 		eventually(t, "synced again", func() bool { return us.holds(eu) })
-		if snapshots() != c.want {
-			t.Fatalf("after %d changes %v snapshots, want %v", c.changes, snapshots(), c.want)
-		}
+		eventually(t, fmt.Sprintf("%v snapshots after %d changes", c.want, c.changes), func() bool { return snapshots() == c.want })
 	}
 }
 
@@ -133,12 +132,14 @@ func TestAReplicaThatStartsEmptyFillsFromASiblingAndThenGoesDirect(t *testing.T)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
 	eventually(t, "the first is synced", func() bool { return us.holds(eu) })
-	before := eu.metric("served_snapshots_total", "eu")
+	served := func(r *replica) float64 { return r.metric("served_snapshots_total", "eu") }
+	eventually(t, "the region has served one snapshot", func() bool { return served(eu) == 1 })
 	late := n.start("us", "us-late", options{epoch: 1})
 	late.found(1)
 	eventually(t, "direct", func() bool { return late.holds(eu) && late.link("eu").Direct })
-	if us.metric("served_snapshots_total", "eu") != 1 || eu.metric("served_snapshots_total", "eu") != before {
-		t.Fatalf("the sibling served %v snapshots, the region %v more", us.metric("served_snapshots_total", "eu"), eu.metric("served_snapshots_total", "eu")-before)
+	eventually(t, "the first replica has relayed one snapshot", func() bool { return served(us) == 1 })
+	if served(eu) != 1 {
+		t.Fatalf("the region served %v snapshots, want none for the second replica", served(eu))
 	}
 }
 
@@ -236,20 +237,24 @@ func TestASlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { slow.Sink = t; return slow }})
 	us.found(1)
 	eventually(t, "synced", func() bool { return us.holds(eu) })
-	for i := range feedDeltas + 500 { // far more than the stream and the feed hold
+	// The stream buffers as many deltas as its flow-control window allows, and that varies.
+	published := 0
+	unsent := func() int { return published - int(eu.metric("served_deltas_total", "eu")) }
+	for published < feedDeltas || published%100 != 0 || unsent() < feedDeltas+2*feedBatch {
+		if published++; published > 100*feedDeltas {
+			t.Fatal("the stream buffers without a limit")
+		}
 		var big []catalog.Record
 		for j := range 12 {
-			big = append(big, set(fmt.Sprint("s", j), i))
+			big = append(big, set(fmt.Sprint("s", j), published))
 		}
 		eu.publish(big...)
 	}
 	close(slow.held)
 	eventually(t, "synced", func() bool { return us.holds(eu) })
-	if got := us.metric("received_snapshots_total", "eu"); got < 2 {
-		t.Fatalf("%v snapshots", got)
-	}
-	if got := us.metric("received_deltas_total", "eu"); got > feedDeltas {
-		t.Fatalf("%v deltas came although a snapshot would do", got)
+	eventually(t, "a second snapshot", func() bool { return us.metric("received_snapshots_total", "eu") >= 2 })
+	if got := us.metric("received_deltas_total", "eu"); int(got) > published-feedDeltas {
+		t.Fatalf("%v of %d deltas came although a snapshot would do", got, published)
 	}
 }
 
