@@ -71,6 +71,7 @@ federation/internal/publisher: federation/internal/limits federation/state sourc
 federation/internal/diagnose: federation/internal/limits federation/drill federation/gossip federation/internal/ca/provenance federation/internal/ca/rotation federation/internal/membership federation/internal/publisher federation/state internal/spiffe/bundle locality peering/replication peering/rpc source/file
 federation/internal/loadreport: internal/api/loadpb peering/rpc
 federation/internal/errorfailover: federation/internal/loadreport federation/state
+federation/internal/lanes: federation/state
 federation/internal/reachability: source/probe
 federation/internal/objects: federation/internal/consensus federation/internal/membership federation/internal/reachability federation/state
 federation/internal/ca/issuer: federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/ca/keystore federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle peering/enroll

@@ -1,0 +1,151 @@
+package catalog
+
+import (
+	"encoding/json"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func objectOf(region string, k ObjectKey, spec any) Record {
+	r := jsonRecord(string(k.Kind), k.Name, spec)
+	r.Object.Version.Region = region
+	return r
+}
+
+func gatewayOf(region, name, address string, advertise ...string) Record {
+	return objectOf(region, GatewayKey(region, name), Gateway{Address: netip.MustParseAddr(address), Advertise: advertise})
+}
+
+// publishIn replaces the records of a region. Its cluster is named after it, and has the prefix 10.0.0.0/8.
+func publishIn(t *testing.T, c *Catalog, region, network string, records ...Record) {
+	t.Helper()
+	records = append(records, Record{Replica: &Replica{Name: "a", Region: region, Network: network}},
+		Record{Cluster: &Cluster{Name: region, Prefixes: []ClientPrefix{{Prefix: netip.MustParsePrefix("10.0.0.0/8")}}}})
+	if err := c.Reset(Snapshot{Region: region, Version: Version{1, c.Version(region).Seq + 1}, Records: records}, t0); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAFederationWithoutNetworksHasNoTopology(t *testing.T) {
+	c := New("west", "west")
+	publishIn(t, c, "west", "")
+	publishIn(t, c, "east", "")
+	if topology := c.Conditions().Topology; topology != nil || topology.Remote("east") || topology.Separate() || topology.Network() != DefaultNetwork {
+		t.Errorf("got the topology %+v", topology)
+	}
+}
+
+func TestThePathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
+	local := []Record{gatewayOf("west", "a", "10.0.0.1"), gatewayOf("west", "b", "10.0.0.2")}
+	remote := []Record{gatewayOf("east", "a", "10.0.0.1", "lb.example:7445")}
+	connected, cut := GatewayHealth{GatewayReady, map[string]bool{"east": true}}, GatewayHealth{State: GatewayReady}
+	draining := GatewayHealth{GatewayDraining, connected.Reaches}
+	for name, tt := range map[string]struct {
+		local, remote []Record
+		health        map[string]GatewayHealth
+		state         PathState
+		gateways      string
+	}{
+		"both connect":            {local, remote, map[string]GatewayHealth{"a": connected, "b": connected}, PathUp, "10.0.0.1 10.0.0.2"},
+		"one is cut off":          {local, remote, map[string]GatewayHealth{"a": cut, "b": connected}, PathUp, "10.0.0.2"},
+		"one is draining":         {local, remote, map[string]GatewayHealth{"a": connected, "b": draining}, PathUp, "10.0.0.1"},
+		"none connects":           {local, remote, map[string]GatewayHealth{"a": cut}, PathDown, "10.0.0.1"},
+		"none is ready":           {local, remote, nil, PathNoLocalGateway, "10.0.0.1 10.0.0.2"},
+		"none is registered":      {nil, remote, nil, PathNoLocalGateway, ""},
+		"the balancer is pending": {local, []Record{gatewayOf("east", "a", "10.0.0.1")}, nil, PathNoRemoteGateway, ""},
+		"another region wrote it": {append(local[:2:2], objectOf("west", GatewayKey("east", "x"), Gateway{Address: netip.MustParseAddr("10.0.0.3"), Advertise: []string{"x:1"}})), nil, nil, PathNoRemoteGateway, ""},
+	} {
+		c := New("west", "west")
+		publishIn(t, c, "west", "", tt.local...)
+		publishIn(t, c, "east", "gcp", tt.remote...)
+		c.SetGatewayHealth(tt.health)
+		path := c.Conditions().Topology.Paths["east"]
+		var gateways []string
+		for _, a := range path.Gateways {
+			gateways = append(gateways, a.String())
+		}
+		if path.State != tt.state || strings.Join(gateways, " ") != tt.gateways {
+			t.Errorf("%s: got %s by %v, want %s by %s", name, path.State, gateways, tt.state, tt.gateways)
+		}
+	}
+}
+
+func TestClientsAreNotPlacedInAnotherNetwork(t *testing.T) {
+	c := New("west", "west")
+	publishIn(t, c, "east", "gcp")
+	if at, prefix, _ := c.Conditions().Place(netip.MustParseAddr("10.1.1.1"), "west"); prefix.IsValid() {
+		t.Errorf("the client is placed in %v", at)
+	}
+}
+
+func laneRecord(region string, lanes ...Lane) Record {
+	return objectOf(region, LanePageKey(region, 0), LanePage{lanes})
+}
+
+func TestARegionWithoutGatewaysUsesTheLanesOfItsNetwork(t *testing.T) {
+	c := New("west", "west")
+	lane := Lane{Number: FirstLanePort + 2, LaneTarget: LaneTarget{SetKey{"east", checkout}, 80, 1}, State: LaneOpen}
+	publishIn(t, c, "west", "")
+	publishIn(t, c, "east", "gcp", namedSet("east", checkout, false), namedSet("east", canaryName, false))
+	publishIn(t, c, "north", "", gatewayOf("north", "a", "10.0.0.1"))
+	w := c.Watch()
+	defer w.Close()
+	w.Take()
+
+	publishIn(t, c, "north", "", gatewayOf("north", "a", "10.0.0.1"), laneRecord("north", lane))
+	if got := c.Service(checkout).Backends[0].Lanes.Number(80, 1); got != lane.Number || c.LaneTable() != nil {
+		t.Errorf("got lane %d and the own table %v, want lane %d of north", got, c.LaneTable(), lane.Number)
+	}
+	if changed := w.Take().Services; !slices.Equal(changed, []ServiceName{checkout}) {
+		t.Errorf("the lane changed %v, want only its own service", changed)
+	}
+	publishIn(t, c, "west", "", gatewayOf("west", "a", "10.0.0.2"))
+	if got := c.Service(checkout).Backends[0].Lanes.Number(80, 1); got != 0 {
+		t.Errorf("got lane %d of north, although the region's own gateway has none yet", got)
+	}
+}
+
+func TestLosingAGatewayMovesOnlyItsOwnLanes(t *testing.T) {
+	all := Path{Gateways: []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")}}
+	rest, next := Path{Gateways: all.Gateways[1:]}, Path{Gateways: all.Gateways, Generation: 1}
+	lanes := map[netip.Addr]int{}
+	for lane := uint16(FirstLanePort); lane < FirstLanePort+600; lane += 2 {
+		at := all.Entrances(lane, 1)[0]
+		if lanes[at.Addr()]++; at.Addr() != all.Gateways[0] && rest.Entrances(lane, 1)[0] != at {
+			t.Fatalf("lane %d moved from %s", lane, at)
+		}
+		if got := next.Entrances(lane, 1)[0]; at.Port() != lane || got != netip.AddrPortFrom(at.Addr(), lane+1) {
+			t.Fatalf("lane %d is entered at %s, and in the next generation at %s", lane, at, got)
+		}
+	}
+	if counts := slices.Collect(maps.Values(lanes)); len(counts) != 3 || slices.Min(counts) < 70 {
+		t.Errorf("300 lanes are spread as %v", lanes)
+	}
+}
+
+func TestAPageWithTheLongestNamesFitsIntoAnObject(t *testing.T) {
+	label := strings.Repeat("a", 63)
+	lane := Lane{LastLanePort - 1, LaneTarget{SetKey{label + "." + label, ServiceName{label, label}}, 65535, MaxSlots}, LaneReleased, t0.Add(time.Second - 1).In(time.FixedZone("", 3600))}
+	if spec, err := json.Marshal(LanePage{slices.Repeat([]Lane{lane}, LanesPerPage)}); err != nil || len(spec) > MaxSpec {
+		t.Errorf("got %d bytes and the error %v", len(spec), err)
+	}
+}
+
+func FuzzReadLanes(f *testing.F) {
+	f.Add([]byte(laneRecord("west", Lane{Number: FirstLanePort, LaneTarget: LaneTarget{SetKey{"east", checkout}, 80, 1}}, Lane{Number: GatewayTunnelPort}).Object.Spec))
+	f.Fuzz(func(t *testing.T, spec []byte) {
+		r := laneRecord("west")
+		r.Object.Spec = spec
+		last := uint16(FirstLanePort - 2)
+		for _, l := range ReadLanes("west", r.Object) {
+			if l.Number < last+2 || l.Number >= FirstLanePort+2*LanesPerPage || l.Slot == 0 {
+				t.Fatalf("got %+v after lane %d", l, last)
+			}
+			last = l.Number
+		}
+	})
+}

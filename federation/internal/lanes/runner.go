@@ -1,0 +1,190 @@
+package lanes
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/wait"
+)
+
+const (
+	// batchFor limits how often the lanes are allotted while services keep changing.
+	batchFor     = 200 * time.Millisecond
+	retryAfter   = time.Second
+	writeTimeout = 5 * time.Second
+	pageCount    = catalog.MaxLanes / catalog.LanesPerPage
+)
+
+// errRestored delays allotting, because clients may hold newer lanes than the backup did.
+var errRestored = errors.New("the region was restored, and has not yet fetched its latest lanes from the other regions")
+
+// Raft reads and writes the state of the region.
+type Raft interface {
+	Read(func(*state.State))
+	Write(context.Context, state.Command) error
+}
+
+// Runner keeps a lane for every slot of the services in other networks, if the region has gateways.
+type Runner struct {
+	Region  string
+	Catalog *catalog.Catalog
+	Raft    Raft
+	Log     *slog.Logger
+
+	remote   map[string]bool // the regions that need lanes
+	needs    map[catalog.ServiceName][]need
+	unneeded map[catalog.LaneTarget]time.Time
+	pages    [pageCount]page
+	table    *catalog.LaneTable // the catalog's, at the last step
+	missing  int
+}
+
+// page caches a stored page.
+type page struct {
+	object *catalog.Object
+	lanes  []catalog.Lane
+}
+
+// Lead runs until ctx ends. It must run on the region's leader only.
+func (r *Runner) Lead(ctx context.Context) {
+	watch := r.Catalog.Watch()
+	defer watch.Close()
+	warn := rate.Sometimes{Interval: time.Minute}
+	var due <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-due:
+		case <-watch.Changed():
+			if !r.follow(watch.Take()) {
+				wait.Poll(ctx, batchFor)
+				continue
+			}
+		}
+		again, err := r.step(ctx, time.Now())
+		if err != nil && ctx.Err() == nil {
+			warn.Do(func() { r.Log.Warn("could not store the lanes of the gateways; trying again", "error", err) })
+			again = time.Now().Add(retryAfter)
+		}
+		if due = nil; !again.IsZero() {
+			due = time.After(time.Until(again))
+		}
+		wait.Poll(ctx, batchFor)
+	}
+}
+
+// follow updates the needs of the services that changed. It reports whether any need or any stored
+// lane did, which a change of health never does.
+func (r *Runner) follow(ch catalog.Changes) (changed bool) {
+	topology, table := r.Catalog.Conditions().Topology, r.Catalog.LaneTable()
+	changed, r.table = table != r.table, table
+	if remote := remoteRegions(topology); ch.All || !maps.Equal(remote, r.remote) {
+		changed = changed || len(remote) > 0 || len(r.needs) > 0
+		r.remote, r.needs, ch.Services = remote, map[catalog.ServiceName][]need{}, nil
+		if len(remote) > 0 {
+			for _, s := range r.Catalog.Services() {
+				ch.Services = append(ch.Services, s.Name)
+			}
+		}
+	}
+	if len(r.remote) == 0 {
+		return changed
+	}
+	for _, name := range ch.Services {
+		needs := needsOf(r.Catalog.Service(name), topology)
+		slices.SortFunc(needs, compareNeeds)
+		changed = changed || !slices.Equal(needs, r.needs[name])
+		if r.needs[name] = needs; len(needs) == 0 {
+			delete(r.needs, name)
+		}
+	}
+	return changed
+}
+
+// remoteRegions returns the regions to which the region's own gateways lead.
+func remoteRegions(t *catalog.Topology) map[string]bool {
+	if !t.Separate() || t.Pools[t.Region] == nil {
+		return nil
+	}
+	remote := map[string]bool{}
+	for region := range t.Paths {
+		remote[region] = true
+	}
+	return remote
+}
+
+// step allots the lanes and stores the pages that differ. It returns when it has to run again.
+func (r *Runner) step(ctx context.Context, now time.Time) (again time.Time, err error) {
+	stored, err := r.read()
+	if err != nil {
+		return again, err
+	}
+	needs := map[catalog.LaneTarget]urgency{}
+	for _, ofService := range r.needs {
+		for _, n := range ofService {
+			needs[n.LaneTarget] = n.urgency
+		}
+	}
+	a := allot(stored, needs, r.unneeded, now)
+	if a.missing > 0 && r.missing == 0 {
+		r.Log.Warn("the gateways have no free lanes, so some endpoints in other networks get no traffic from here", "slots", a.missing, "limit", catalog.MaxLanes)
+	}
+	r.unneeded, r.missing = a.unneeded, a.missing
+	var next [pageCount][]catalog.Lane
+	for _, l := range a.lanes {
+		next[l.Page()] = append(next[l.Page()], l)
+	}
+	for i, lanes := range next {
+		if !slices.Equal(lanes, r.pages[i].lanes) {
+			if err := r.store(ctx, i, lanes); err != nil {
+				return again, err
+			}
+		}
+	}
+	return a.again, nil
+}
+
+// read returns the lanes in the region's Raft state, ordered by number.
+func (r *Runner) read() (lanes []catalog.Lane, err error) {
+	var objects [pageCount]*catalog.Object
+	r.Raft.Read(func(s *state.State) {
+		if s.About().ObjectsSuspect {
+			err = errRestored
+		}
+		for i := range objects {
+			objects[i] = s.Object(catalog.LanePageKey(r.Region, i))
+		}
+	})
+	for i, o := range objects {
+		if r.pages[i].object != o {
+			r.pages[i] = page{o, catalog.ReadLanes(r.Region, o)}
+		}
+		lanes = append(lanes, r.pages[i].lanes...)
+	}
+	return lanes, err
+}
+
+// store replaces a page, unless it has changed since it was read.
+func (r *Runner) store(ctx context.Context, number int, lanes []catalog.Lane) error {
+	spec, err := json.Marshal(catalog.LanePage{Lanes: lanes})
+	if err != nil {
+		return err
+	}
+	var seen catalog.ObjectVersion
+	if o := r.pages[number].object; o != nil {
+		seen = o.Version
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	return r.Raft.Write(ctx, &state.PutObject{ObjectKey: catalog.LanePageKey(r.Region, number), Spec: spec, Seen: &seen})
+}
