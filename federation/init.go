@@ -184,11 +184,19 @@ func (p *Place) prepare() (datadir.Dir, catalog.Replica, datadir.Keys, error) {
 		return dir, catalog.Replica{}, datadir.Keys{}, err
 	}
 	return dir, catalog.Replica{
-		Name: p.Name, Region: p.Region, Cluster: p.Cluster, Zone: p.Zone, DiskID: disk,
+		Name: p.Name, Region: p.Region, Cluster: p.Cluster, Zone: p.Zone, Network: storedNetwork(p.Network), DiskID: disk,
 		PeerAddress: p.PeerAddress, GossipAddress: p.GossipAddress, DNSAddress: p.DNSAddress,
 		Recipient: keys.Seal.Recipient(), PublicKey: spki,
 		MinProtocol: state.MinProtocol, MaxProtocol: state.Protocol, Build: p.Build,
 	}, keys, nil
+}
+
+// storedNetwork returns the value of [catalog.Replica.Network] for the name of a network.
+func storedNetwork(name string) string {
+	if name == catalog.DefaultNetwork {
+		return ""
+	}
+	return name
 }
 
 func (p *Place) fill() {

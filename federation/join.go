@@ -78,6 +78,7 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 	if trial != nil {
 		defer trial.Close()
 	}
+	replica.Network = o.Network // the request tells "default" from no choice
 	joiner := &enroll.Joiner{Now: o.Now, Progress: o.Progress}
 	admitted, err := joiner.Join(ctx, o.Token, enroll.Request{
 		Replica: replica, Key: keys.Source.Signer(), IntermediateKey: caKey, DNSNames: names, IPs: ips, Trial: trial,
@@ -85,6 +86,7 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 	if err != nil {
 		return JoinResult{}, err
 	}
+	replica.Network = admitted.Network
 	f, err := storeAdmission(admitted, replica, keys, caKey, o.Now())
 	if err != nil {
 		return JoinResult{}, fmt.Errorf("read the join response for %s: %w", admitted.Address, err)
@@ -107,6 +109,7 @@ func (o *JoinOptions) joinedAlready() (JoinResult, bool) {
 		return JoinResult{}, false
 	}
 	differs := o.PeerAddress != "" && o.PeerAddress != info.Replica.PeerAddress || o.GossipAddress != "" && o.GossipAddress != info.Replica.GossipAddress
+	differs = differs || o.Network != "" && o.Network != info.Replica.NetworkName()
 	o.fill()
 	same := !differs && info.TrustDomain == o.Token.TrustDomain && info.Replica.Region == o.Region && info.Replica.Name == o.Name && info.Replica.Cluster == o.Cluster
 	return JoinResult{Replica: info.Replica, TrustDomain: info.TrustDomain,

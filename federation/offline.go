@@ -2,6 +2,7 @@ package federation
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -92,6 +93,8 @@ type backupHeader struct {
 	TrustDomain string `json:"trustDomain"`
 	Authority   string `json:"authority"`
 	Region      string `json:"region"`
+	// Network is empty for the default network.
+	Network string `json:"network,omitempty"`
 	// Keys hold the region's certificate authorities and gossip keys, sealed to the
 	// recipients that the operator named; empty if none were.
 	Keys []byte `json:"keys,omitempty"`
@@ -112,7 +115,8 @@ const (
 func (r *Replica) backupHead(recipients []string) ([]byte, error) {
 	head := backupHeader{
 		Format: backupFormat, TrustDomain: r.info.TrustDomain, Authority: r.members.Authority(),
-		Region: r.info.Replica.Region, TrustList: r.certs.AgreedTrust(), Lineage: r.verifier.SignedLineage(), Seeds: r.members.All(),
+		Region: r.info.Replica.Region, Network: r.info.Replica.Network,
+		TrustList: r.certs.AgreedTrust(), Lineage: r.verifier.SignedLineage(), Seeds: r.members.All(),
 	}
 	if len(recipients) > 0 {
 		keys, err := r.keystore.Export()
@@ -153,6 +157,10 @@ func Restore(o RestoreOptions) (catalog.Replica, error) {
 	head, err := readBackupHeader(archive)
 	if err != nil {
 		return catalog.Replica{}, err
+	}
+	if o.Network != "" && storedNetwork(o.Network) != head.Network {
+		return catalog.Replica{}, fmt.Errorf("region %s is in network %s, and --network says %s; omit --network, because a region cannot change its network",
+			head.Region, cmp.Or(head.Network, catalog.DefaultNetwork), o.Network)
 	}
 	dir := datadir.Dir(o.DataDir)
 	info, err := dir.ReplicaInfo()
@@ -270,7 +278,7 @@ func (o *RestoreOptions) restoreToEmpty(head backupHeader, archive io.Reader) (c
 	if err != nil {
 		return catalog.Replica{}, fmt.Errorf("the keys of the backup: %w", err)
 	}
-	o.Region = head.Region
+	o.Region, o.Network = head.Region, head.Network
 	lock, err := o.claim()
 	if err != nil {
 		return catalog.Replica{}, err

@@ -134,6 +134,9 @@ func (s *State) resetForNewEpoch(opts OfflineOptions) error {
 		if replica.RaftID() != opts.RaftID || replica.Region != s.about.Region {
 			return ErrInvalid.withf("replica %s of region %q cannot be restored as replica %s of region %q", replica.Name, replica.Region, opts.RaftID, s.about.Region)
 		}
+		if err := s.checkSameNetwork(&replica); err != nil {
+			return err
+		}
 		s.store(catalog.Record{Replica: &replica})
 		if s.Cluster(replica.Cluster) == nil {
 			s.store(catalog.Record{Cluster: &catalog.Cluster{Name: replica.Cluster}})

@@ -55,7 +55,7 @@ func (f *Found) apply(c *change) (any, error) {
 	}
 	c.about = About{
 		TrustDomain: f.TrustDomain, Region: f.Region, Epoch: f.Epoch, Authority: f.Authority,
-		Founder: f.Founder, Founded: c.meta.Time, Protocol: c.about.Protocol,
+		Founder: f.Founder, Founded: c.meta.Time, Protocol: c.about.Protocol, Network: f.Replica.Network,
 	}
 	c.admit(f.Replica)
 	if f.Authority {

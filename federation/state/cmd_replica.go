@@ -42,7 +42,7 @@ func (c *change) admissible(r *catalog.Replica) error {
 	if old := c.Replica(r.Name); old != nil && !bytes.Equal(old.PublicKey, r.PublicKey) {
 		return ErrNameTaken.withf("the name %q is taken by another replica of region %s; choose another with --name, or remove the old one with federator leave", r.Name, c.about.Region)
 	}
-	return c.checkProtocolRange(r)
+	return cmp.Or(c.checkProtocolRange(r), c.checkSameNetwork(r))
 }
 
 // checkProtocolRange reports whether the replica understands the protocol in force.
@@ -67,8 +67,8 @@ func (c *change) admit(r catalog.Replica) catalog.Replica {
 }
 
 // UpdateReplica changes a replica's addresses, zone, protocol range and build, and its
-// recipient if that is set. Name, region, cluster, disk and key are unchanged. Only
-// [ReplaceKey] changes the key.
+// recipient if that is set. Name, region, network, cluster, disk and key are unchanged.
+// Only [ReplaceKey] changes the key.
 type UpdateReplica struct {
 	Replica catalog.Replica `json:"replica"`
 }
@@ -85,7 +85,7 @@ func (u *UpdateReplica) apply(c *change) (any, error) {
 		return nil, ErrNotFound.withf("replica %s with disk %s is not registered in region %s; it must join again with a token", u.Replica.Name, u.Replica.DiskID, c.about.Region)
 	}
 	r := u.Replica
-	r.Region, r.Cluster, r.JoinedAt, r.PublicKey = old.Region, old.Cluster, old.JoinedAt, old.PublicKey
+	r.Region, r.Network, r.Cluster, r.JoinedAt, r.PublicKey = old.Region, old.Network, old.Cluster, old.JoinedAt, old.PublicKey
 	r.Recipient = cmp.Or(r.Recipient, old.Recipient)
 	if err := c.checkProtocolRange(&r); err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func checkReplica(r *catalog.Replica) error {
 	if err := catalog.ValidateCluster(r.Cluster); err != nil {
 		return ErrInvalid.withf("replica %s: %v", r.Name, err)
 	}
-	return cmp.Or(label("region", r.Region), checkDetails(r))
+	return cmp.Or(label("region", r.Region), checkNetworkName(r.Network), checkDetails(r))
 }
 
 // checkDetails checks the fields that a replica can update later.

@@ -10,7 +10,7 @@ import (
 
 // PutSets applies upserts and deletions of one source in one cluster as a single log entry. If
 // another source owns one of the services in that cluster, the whole command fails with
-// [ErrSourceTaken].
+// [ErrSourceTaken]. After [EnableSlots], the state machine sets the slots of the endpoints.
 type PutSets struct {
 	Cluster string `json:"cluster"`
 	// Source is "file", "api" or "kube"; it owns the services it upserts.
@@ -31,10 +31,12 @@ func (p *PutSets) needs() int {
 	need := MinProtocol
 	for i := range p.Upserts {
 		switch set := &p.Upserts[i]; {
+		case slices.ContainsFunc(set.Endpoints, hasSlot):
+			return NetworkProtocol
 		case set.Unexported:
-			return TrafficProtocol
+			need = TrafficProtocol
 		case len(set.Identities) > 0:
-			need = IdentitiesProtocol
+			need = max(need, IdentitiesProtocol)
 		case set.Check != nil && set.Check.Detail != (catalog.CheckDetail{}):
 			need = max(need, ChecksProtocol)
 		case set.Properties != nil:
@@ -102,6 +104,9 @@ func (c *change) putSet(set *catalog.EndpointSet) error {
 	}
 	old := c.Set(set.SetKey)
 	catalog.SharePorts(set.Endpoints)
+	if c.about.Slots {
+		assignSlots(set, old)
+	}
 	c.put(catalog.Record{Set: set})
 	if table := c.Health(set.SetKey); table != nil && old != nil {
 		c.putHealth(set.SetKey, keepHealth(table.Health, old, set))
@@ -271,7 +276,7 @@ func checkSet(set *catalog.EndpointSet) error {
 		if !e.Address.IsValid() || e.Weight < 1 || e.Weight > 65535 {
 			return ErrInvalid.withf("set %s: endpoint %s needs an address and a weight of 1 to 65535", set.SetKey, e.ID)
 		}
-		if len(e.Ports) > maxPorts || len(e.Zone) > maxField || len(e.Hostname) > maxField {
+		if len(e.Ports) > maxPorts || len(e.Zone) > maxField || len(e.Hostname) > maxField || e.Slot > catalog.MaxSlots {
 			return ErrInvalid.withf("set %s: endpoint %s exceeds a bound", set.SetKey, e.ID)
 		}
 	}

@@ -162,6 +162,9 @@ func (d *decoder) endpoint() (e catalog.Endpoint) {
 		e.Ports = d.endpointPorts.decode(&d.scanner)
 	}
 	e.Health = d.health()
+	if d.accept(`,"slot":`) {
+		e.Slot = uint8(d.number(math.MaxUint8))
+	}
 	d.expect("}")
 	return e
 }

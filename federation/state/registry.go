@@ -50,6 +50,9 @@ const (
 
 	// Since protocol 9.
 	TypePutRollout Type = "put-rollout"
+
+	// Since protocol 10.
+	TypeEnableSlots Type = "enable-slots"
 )
 
 // newCommand returns an empty command of the type, or nil if it is unknown.
@@ -81,7 +84,7 @@ func allCommands() []Command {
 		&PutSecrets{}, &PutTrust{},
 		&RegisterRegion{}, &ClaimCluster{}, &SetIntermediate{}, &RemoveRegion{}, &NextEpoch{},
 		&StartDrill{}, &AdvanceDrill{}, &CastBallot{}, &MarkBallot{}, &PutSamples{},
-		&ReplaceKey{}, &MoveAuthority{}, &DropObjects{}, &PutRollout{},
+		&ReplaceKey{}, &MoveAuthority{}, &DropObjects{}, &PutRollout{}, &EnableSlots{},
 	}
 }
 
@@ -116,7 +119,7 @@ func versionOf(cmd Command) int {
 	switch cmd.kind() {
 	case TypeStartDrill, TypeAdvanceDrill, TypeCastBallot, TypeMarkBallot, TypePutSamples:
 		return DrillProtocol
-	case TypeReplaceKey, TypeMoveAuthority:
+	case TypeReplaceKey:
 		return RotationProtocol
 	case TypeDropObjects:
 		return TrustProtocol

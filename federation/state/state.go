@@ -49,6 +49,10 @@ type About struct {
 	// ObjectsSuspect: the objects may be older than what other regions hold;
 	// [MergeObjects] with Replace refills them.
 	ObjectsSuspect bool `json:"objectsSuspect,omitempty"`
+	// Network is that of the first replica, and never changes. It is empty for the default network.
+	Network string `json:"network,omitempty"`
+	// Slots: the region's endpoints have slots; see [EnableSlots].
+	Slots bool `json:"slots,omitempty"`
 }
 
 // State is the replicated state of the region. It is not safe for concurrent use; [Node] locks

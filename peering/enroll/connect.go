@@ -30,8 +30,11 @@ func (j *Joiner) joinAt(ctx context.Context, address string, t token.Token, req 
 	}
 	defer done()
 	j.say("verified the server; comparing clocks")
-	skew, err := j.hello(ctx, client, proof)
+	skew, hello, err := j.greet(ctx, client, proof)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkKnowsNetworks(hello, r.Replica.Network); err != nil {
 		return nil, err
 	}
 	j.say("requesting to join")

@@ -30,7 +30,8 @@ type Joiner struct {
 
 // Request is what a replica joins with. Use the same keys for a retry.
 type Request struct {
-	// Replica describes it; PublicKey and JoinedAt are not used.
+	// Replica describes it; PublicKey and JoinedAt are not used. Its Network is empty to accept
+	// that of the region, and "default" to insist on the default network.
 	Replica catalog.Replica
 	// Key becomes the replica's TLS key. IntermediateKey becomes the region's CA key if the
 	// replica creates the region.
@@ -63,6 +64,10 @@ type Result struct {
 	SealedKeyring []byte
 	// Protocol is the state-machine version that the region runs at.
 	Protocol int
+	// Network is the region's network. It is empty for the default network.
+	Network string
+	// Neighbors are some clusters of other regions in that network, if Founding is set.
+	Neighbors []Neighbor
 	// Skew is how far the issuer's clock is ahead of ours.
 	Skew time.Duration
 	// Address is that of the replica that admitted the joiner.

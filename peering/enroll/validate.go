@@ -24,7 +24,7 @@ const (
 // and JoinedAt from verified data.
 func ReplicaFromWire(p *pb.Replica) (catalog.Replica, error) {
 	r := catalog.Replica{
-		Name: p.GetName(), Region: p.GetRegion(), Cluster: p.GetCluster(), Zone: p.GetZone(), DiskID: p.GetDiskId(),
+		Name: p.GetName(), Region: p.GetRegion(), Cluster: p.GetCluster(), Zone: p.GetZone(), Network: p.GetNetwork(), DiskID: p.GetDiskId(),
 		PeerAddress: p.GetPeerAddress(), GossipAddress: p.GetGossipAddress(), DNSAddress: p.GetDnsAddress(),
 		Recipient: p.GetRecipient(), Build: p.GetBuild(),
 		MinProtocol: int(min(p.GetMinProtocol(), maxProtocol+1)), MaxProtocol: int(min(p.GetMaxProtocol(), maxProtocol+1)),
@@ -35,7 +35,7 @@ func ReplicaFromWire(p *pb.Replica) (catalog.Replica, error) {
 // ReplicaToWire describes a replica.
 func ReplicaToWire(r *catalog.Replica) *pb.Replica {
 	return &pb.Replica{
-		Name: r.Name, Region: r.Region, Cluster: r.Cluster, Zone: r.Zone, DiskId: r.DiskID,
+		Name: r.Name, Region: r.Region, Cluster: r.Cluster, Zone: r.Zone, Network: r.Network, DiskId: r.DiskID,
 		PeerAddress: r.PeerAddress, GossipAddress: r.GossipAddress, DnsAddress: r.DNSAddress,
 		Recipient: r.Recipient, PublicKey: r.PublicKey, Build: r.Build,
 		MinProtocol: uint32(max(r.MinProtocol, 0)), MaxProtocol: uint32(max(r.MaxProtocol, 0)),
@@ -54,6 +54,9 @@ func validateReplica(r *catalog.Replica) error {
 	}
 	if r.Zone != "" {
 		errs = append(errs, catalog.ValidateLabel("zone", r.Zone))
+	}
+	if r.Network != "" {
+		errs = append(errs, catalog.ValidateLabel("network", r.Network))
 	}
 	if r.DNSAddress != "" {
 		errs = append(errs, validateAddress("DNS address", r.DNSAddress))

@@ -32,7 +32,11 @@ func (p *serverVerifier) verify(resp *pb.EnrollResponse, r Request) (*Result, er
 	if err := p.credential(v, resp, r); err != nil {
 		return nil, err
 	}
+	if err := checkNetwork(resp.GetNetwork(), &r.Replica); err != nil {
+		return nil, err
+	}
 	return &Result{
+		Network: resp.GetNetwork(), Neighbors: neighbors(resp.GetNeighbors()),
 		TrustDomain: td, Region: resp.GetRegion(), AuthorityRegion: resp.GetAuthorityRegion(),
 		Epoch: resp.GetEpoch(), Founding: resp.GetFounding(), Intermediate: resp.GetIntermediate(),
 		Chain: resp.GetSvidChain(), Roots: identity.DER(v.Roots()), TrustList: resp.GetTrustList(), Lineage: v.SignedLineage(),

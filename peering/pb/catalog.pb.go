@@ -712,12 +712,15 @@ type Endpoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// 4 bytes of IPv4 or 16 bytes of IPv6, network order.
-	Address       []byte            `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	Zone          string            `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
-	Hostname      string            `protobuf:"bytes,4,opt,name=hostname,proto3" json:"hostname,omitempty"`
-	Weight        uint32            `protobuf:"varint,5,opt,name=weight,proto3" json:"weight,omitempty"`
-	Ports         map[string]uint32 `protobuf:"bytes,6,rep,name=ports,proto3" json:"ports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	Health        Health            `protobuf:"varint,7,opt,name=health,proto3,enum=federator.v1.Health" json:"health,omitempty"`
+	Address  []byte            `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Zone     string            `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
+	Hostname string            `protobuf:"bytes,4,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	Weight   uint32            `protobuf:"varint,5,opt,name=weight,proto3" json:"weight,omitempty"`
+	Ports    map[string]uint32 `protobuf:"bytes,6,rep,name=ports,proto3" json:"ports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Health   Health            `protobuf:"varint,7,opt,name=health,proto3,enum=federator.v1.Health" json:"health,omitempty"`
+	// Selects the lane by which other networks reach the endpoint, 1 to 32, or 0 for none. Unknown to
+	// builds before protocol 10 of the region's Raft.
+	Slot          uint32 `protobuf:"varint,8,opt,name=slot,proto3" json:"slot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -799,6 +802,13 @@ func (x *Endpoint) GetHealth() Health {
 		return x.Health
 	}
 	return Health_HEALTH_UNSPECIFIED
+}
+
+func (x *Endpoint) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
 }
 
 // EndpointSet is everything one cluster exports of one service.
@@ -1385,11 +1395,14 @@ type Replica struct {
 	// age public key.
 	Recipient string `protobuf:"bytes,9,opt,name=recipient,proto3" json:"recipient,omitempty"`
 	// SPKI, DER.
-	PublicKey     []byte                 `protobuf:"bytes,10,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
-	MinProtocol   uint32                 `protobuf:"varint,11,opt,name=min_protocol,json=minProtocol,proto3" json:"min_protocol,omitempty"`
-	MaxProtocol   uint32                 `protobuf:"varint,12,opt,name=max_protocol,json=maxProtocol,proto3" json:"max_protocol,omitempty"`
-	Build         string                 `protobuf:"bytes,13,opt,name=build,proto3" json:"build,omitempty"`
-	JoinedAt      *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=joined_at,json=joinedAt,proto3" json:"joined_at,omitempty"`
+	PublicKey   []byte                 `protobuf:"bytes,10,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	MinProtocol uint32                 `protobuf:"varint,11,opt,name=min_protocol,json=minProtocol,proto3" json:"min_protocol,omitempty"`
+	MaxProtocol uint32                 `protobuf:"varint,12,opt,name=max_protocol,json=maxProtocol,proto3" json:"max_protocol,omitempty"`
+	Build       string                 `protobuf:"bytes,13,opt,name=build,proto3" json:"build,omitempty"`
+	JoinedAt    *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=joined_at,json=joinedAt,proto3" json:"joined_at,omitempty"`
+	// The region's network; empty for "default". In a request to join, it is empty if the operator
+	// named none. Unknown to builds before protocol 10 of the region's Raft.
+	Network       string `protobuf:"bytes,15,opt,name=network,proto3" json:"network,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1520,6 +1533,13 @@ func (x *Replica) GetJoinedAt() *timestamppb.Timestamp {
 		return x.JoinedAt
 	}
 	return nil
+}
+
+func (x *Replica) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
 }
 
 // Object is a last-writer-wins fact that any region may write.
@@ -2057,7 +2077,7 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\vskip_verify\x18\x05 \x01(\bR\n" +
 	"skipVerify\x12\x16\n" +
 	"\x06status\x18\x06 \x01(\tR\x06status\x12\x18\n" +
-	"\aheaders\x18\a \x01(\tR\aheaders\"\x9d\x02\n" +
+	"\aheaders\x18\a \x01(\tR\aheaders\"\xb1\x02\n" +
 	"\bEndpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x12\x12\n" +
@@ -2065,7 +2085,8 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x12\x16\n" +
 	"\x06weight\x18\x05 \x01(\rR\x06weight\x127\n" +
 	"\x05ports\x18\x06 \x03(\v2!.federator.v1.Endpoint.PortsEntryR\x05ports\x12,\n" +
-	"\x06health\x18\a \x01(\x0e2\x14.federator.v1.HealthR\x06health\x1a8\n" +
+	"\x06health\x18\a \x01(\x0e2\x14.federator.v1.HealthR\x06health\x12\x12\n" +
+	"\x04slot\x18\b \x01(\rR\x04slot\x1a8\n" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -2134,7 +2155,7 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\tconfirmed\x18\x05 \x01(\v2\x1b.federator.v1.HealthVersionR\tconfirmed\x12!\n" +
 	"\fsource_error\x18\x06 \x01(\tR\vsourceError\x12;\n" +
 	"\vstale_since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"staleSince\"\xb9\x03\n" +
+	"staleSince\"\xd3\x03\n" +
 	"\aReplica\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
@@ -2152,7 +2173,8 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\fmin_protocol\x18\v \x01(\rR\vminProtocol\x12!\n" +
 	"\fmax_protocol\x18\f \x01(\rR\vmaxProtocol\x12\x14\n" +
 	"\x05build\x18\r \x01(\tR\x05build\x127\n" +
-	"\tjoined_at\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\bjoinedAt\"\xbf\x01\n" +
+	"\tjoined_at\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\bjoinedAt\x12\x18\n" +
+	"\anetwork\x18\x0f \x01(\tR\anetwork\"\xbf\x01\n" +
 	"\x06Object\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x125\n" +

@@ -325,7 +325,12 @@ type EnrollResponse struct {
 	// Each says what to do, for the operator's eyes.
 	Warnings []string `protobuf:"bytes,12,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The state-machine version that the region runs at.
-	Protocol      uint32 `protobuf:"varint,13,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Protocol uint32 `protobuf:"varint,13,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// The region's network; empty for "default".
+	Network string `protobuf:"bytes,14,opt,name=network,proto3" json:"network,omitempty"`
+	// Some clusters of the other regions in that network, when founding. The joiner tests whether it
+	// really shares a network with them.
+	Neighbors     []*NeighborCluster `protobuf:"bytes,15,rep,name=neighbors,proto3" json:"neighbors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -451,6 +456,91 @@ func (x *EnrollResponse) GetProtocol() uint32 {
 	return 0
 }
 
+func (x *EnrollResponse) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
+func (x *EnrollResponse) GetNeighbors() []*NeighborCluster {
+	if x != nil {
+		return x.Neighbors
+	}
+	return nil
+}
+
+// NeighborCluster is a cluster in the network of a new region.
+type NeighborCluster struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Region  string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Cluster string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// A few endpoints that passed a health check, as IP:PORT of a TCP port.
+	Endpoints []string `protobuf:"bytes,3,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
+	// The cluster's client prefixes that contain the IP address of the joiner's peer port.
+	Prefixes      []string `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NeighborCluster) Reset() {
+	*x = NeighborCluster{}
+	mi := &file_federator_v1_enroll_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NeighborCluster) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NeighborCluster) ProtoMessage() {}
+
+func (x *NeighborCluster) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_enroll_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NeighborCluster.ProtoReflect.Descriptor instead.
+func (*NeighborCluster) Descriptor() ([]byte, []int) {
+	return file_federator_v1_enroll_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *NeighborCluster) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *NeighborCluster) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *NeighborCluster) GetEndpoints() []string {
+	if x != nil {
+		return x.Endpoints
+	}
+	return nil
+}
+
+func (x *NeighborCluster) GetPrefixes() []string {
+	if x != nil {
+		return x.Prefixes
+	}
+	return nil
+}
+
 // RenewRequest asks for a certificate for a key on record. The request is signed
 // by that key, which is all the proof needed: a copy of it brings a certificate
 // for a key that the copier does not have.
@@ -465,7 +555,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_federator_v1_enroll_proto_msgTypes[4]
+	mi := &file_federator_v1_enroll_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +567,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_enroll_proto_msgTypes[4]
+	mi := &file_federator_v1_enroll_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +580,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_enroll_proto_rawDescGZIP(), []int{4}
+	return file_federator_v1_enroll_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RenewRequest) GetRegion() string {
@@ -526,7 +616,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_federator_v1_enroll_proto_msgTypes[5]
+	mi := &file_federator_v1_enroll_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -538,7 +628,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_enroll_proto_msgTypes[5]
+	mi := &file_federator_v1_enroll_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -551,7 +641,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_enroll_proto_rawDescGZIP(), []int{5}
+	return file_federator_v1_enroll_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RenewResponse) GetSvidChain() [][]byte {
@@ -594,7 +684,7 @@ type IssueSVIDRequest struct {
 
 func (x *IssueSVIDRequest) Reset() {
 	*x = IssueSVIDRequest{}
-	mi := &file_federator_v1_enroll_proto_msgTypes[6]
+	mi := &file_federator_v1_enroll_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +696,7 @@ func (x *IssueSVIDRequest) String() string {
 func (*IssueSVIDRequest) ProtoMessage() {}
 
 func (x *IssueSVIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_enroll_proto_msgTypes[6]
+	mi := &file_federator_v1_enroll_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +709,7 @@ func (x *IssueSVIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueSVIDRequest.ProtoReflect.Descriptor instead.
 func (*IssueSVIDRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_enroll_proto_rawDescGZIP(), []int{6}
+	return file_federator_v1_enroll_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *IssueSVIDRequest) GetToken() string {
@@ -657,7 +747,7 @@ type IssueSVIDResponse struct {
 
 func (x *IssueSVIDResponse) Reset() {
 	*x = IssueSVIDResponse{}
-	mi := &file_federator_v1_enroll_proto_msgTypes[7]
+	mi := &file_federator_v1_enroll_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +759,7 @@ func (x *IssueSVIDResponse) String() string {
 func (*IssueSVIDResponse) ProtoMessage() {}
 
 func (x *IssueSVIDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_enroll_proto_msgTypes[7]
+	mi := &file_federator_v1_enroll_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +772,7 @@ func (x *IssueSVIDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueSVIDResponse.ProtoReflect.Descriptor instead.
 func (*IssueSVIDResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_enroll_proto_rawDescGZIP(), []int{7}
+	return file_federator_v1_enroll_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *IssueSVIDResponse) GetSvidChain() [][]byte {
@@ -734,7 +824,7 @@ const file_federator_v1_enroll_proto_rawDesc = "" +
 	"\x03csr\x18\x03 \x01(\fR\x03csr\x12/\n" +
 	"\areplica\x18\x04 \x01(\v2\x15.federator.v1.ReplicaR\areplica\x12)\n" +
 	"\x10intermediate_csr\x18\x05 \x01(\fR\x0fintermediateCsr\x12\x14\n" +
-	"\x05trial\x18\x06 \x01(\fR\x05trial\"\xce\x03\n" +
+	"\x05trial\x18\x06 \x01(\fR\x05trial\"\xa5\x04\n" +
 	"\x0eEnrollResponse\x12\x1d\n" +
 	"\n" +
 	"svid_chain\x18\x01 \x03(\fR\tsvidChain\x12\x1d\n" +
@@ -751,7 +841,14 @@ const file_federator_v1_enroll_proto_rawDesc = "" +
 	" \x01(\tR\x0fauthorityRegion\x12.\n" +
 	"\x04time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1a\n" +
 	"\bwarnings\x18\f \x03(\tR\bwarnings\x12\x1a\n" +
-	"\bprotocol\x18\r \x01(\rR\bprotocol\"L\n" +
+	"\bprotocol\x18\r \x01(\rR\bprotocol\x12\x18\n" +
+	"\anetwork\x18\x0e \x01(\tR\anetwork\x12;\n" +
+	"\tneighbors\x18\x0f \x03(\v2\x1d.federator.v1.NeighborClusterR\tneighbors\"}\n" +
+	"\x0fNeighborCluster\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\x12\x1c\n" +
+	"\tendpoints\x18\x03 \x03(\tR\tendpoints\x12\x1a\n" +
+	"\bprefixes\x18\x04 \x03(\tR\bprefixes\"L\n" +
 	"\fRenewRequest\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x10\n" +
@@ -795,55 +892,57 @@ func file_federator_v1_enroll_proto_rawDescGZIP() []byte {
 	return file_federator_v1_enroll_proto_rawDescData
 }
 
-var file_federator_v1_enroll_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_federator_v1_enroll_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_federator_v1_enroll_proto_goTypes = []any{
 	(*HelloRequest)(nil),          // 0: federator.v1.HelloRequest
 	(*HelloResponse)(nil),         // 1: federator.v1.HelloResponse
 	(*EnrollRequest)(nil),         // 2: federator.v1.EnrollRequest
 	(*EnrollResponse)(nil),        // 3: federator.v1.EnrollResponse
-	(*RenewRequest)(nil),          // 4: federator.v1.RenewRequest
-	(*RenewResponse)(nil),         // 5: federator.v1.RenewResponse
-	(*IssueSVIDRequest)(nil),      // 6: federator.v1.IssueSVIDRequest
-	(*IssueSVIDResponse)(nil),     // 7: federator.v1.IssueSVIDResponse
-	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
-	(*Replica)(nil),               // 9: federator.v1.Replica
-	(*MachineSVIDRequest)(nil),    // 10: federator.v1.MachineSVIDRequest
-	(*IssueJWTRequest)(nil),       // 11: federator.v1.IssueJWTRequest
-	(*GetBundlesRequest)(nil),     // 12: federator.v1.GetBundlesRequest
-	(*ReportRequest)(nil),         // 13: federator.v1.ReportRequest
-	(*MachineSVIDResponse)(nil),   // 14: federator.v1.MachineSVIDResponse
-	(*IssueJWTResponse)(nil),      // 15: federator.v1.IssueJWTResponse
-	(*GetBundlesResponse)(nil),    // 16: federator.v1.GetBundlesResponse
-	(*ReportResponse)(nil),        // 17: federator.v1.ReportResponse
+	(*NeighborCluster)(nil),       // 4: federator.v1.NeighborCluster
+	(*RenewRequest)(nil),          // 5: federator.v1.RenewRequest
+	(*RenewResponse)(nil),         // 6: federator.v1.RenewResponse
+	(*IssueSVIDRequest)(nil),      // 7: federator.v1.IssueSVIDRequest
+	(*IssueSVIDResponse)(nil),     // 8: federator.v1.IssueSVIDResponse
+	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
+	(*Replica)(nil),               // 10: federator.v1.Replica
+	(*MachineSVIDRequest)(nil),    // 11: federator.v1.MachineSVIDRequest
+	(*IssueJWTRequest)(nil),       // 12: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),     // 13: federator.v1.GetBundlesRequest
+	(*ReportRequest)(nil),         // 14: federator.v1.ReportRequest
+	(*MachineSVIDResponse)(nil),   // 15: federator.v1.MachineSVIDResponse
+	(*IssueJWTResponse)(nil),      // 16: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),    // 17: federator.v1.GetBundlesResponse
+	(*ReportResponse)(nil),        // 18: federator.v1.ReportResponse
 }
 var file_federator_v1_enroll_proto_depIdxs = []int32{
-	8,  // 0: federator.v1.HelloResponse.time:type_name -> google.protobuf.Timestamp
-	9,  // 1: federator.v1.EnrollRequest.replica:type_name -> federator.v1.Replica
-	9,  // 2: federator.v1.EnrollResponse.directory:type_name -> federator.v1.Replica
-	8,  // 3: federator.v1.EnrollResponse.time:type_name -> google.protobuf.Timestamp
-	8,  // 4: federator.v1.RenewResponse.time:type_name -> google.protobuf.Timestamp
-	8,  // 5: federator.v1.IssueSVIDResponse.time:type_name -> google.protobuf.Timestamp
-	0,  // 6: federator.v1.Enrollment.Hello:input_type -> federator.v1.HelloRequest
-	2,  // 7: federator.v1.Enrollment.Enroll:input_type -> federator.v1.EnrollRequest
-	4,  // 8: federator.v1.Enrollment.Renew:input_type -> federator.v1.RenewRequest
-	6,  // 9: federator.v1.Enrollment.IssueSVID:input_type -> federator.v1.IssueSVIDRequest
-	10, // 10: federator.v1.Enrollment.MachineSVID:input_type -> federator.v1.MachineSVIDRequest
-	11, // 11: federator.v1.Enrollment.FetchJWT:input_type -> federator.v1.IssueJWTRequest
-	12, // 12: federator.v1.Enrollment.FetchBundles:input_type -> federator.v1.GetBundlesRequest
-	13, // 13: federator.v1.Enrollment.Report:input_type -> federator.v1.ReportRequest
-	1,  // 14: federator.v1.Enrollment.Hello:output_type -> federator.v1.HelloResponse
-	3,  // 15: federator.v1.Enrollment.Enroll:output_type -> federator.v1.EnrollResponse
-	5,  // 16: federator.v1.Enrollment.Renew:output_type -> federator.v1.RenewResponse
-	7,  // 17: federator.v1.Enrollment.IssueSVID:output_type -> federator.v1.IssueSVIDResponse
-	14, // 18: federator.v1.Enrollment.MachineSVID:output_type -> federator.v1.MachineSVIDResponse
-	15, // 19: federator.v1.Enrollment.FetchJWT:output_type -> federator.v1.IssueJWTResponse
-	16, // 20: federator.v1.Enrollment.FetchBundles:output_type -> federator.v1.GetBundlesResponse
-	17, // 21: federator.v1.Enrollment.Report:output_type -> federator.v1.ReportResponse
-	14, // [14:22] is the sub-list for method output_type
-	6,  // [6:14] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	9,  // 0: federator.v1.HelloResponse.time:type_name -> google.protobuf.Timestamp
+	10, // 1: federator.v1.EnrollRequest.replica:type_name -> federator.v1.Replica
+	10, // 2: federator.v1.EnrollResponse.directory:type_name -> federator.v1.Replica
+	9,  // 3: federator.v1.EnrollResponse.time:type_name -> google.protobuf.Timestamp
+	4,  // 4: federator.v1.EnrollResponse.neighbors:type_name -> federator.v1.NeighborCluster
+	9,  // 5: federator.v1.RenewResponse.time:type_name -> google.protobuf.Timestamp
+	9,  // 6: federator.v1.IssueSVIDResponse.time:type_name -> google.protobuf.Timestamp
+	0,  // 7: federator.v1.Enrollment.Hello:input_type -> federator.v1.HelloRequest
+	2,  // 8: federator.v1.Enrollment.Enroll:input_type -> federator.v1.EnrollRequest
+	5,  // 9: federator.v1.Enrollment.Renew:input_type -> federator.v1.RenewRequest
+	7,  // 10: federator.v1.Enrollment.IssueSVID:input_type -> federator.v1.IssueSVIDRequest
+	11, // 11: federator.v1.Enrollment.MachineSVID:input_type -> federator.v1.MachineSVIDRequest
+	12, // 12: federator.v1.Enrollment.FetchJWT:input_type -> federator.v1.IssueJWTRequest
+	13, // 13: federator.v1.Enrollment.FetchBundles:input_type -> federator.v1.GetBundlesRequest
+	14, // 14: federator.v1.Enrollment.Report:input_type -> federator.v1.ReportRequest
+	1,  // 15: federator.v1.Enrollment.Hello:output_type -> federator.v1.HelloResponse
+	3,  // 16: federator.v1.Enrollment.Enroll:output_type -> federator.v1.EnrollResponse
+	6,  // 17: federator.v1.Enrollment.Renew:output_type -> federator.v1.RenewResponse
+	8,  // 18: federator.v1.Enrollment.IssueSVID:output_type -> federator.v1.IssueSVIDResponse
+	15, // 19: federator.v1.Enrollment.MachineSVID:output_type -> federator.v1.MachineSVIDResponse
+	16, // 20: federator.v1.Enrollment.FetchJWT:output_type -> federator.v1.IssueJWTResponse
+	17, // 21: federator.v1.Enrollment.FetchBundles:output_type -> federator.v1.GetBundlesResponse
+	18, // 22: federator.v1.Enrollment.Report:output_type -> federator.v1.ReportResponse
+	15, // [15:23] is the sub-list for method output_type
+	7,  // [7:15] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_enroll_proto_init() }
@@ -860,7 +959,7 @@ func file_federator_v1_enroll_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_enroll_proto_rawDesc), len(file_federator_v1_enroll_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -119,6 +119,7 @@ func (f *fields) endpoint(p *pb.Endpoint) catalog.Endpoint {
 		Hostname: f.optionalLabel("hostname", p.GetHostname()),
 		Weight:   f.between("weight", p.GetWeight(), 1, 65535),
 		Health:   f.health("health", p.GetHealth()),
+		Slot:     uint8(f.between("slot", p.GetSlot(), 0, catalog.MaxSlots)),
 	}
 }
 
@@ -223,6 +224,7 @@ func ReplicaFromPB(p *pb.Replica) (*catalog.Replica, error) {
 		Region:        f.label("region", p.GetRegion()),
 		Cluster:       f.cluster("cluster", p.GetCluster()),
 		Zone:          f.zone(p.GetZone()),
+		Network:       f.optionalLabel("network", p.GetNetwork()),
 		DiskID:        f.text("disk_id", p.GetDiskId(), maxName),
 		PeerAddress:   f.hostPort("peer_address", p.GetPeerAddress()),
 		GossipAddress: f.hostPort("gossip_address", p.GetGossipAddress()),

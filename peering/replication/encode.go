@@ -120,6 +120,7 @@ func endpointToPB(e *catalog.Endpoint) *pb.Endpoint {
 		Hostname: e.Hostname,
 		Weight:   e.Weight,
 		Health:   healthStateToPB(e.Health),
+		Slot:     uint32(e.Slot),
 	}
 	if len(e.Ports) > 0 {
 		out.Ports = make(map[string]uint32, len(e.Ports))
@@ -193,6 +194,7 @@ func ReplicaToPB(r *catalog.Replica) *pb.Replica {
 		Region:        r.Region,
 		Cluster:       r.Cluster,
 		Zone:          r.Zone,
+		Network:       r.Network,
 		DiskId:        r.DiskID,
 		PeerAddress:   r.PeerAddress,
 		GossipAddress: r.GossipAddress,

@@ -110,6 +110,7 @@ func (a *Admission) Redeem(ctx context.Context, j enroll.Admission) error {
 			return consensus.EnrollError(err)
 		}
 		cmd.Admit = &state.AdmitReplica{Replica: j.Replica}
+		cmd.Admit.Replica.Network = a.Members.Self.Network // Check has refused any other
 	} else {
 		by, err := json.Marshal(redeemedElsewhere{
 			Redeemer: token.Redeemer{Region: j.Replica.Region, Name: j.Replica.Name}, Cluster: j.Replica.Cluster, DiskID: j.Replica.DiskID,
@@ -217,7 +218,7 @@ func (a *Admission) joinResponse(replica catalog.Replica) (*pb.EnrollResponse, e
 	out := &pb.EnrollResponse{
 		TrustList: a.Certs.AgreedTrust(), TrustDomain: a.Members.TrustDomain, Region: replica.Region,
 		Epoch: a.Members.Catalog.Version(a.Members.Self.Region).Epoch, SealedKeyring: sealed, AuthorityRegion: a.Members.Authority(),
-		Time: timestamppb.Now(), Protocol: state.Protocol,
+		Time: timestamppb.Now(), Protocol: state.Protocol, Network: replica.Network,
 	}
 	for _, known := range a.Members.All() {
 		out.Directory = append(out.Directory, enroll.ReplicaToWire(&known))
@@ -235,6 +236,7 @@ func (a *Admission) createRegion(ctx context.Context, j enroll.Admission) (*pb.E
 		return nil, err
 	}
 	a.Certs.LearnTrust(answer.GetTrustList())
+	j.Replica.Network = answer.GetRegion().GetSeed().GetNetwork()
 	out, err := a.joinResponse(j.Replica)
 	if err != nil {
 		return nil, err
@@ -242,6 +244,7 @@ func (a *Admission) createRegion(ctx context.Context, j enroll.Admission) (*pb.E
 	out.Founding = true
 	out.Epoch = answer.GetRegion().GetEpoch()
 	out.Intermediate, out.TrustList = answer.GetIntermediate(), answer.GetTrustList()
+	a.describeNetwork(j.Replica, out)
 	return out, nil
 }
 
@@ -290,6 +293,9 @@ func (a *Admission) AdmitFor(ctx context.Context, id identity.ID, req *pb.AdmitR
 	replica.PublicKey = request.SPKI
 	meta := state.Meta{Actor: id.String(), From: fmt.Sprintf("token %s of %s", req.GetTokenId(), req.GetIssuingRegion())}
 	if err := a.nameFree(replica.Name, replica.PublicKey); err != nil {
+		return nil, err
+	}
+	if replica.Network, err = a.Authority.NetworkFor(replica); err != nil {
 		return nil, err
 	}
 	if err := a.Authority.ClaimCluster(ctx, replica.Cluster); err != nil {

@@ -31,6 +31,9 @@ func (a *Admission) Check(ctx context.Context, j enroll.Admission) error {
 	if err := a.addressFree(j.Replica); err != nil {
 		return err
 	}
+	if _, err := a.Authority.NetworkFor(j.Replica); err != nil {
+		return err
+	}
 	if j.Replica.Region == a.Members.Self.Region {
 		return cmp.Or(a.nameFree(j.Replica.Name, j.Replica.PublicKey), a.withinLimits(j.Replica.Region, j.Replica.Cluster, j.Replica.Name))
 	}

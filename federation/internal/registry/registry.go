@@ -78,6 +78,9 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 	if err := certifiedOther(a.Region.Record(region), request.KeyID()); err != nil {
 		return nil, err
 	}
+	if founder.Network, err = a.NetworkFor(founder); err != nil {
+		return nil, err
+	}
 	if a.Region.About().Protocol >= state.TrafficProtocol && founder.MaxProtocol < state.TrafficProtocol {
 		return nil, fmt.Errorf("%w: the federation uses routes or access policies, which replica %s would ignore; run a release that supports protocol %d",
 			enroll.ErrIncompatible, founder.Name, state.TrafficProtocol)

@@ -1,0 +1,97 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// NetworkProtocol is the protocol that came with named networks and the slots of endpoints.
+const NetworkProtocol = catalog.NetworkProtocol
+
+// EnableSlots gives slots to the endpoints of all sets, and to those of every later [PutSets]. The
+// leader proposes it when the federation gets a second network. Repeating it changes nothing.
+//
+// The state machine assigns the slots because only it knows the set that a write replaces. A
+// writer's copy may be out of date, and a set may have several writers.
+type EnableSlots struct{}
+
+func (*EnableSlots) kind() Type { return TypeEnableSlots }
+
+func (*EnableSlots) needs() int { return NetworkProtocol }
+
+func (*EnableSlots) audit() (string, string) { return "", "" }
+
+func (*EnableSlots) validate() error { return nil }
+
+func (*EnableSlots) apply(c *change) (any, error) {
+	if c.about.Slots {
+		return nil, nil
+	}
+	for _, old := range c.Sets() {
+		set := *old
+		set.Endpoints = slices.Clone(old.Endpoints)
+		assignSlots(&set, old)
+		c.put(catalog.Record{Set: &set})
+	}
+	c.then(func() { c.about.Slots = true })
+	return nil, nil
+}
+
+// protocolOf returns the protocol of a command that contains the record of a replica, which may be nil.
+func protocolOf(r *catalog.Replica) int {
+	if r != nil && r.Network != "" {
+		return NetworkProtocol
+	}
+	return MinProtocol
+}
+
+func (f *Found) needs() int { return protocolOf(&f.Replica) }
+
+func (a *AdmitReplica) needs() int { return protocolOf(&a.Replica) }
+
+func (u *UpdateReplica) needs() int { return protocolOf(&u.Replica) }
+
+func (r *RegisterRegion) needs() int { return protocolOf(r.Seed) }
+
+func (n *NextEpoch) needs() int { return protocolOf(n.Seed) }
+
+func (r *RedeemToken) needs() int {
+	need := MinProtocol
+	if r.Admit != nil {
+		need = r.Admit.needs()
+	}
+	if r.Register != nil {
+		need = max(need, r.Register.needs())
+	}
+	return need
+}
+
+func (m *MoveAuthority) needs() int {
+	need := RotationProtocol
+	for i := range m.Registry {
+		need = max(need, protocolOf(m.Registry[i].Seed))
+	}
+	return need
+}
+
+// checkNetworkName checks the stored form of a network's name.
+func checkNetworkName(name string) error {
+	switch name {
+	case "":
+		return nil
+	case catalog.DefaultNetwork:
+		return ErrInvalid.withf("network %q: expected an empty name, which stands for the default network", name)
+	}
+	return label("network", name)
+}
+
+// checkSameNetwork refuses a replica that names another network than that of the region.
+func (s *State) checkSameNetwork(r *catalog.Replica) error {
+	if r.Network == s.about.Network {
+		return nil
+	}
+	return ErrInvalid.withf("replica %s is in network %s, but region %s is in network %s; all replicas of a region must be in the same network",
+		r.Name, r.NetworkName(), s.about.Region, cmp.Or(s.about.Network, catalog.DefaultNetwork))
+}

@@ -1,0 +1,71 @@
+package enroll
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
+)
+
+// The limits of [Result.Neighbors].
+const (
+	maxNeighbors         = 16
+	maxNeighborAddresses = 4 // endpoints, and also prefixes
+)
+
+// Neighbor is a cluster of another region in the network of a new region.
+type Neighbor struct {
+	Region, Cluster string
+	// Endpoints are TCP ports that passed a health check in that cluster.
+	Endpoints []netip.AddrPort
+	// Prefixes are the cluster's client prefixes that contain the peer address of the new replica.
+	Prefixes []netip.Prefix
+}
+
+// checkKnowsNetworks refuses a server of an older release, which would drop the name of the network
+// and admit the replica to the default network.
+func checkKnowsNetworks(hello *pb.HelloResponse, network string) error {
+	if network == "" || network == catalog.DefaultNetwork || hello.GetMaxProtocol() >= catalog.NetworkProtocol {
+		return nil
+	}
+	return &remoteError{sentinel: ErrIncompatible, message: fmt.Sprintf(
+		"cannot join network %s: this replica of region %s supports only protocol %d, and networks require protocol %d; upgrade every replica of every region first, and then use the same token again",
+		network, hello.GetRegion(), hello.GetMaxProtocol(), catalog.NetworkProtocol)}
+}
+
+// checkNetwork checks that a replica was admitted to the network that it asked for, if any.
+func checkNetwork(admitted string, r *catalog.Replica) error {
+	if admitted != "" {
+		if err := catalog.ValidateLabel("network", admitted); err != nil {
+			return err
+		}
+	}
+	if found := cmp.Or(admitted, catalog.DefaultNetwork); r.Network != "" && r.Network != found {
+		return fmt.Errorf("expected region %s in network %s, found it in network %s; check that no replica runs an older release", r.Region, r.Network, found)
+	}
+	return nil
+}
+
+// neighbors keeps the valid entries. Dropping an invalid one only skips a test.
+func neighbors(in []*pb.NeighborCluster) (out []Neighbor) {
+	for _, p := range in[:min(len(in), maxNeighbors)] {
+		if catalog.ValidateLabel("region", p.GetRegion()) == nil && catalog.ValidateCluster(p.GetCluster()) == nil {
+			out = append(out, Neighbor{
+				Region: p.GetRegion(), Cluster: p.GetCluster(),
+				Endpoints: parseValid(p.GetEndpoints(), netip.ParseAddrPort), Prefixes: parseValid(p.GetPrefixes(), netip.ParsePrefix),
+			})
+		}
+	}
+	return out
+}
+
+func parseValid[T any](texts []string, parse func(string) (T, error)) (out []T) {
+	for _, text := range texts[:min(len(texts), maxNeighborAddresses)] {
+		if v, err := parse(text); err == nil && len(text) <= maxAddress && printable(text) {
+			out = append(out, v)
+		}
+	}
+	return out
+}
