@@ -66,6 +66,7 @@ func (r *Replica) runLeaderTasks(ctx context.Context, changed <-chan struct{}) {
 	duties.Go(func() { r.every(ctx, dutyEvery, "seal the region's secrets", r.rotator.Reseal) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "publish the trust list", r.authority.PublishTrust) })
 	duties.Go(func() { r.every(ctx, dutyEvery, "begin a new epoch", r.authority.RenewEpoch(time.Now())) })
+	duties.Go(func() { r.every(ctx, dutyEvery, "assign slots to the region's endpoints", r.enableSlots) })
 	duties.Go(func() { r.every(ctx, keyringEvery, "reconcile the gossip keys", r.rotator.KeepKeyring) })
 	duties.Go(func() { r.every(ctx, rotator.Tick, "rotate the certificate authorities", r.rotator.Lead()) })
 	duties.Go(func() { r.every(ctx, askTrustEvery, "find the authority region", r.rotator.FindAuthority) })
