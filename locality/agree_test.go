@@ -15,8 +15,12 @@ import (
 )
 
 func TestResolveAgreesWithTheDumbReference(t *testing.T) {
+	checkAgainstReference(t, drawInput)
+}
+
+func checkAgainstReference(t *testing.T, draw func(*rapid.T) Input) {
 	rapid.Check(t, func(t *rapid.T) {
-		in := drawInput(t)
+		in := draw(t)
 		want, ok, drill := refResolve(in)
 		res := Resolve(in)
 		checkInvariants(t, in, res)
@@ -98,7 +102,7 @@ func checkInvariants(t *rapid.T, in Input, res Resolution) {
 	if share != Unit && (share != 0 || len(res.Priorities) > 0 && !panicOff) {
 		t.Errorf("shares sum to %d: %s", share, ladder(res))
 	}
-	if len(in.Service.Backends) > 0 && len(policy.FailoverRegions) == 0 && !panicOff && res.Empty() {
+	if refReachesAny(in) && len(policy.FailoverRegions) == 0 && !panicOff && res.Empty() {
 		t.Error("empty by mistake")
 	}
 	if again := Resolve(in); !reflect.DeepEqual(res, again) || !reflect.DeepEqual(Explain(res), Explain(again)) {

@@ -99,7 +99,7 @@ func (p *plan) excludeFailing() {
 		}
 		o := Omission{Locality: scope, Cause: Failing}
 		if left {
-			o.Rule = p.broken(func(at *place) endpointCounts {
+			o.Rule = p.broken(o, func(at *place) endpointCounts {
 				if covers(at) {
 					return endpointCounts{}
 				}

@@ -13,6 +13,7 @@ import (
 // leave nothing, the later ones are ignored. [excludesNothing] must know every cause.
 func (p *plan) choose() {
 	p.excludeForbidden()
+	p.excludeUnreachable()
 	p.excludeOutRegions()
 	p.dropOthersIfIsolated()
 	p.evacuate()
@@ -34,16 +35,18 @@ func (p *plan) excludeForbidden() {
 	}
 }
 
-// excludeOutRegions leaves out the regions that are out, unless nothing else exists.
+// excludeOutRegions leaves out the regions that are out or whose path is down, unless nothing else exists.
 func (p *plan) excludeOutRegions() {
 	reach := p.in.Conditions.Reach
-	elsewhere := p.any(func(r *region) bool { return reach[r.name] != catalog.Out })
+	elsewhere := p.any(func(r *region) bool { return reach[r.name] != catalog.Out && !p.pathDown(r) })
 	for i := range p.regions {
-		r := &p.regions[i]
-		if r.out || reach[r.name] != catalog.Out {
-			continue
+		switch r := &p.regions[i]; {
+		case r.out:
+		case reach[r.name] == catalog.Out:
+			p.omitIf(elsewhere, r, RegionOut)
+		case p.pathDown(r):
+			p.omitIf(elsewhere, r, NoPath)
 		}
-		p.omitIf(elsewhere, r, RegionOut)
 	}
 }
 
@@ -74,7 +77,7 @@ func (p *plan) evacuate() {
 		serving := p.any(func(o *region) bool { return o != r && o.serving > 0 })
 		rule := ""
 		if left && (serving || r.serving == 0) && !p.in.Conditions.Evacuations[r.name].Forced {
-			rule = p.broken(func(at *place) endpointCounts {
+			rule = p.broken(Omission{Locality: catalog.Locality{Region: r.name}, Cause: Evacuated}, func(at *place) endpointCounts {
 				if at.region == i {
 					return endpointCounts{}
 				}

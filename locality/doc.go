@@ -53,6 +53,17 @@
 // evacuations and before the drills. It must leave a healthy or degraded endpoint, and obeys the
 // safety rules. A probing or half-open breaker moves only part of the traffic (breaker.go).
 //
+// # Networks
+//
+// A client reaches the regions of other networks through gateways (network.go). Such a region is
+// excluded if the client cannot use gateways ([Input.DirectOnly]). If the path to it is not up, it is
+// treated like a region that is out, but it is no last resort if there is no gateway to try. An endpoint
+// without an open lane is left out as if it did not exist. All this happens before evacuations, breakers
+// and drills, which therefore never take away the last endpoints that a client can reach.
+//
+// Safety rules count the regions that only this kind of client cannot use, so that all clients agree
+// on them. For a client in another network than the replica, all paths and lanes are assumed to work.
+//
 // # Stale state
 //
 // A region that is out, or unreachable because this region is isolated, is used only if no other

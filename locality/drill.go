@@ -54,7 +54,7 @@ func (p *plan) admitDrill() {
 	case p.in.Pin != "":
 		rule = "does not apply to a name that asks for region " + p.in.Pin
 	case left && !p.drill.Forced:
-		rule = p.broken(p.undrilled)
+		rule = p.broken(drilled(p.drill, ""), p.undrilled)
 	}
 	if !left || rule != "" {
 		p.ignored = append(p.ignored, drilled(p.drill, rule))

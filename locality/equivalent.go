@@ -12,7 +12,7 @@ import (
 )
 
 // Equivalent reports whether every service resolves alike under both conditions:
-// round-trip times count by their order only.
+// round-trip times count by their order only, and gateways only by the paths that they make.
 func Equivalent(a, b *catalog.Conditions) bool {
 	if a == b {
 		return true
@@ -23,7 +23,19 @@ func Equivalent(a, b *catalog.Conditions) bool {
 	x, y := *a, *b
 	x.RTT, y.RTT, x.Distances, y.Distances = nil, nil, nil, nil
 	x.Prefixes, x.Networks, y.Prefixes, y.Networks = nil, nil, nil, nil // which place clients
-	return reflect.DeepEqual(&x, &y) && sameOrder(a.RTT, b.RTT) && maps.EqualFunc(a.Distances, b.Distances, sameOrder)
+	x.Topology, y.Topology = nil, nil
+	return reflect.DeepEqual(&x, &y) && sameOrder(a.RTT, b.RTT) && maps.EqualFunc(a.Distances, b.Distances, sameOrder) &&
+		samePaths(a.Topology, b.Topology)
+}
+
+// samePaths reports whether both topologies have the same networks, and the same paths to them.
+func samePaths(a, b *catalog.Topology) bool {
+	if !a.Separate() || !b.Separate() {
+		return a.Separate() == b.Separate()
+	}
+	return maps.Equal(a.Networks, b.Networks) && maps.EqualFunc(a.Paths, b.Paths, func(x, y catalog.Path) bool {
+		return x.State == y.State && x.Generation == y.Generation && slices.Equal(x.Gateways, y.Gateways)
+	})
 }
 
 // sameOrder reports whether the same regions are measured, and rank alike.

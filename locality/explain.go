@@ -48,6 +48,7 @@ func Explain(res Resolution) []Step {
 	for i := range res.Priorities {
 		e.priority(i)
 	}
+	e.lanelessEndpoints()
 	for _, o := range res.Omitted {
 		e.say(StepOmitted, o.String(), "%s omitted: %s", o, e.cause(o))
 	}
@@ -75,6 +76,7 @@ func Remarks(res Resolution) []string {
 			}
 		}
 	}
+	e.lanelessEndpoints()
 	e.noEndpoints()
 	var out []string
 	for _, s := range e.steps {
@@ -227,6 +229,9 @@ func (e *explainer) locality(p *Priority, l *Locality) {
 		text += ": " + e.reason(l)
 	}
 	text += fmt.Sprintf("; %d of %d endpoints healthy", l.Healthy, l.Total)
+	if remote := l.Remote(); remote != nil {
+		text += "; in network " + remote.Network + ", reached through gateways"
+	}
 	if len(p.Localities) > 1 {
 		text += fmt.Sprintf("; has %s of the weight of its priority", percent(l.Configured))
 	}
@@ -302,59 +307,12 @@ func (e *explainer) endpoints(l *Locality) {
 			why = "drill " + e.res.Drill.ID
 		}
 		if idle++; idle <= maxNamed {
-			e.say(StepEndpoint, l.String(), "%s (%s, cluster %s) not used: %s", ep.ID, ep.Address, ep.Cluster, why)
+			e.say(StepEndpoint, l.String(), "%s (%s, cluster %s) not used: %s", ep.ID, ep.AddressInOwnNetwork().Addr(), ep.Cluster, why)
 		}
 	}
 	if idle > maxNamed {
 		e.say(StepEndpoint, l.String(), "and %d more in %s not used", idle-maxNamed, l)
 	}
-}
-
-func (e *explainer) ignored(o Omission) string {
-	const otherwise = "otherwise no usable endpoint would be left"
-	if version := o.Version; version != "" {
-		o.Version = ""
-		return "for " + version + ": " + e.ignored(o)
-	}
-	switch o.Cause {
-	case RegionOut:
-		return fmt.Sprintf("%s is %s; it is used anyway, because no other region has endpoints", o, e.cause(o))
-	case WeIsolated:
-		return fmt.Sprintf("%s used although this region is isolated: this region has no usable endpoint", o)
-	case ZeroWeight:
-		return fmt.Sprintf("%s: weight 0 ignored, along with all other weights of policy %s: %s", o, e.res.Policy, otherwise)
-	}
-	if o.Rule != "" {
-		return fmt.Sprintf("%s used although %s: that %s", o, e.cause(o), o.Rule)
-	}
-	return fmt.Sprintf("%s used although %s: %s", o, e.cause(o), otherwise)
-}
-
-func (e *explainer) cause(o Omission) string {
-	switch o.Cause {
-	case NotPinned:
-		return "the name asks for region " + e.res.in.Pin + " only"
-	case NotAllowed:
-		return fmt.Sprintf("policy %s lets only %s serve", e.res.Policy, strings.Join(e.policy().FailoverRegions, ", "))
-	case RegionOut:
-		return "out (neither replicas nor endpoints answer)"
-	case WeIsolated:
-		return "this region is isolated and has usable endpoints"
-	case Evacuated:
-		ev := e.conditions().Evacuations[o.Region]
-		text := "evacuated until " + ev.Until().UTC().Format(time.RFC3339)
-		if ev.Reason != "" {
-			text += fmt.Sprintf(" (%q)", ev.Reason)
-		}
-		return text
-	case ZeroWeight:
-		return fmt.Sprintf("weight 0 from policy %s", e.res.Policy)
-	case Drilled:
-		return fmt.Sprintf("drill %s takes it away", o.Drill)
-	case Failing:
-		return "too many requests fail there"
-	}
-	return o.Cause.String()
 }
 
 func (e *explainer) outcome() {
@@ -369,6 +327,8 @@ func (e *explainer) noEndpoints() {
 	switch {
 	case len(e.res.Priorities) == 0 && len(e.res.Omitted) == 0:
 		e.say(StepOutcome, "", "no endpoint gets traffic: no cluster exports endpoints of %s", e.res.Service)
+	case len(e.res.Priorities) == 0 && slices.ContainsFunc(e.res.Omitted, func(o Omission) bool { return o.Cause == NoPath || o.Cause == OtherNetwork }):
+		e.say(StepOutcome, "", "no endpoint gets traffic: this client cannot reach any allowed region that has endpoints")
 	case len(e.res.Priorities) == 0:
 		e.say(StepOutcome, "", "no endpoint gets traffic: none of the allowed regions has endpoints")
 	case e.res.Empty() && e.res.Panic:

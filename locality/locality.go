@@ -45,6 +45,10 @@ type Input struct {
 	// Reporting is true for a client that sends load reports. Only such clients are sent to a
 	// locality whose breaker is half-open.
 	Reporting bool
+	// DirectOnly is true for a client that cannot use gateways, such as one that takes endpoint
+	// addresses from DNS, or that sends UDP. It gets no endpoint of another network. It is implied if
+	// the service cannot be tunnelled; see [CanTunnel].
+	DirectOnly bool
 }
 
 // Factors are the admitted parts of the healthy capacity of localities, in parts
@@ -81,7 +85,8 @@ type Resolution struct {
 	// Unsplit says why the service's own endpoints are used although it has a split.
 	Unsplit string `json:"unsplit,omitempty"`
 
-	in Input
+	in       Input
+	laneless []lanelessEndpoint
 }
 
 // Version is one backend of a split. Its shares are in parts per million.
@@ -156,15 +161,16 @@ type Locality struct {
 	Endpoints []Endpoint `json:"endpoints"`
 }
 
-// Endpoint is one endpoint of a locality.
+// Endpoint is one endpoint of a locality. If it is in another network than the client, its Address is
+// the zero value, its Port is 0, and Remote says how to reach it.
 type Endpoint struct {
 	*catalog.Endpoint
 	Cluster string `json:"cluster"`
-	// Health is the effective health.
-	Health catalog.Health `json:"health"`
 	// Weight is the endpoint's share relative to the others in its locality, or 0 if it gets no
 	// traffic. The configured weight is Endpoint.Weight.
 	Weight uint32 `json:"weight"`
+	// Health is the effective health.
+	Health catalog.Health `json:"health"`
 	// Drilled: it is in the scope of the drill that acts.
 	Drilled bool `json:"drilled,omitempty"`
 	// Port is the number to connect to. It is 0 if [Input.Port] is 0, or if the endpoint's
@@ -173,6 +179,8 @@ type Endpoint struct {
 	// Version is the backend that the endpoint belongs to, as a key of catalog.Service.Versions.
 	// It is nil if the endpoint belongs to the service itself. Compare versions by value.
 	Version *traffic.Target `json:"version,omitempty"`
+	// Remote is set if the client reaches the endpoint through gateways.
+	Remote *Remote `json:"remote,omitempty"`
 }
 
 // Omission is a locality that is left out. Zone is empty where the whole region
@@ -260,21 +268,24 @@ func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 // Cause is why a locality is left out.
 type Cause uint8
 
-// The causes, in the order in which they are applied, except that Failing comes before Drilled. The
-// first two always apply. The others are ignored, the last first, if they would leave no endpoint.
+// The causes. They are applied in this order: NotPinned, NotAllowed, OtherNetwork, RegionOut and
+// NoPath, WeIsolated, Evacuated, ZeroWeight, Failing, Drilled. The first three always apply, and so does
+// NoPath if there is no lane to try. The others are ignored, the last first, if they would leave no endpoint.
 // Evacuations, breakers and drills are also ignored if they would break a safety rule ([Safety]).
 const (
-	NotPinned  Cause = iota // the name asked for pins another region
-	NotAllowed              // the policy's failoverRegions do not list it
-	RegionOut               // neither its replicas nor its endpoints answer from here
-	WeIsolated              // we are cut off from every other region
-	Evacuated               // an operator took the region out
-	ZeroWeight              // the policy gives it weight 0
-	Drilled                 // a drill takes it away, for practice
-	Failing                 // its breaker is open, because too many requests fail there
+	NotPinned    Cause = iota // the name asked for pins another region
+	NotAllowed                // the policy's failoverRegions do not list it
+	RegionOut                 // neither its replicas nor its endpoints answer from here
+	WeIsolated                // we are cut off from every other region
+	Evacuated                 // an operator took the region out
+	ZeroWeight                // the policy gives it weight 0
+	Drilled                   // a drill takes it away, for practice
+	Failing                   // its breaker is open, because too many requests fail there
+	NoPath                    // it is in another network, and the path to it is not up or has no open lane
+	OtherNetwork              // it is in another network, and the client cannot use gateways
 )
 
-var causeNames = [...]string{"not-pinned", "not-in-failover-regions", "out", "isolated", "evacuated", "zero-weight", "drilled", "failing"}
+var causeNames = [...]string{"not-pinned", "not-in-failover-regions", "out", "isolated", "evacuated", "zero-weight", "drilled", "failing", "no-path", "other-network"}
 
 // String returns the name of the cause.
 func (c Cause) String() string { return nameOf(causeNames[:], int(c)) }

@@ -51,8 +51,7 @@ type member struct {
 
 type endpointKey struct {
 	cluster string
-	address netip.Addr
-	port    uint16
+	address netip.AddrPort
 	// occurrence tells apart the endpoints of one resolution that have the same address and port.
 	occurrence int
 }
@@ -87,6 +86,9 @@ func appendNew[T comparable](list []T, v T) []T {
 func (m *mixer) add(res *Resolution, from origin, part portion, skip func(*Endpoint) bool) {
 	m.backends = append(m.backends, res.in.Service.Backends...)
 	m.res.Drill = cmp.Or(m.res.Drill, res.Drill)
+	if len(res.laneless) > 0 {
+		m.addLaneless(res.laneless)
+	}
 	seen := map[endpointKey]int{}
 	for i := range res.Priorities {
 		for j := range res.Priorities[i].Localities {
@@ -107,11 +109,24 @@ func (m *mixer) add(res *Resolution, from origin, part portion, skip func(*Endpo
 					next.share = mulDiv(part.share*uint64(l.Weight), uint64(e.Weight), sum)
 					next.standby = max(1, mulDiv(part.standby*uint64(l.Configured), uint64(e.Weight), sum))
 				}
-				key := endpointKey{cluster: e.Cluster, address: e.Address, port: e.Port}
+				key := endpointKey{cluster: e.Cluster, address: e.AddressInOwnNetwork()}
 				seen[key]++
 				key.occurrence = seen[key]
 				m.insert(key, next)
 			}
+		}
+	}
+}
+
+// addLaneless adds the endpoints that are not listed yet.
+func (m *mixer) addLaneless(more []lanelessEndpoint) {
+	listed := make(map[lanelessEndpoint]bool, len(m.res.laneless))
+	for _, e := range m.res.laneless {
+		listed[e] = true
+	}
+	for _, e := range more {
+		if !listed[e] {
+			m.res.laneless = append(m.res.laneless, e)
 		}
 	}
 }
@@ -221,6 +236,7 @@ func (m *mixer) rank(groups []*group) *plan {
 	in := m.res.in
 	in.Service = withBackends(in.Service, m.backends)
 	p := newPlan(in)
+	p.view = networkView{} // a version can have a lane for its own port, and none for the parent's
 	p.gather()
 	for i := range p.regions {
 		r := &p.regions[i]

@@ -27,6 +27,12 @@ type plan struct {
 	rampSuffix string
 	// failing are the localities that a breaker excludes.
 	failing []catalog.Locality
+	view    networkView
+	// laneless are the endpoints in other networks that are left out because no lane to them is open.
+	laneless []lanelessEndpoint
+	// flat is set if there are safety rules and the client cannot use the service's other networks.
+	// The rules concern the whole service, so they are evaluated there.
+	flat *plan
 }
 
 // setOptions adapt the resolution of a set of endpoints to its role in a split.
@@ -60,6 +66,8 @@ type region struct {
 	name           string
 	firstPlace     int    // where its places begin in plan.places, until those are ranked
 	total, serving uint64 // endpoints, and those not known to be dead
+	laneless       uint64 // endpoints that count only in total; see plan.laneless
+	remote         bool   // in another network than the client
 	out            bool   // left out of the priority order
 	stale          bool
 	why            Reason
@@ -118,6 +126,9 @@ func newPlan(in Input) plan {
 	if len(p.in.Conditions.Policies) > 0 {
 		p.policy, p.name = p.in.Conditions.Policy(p.in.Service.Name)
 	}
+	if p.in.Conditions.Topology != nil {
+		p.view = newNetworkView(&p.in, p.client.Region)
+	}
 	p.drill = actingDrill(p.in.Conditions.Drills, p.in.Service.Name)
 	if in.Cluster != "" && PrefersLocalCluster(p.in.Service) && !p.hasWeights(p.client.Region) {
 		p.preferred = in.Cluster
@@ -163,9 +174,15 @@ func (p *plan) gather() {
 			continue
 		}
 		r := p.regionIndex(b.Region)
-		at, own := -1, p.isPreferred(b)
+		at, own, needsLanes := -1, p.isPreferred(b), p.view.needsLanes(b.Region)
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
+			if needsLanes && !p.hasLane(b, ep) {
+				p.laneless = append(p.laneless, lanelessEndpoint{b.Region, b.Set.Cluster, ep})
+				p.regions[r].laneless++
+				p.regions[r].total++
+				continue
+			}
 			if at < 0 || p.places[at].Zone != ep.Zone {
 				at = p.placeIndex(r, ep.Zone, own)
 			}
@@ -200,7 +217,7 @@ func (p *plan) regionIndex(name string) int {
 			return i
 		}
 	}
-	p.regions = append(p.regions, region{name: name, stale: p.unconfirmed(name), firstPlace: len(p.places)})
+	p.regions = append(p.regions, region{name: name, stale: p.unconfirmed(name), remote: p.view.remote(name), firstPlace: len(p.places)})
 	return len(p.regions) - 1
 }
 

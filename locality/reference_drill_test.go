@@ -20,13 +20,12 @@ type refResult struct {
 // does. It reports false where refLoad does.
 func refResolve(in Input) (refResult, bool, *catalog.DrillInForce) {
 	policy, _ := in.Conditions.Policy(in.Service.Name)
-	all := refGather(in, catalog.Scope{})
-	places := refChoose(in, &policy, all)
+	places, _ := refChoose(in, &policy, refGather(in, catalog.Scope{}))
 	threshold := int64(50)
 	if policy.PanicThresholdPercent != nil {
 		threshold = int64(*policy.PanicThresholdPercent)
 	}
-	drill, rest := refDrill(in, policy, all, places)
+	drill, rest, _ := refDrill(in, policy, places)
 	if drill == nil || drill.Share < Unit {
 		levels, ok := refLoad(in, policy, places, threshold)
 		if drill == nil || !ok {
@@ -79,8 +78,9 @@ func clonePlaces(places []*refPlace) []*refPlace {
 	return out
 }
 
-// refDrill returns the drill that acts and what is left of the places, or nil.
-func refDrill(in Input, policy catalog.Policy, all, places []*refPlace) (*catalog.DrillInForce, []*refPlace) {
+// refDrill returns the drill that acts and what is left of the places, or nil. unsafe is true if
+// a safety rule keeps the drill from acting.
+func refDrill(in Input, policy catalog.Policy, places []*refPlace) (_ *catalog.DrillInForce, _ []*refPlace, unsafe bool) {
 	var first *catalog.DrillInForce
 	for _, d := range in.Conditions.Drills {
 		older := first != nil && (first.Begun.Before(d.Begun) || first.Begun.Equal(d.Begun) && strings.Compare(first.ID, d.ID) < 0)
@@ -89,7 +89,7 @@ func refDrill(in Input, policy catalog.Policy, all, places []*refPlace) (*catalo
 		}
 	}
 	if first == nil {
-		return nil, nil
+		return nil, nil, false
 	}
 	var rest []*refPlace
 	for _, p := range refGather(in, first.Scope) {
@@ -106,19 +106,23 @@ func refDrill(in Input, policy catalog.Policy, all, places []*refPlace) (*catalo
 	total := func(p *refPlace) int64 { return p.total }
 	alive := func(p *refPlace) int64 { return p.alive }
 	available := func(p *refPlace) int64 { return p.healthy + p.degraded }
+	safe := refSafe(in, policy, rest)
+	if flat, ok := refFlat(in); ok {
+		safe = !flat.unsafeDrill
+	}
 	switch {
 	case sum(rest, total) == sum(places, total): // touches nothing
-		return nil, nil
+		return nil, nil, false
 	case len(rest) == 0, sum(rest, available) == 0 && sum(places, available) > 0, sum(rest, alive) == 0 && sum(places, alive) > 0:
-		return nil, nil
-	case !first.Forced && !refSafe(policy, all, rest):
-		return nil, nil
+		return nil, nil, false
+	case !first.Forced && !safe:
+		return nil, nil, true
 	}
-	return first, rest
+	return first, rest, false
 }
 
-// refSafe reports whether the policy's safety rules hold if rest is left of all.
-func refSafe(policy catalog.Policy, all, rest []*refPlace) bool {
+// refSafe reports whether the policy's safety rules hold if rest is left of the service.
+func refSafe(in Input, policy catalog.Policy, rest []*refPlace) bool {
 	if policy.Safety == nil {
 		return true
 	}
@@ -133,8 +137,8 @@ func refSafe(policy catalog.Policy, all, rest []*refPlace) bool {
 			serving += p.healthy + p.degraded
 		}
 	}
-	for _, p := range all {
-		total += p.total
+	for _, b := range in.Service.Backends {
+		total += int64(len(b.Set.Endpoints))
 	}
 	return len(regions) >= int(policy.Safety.MinRegions) && 100*serving >= int64(policy.Safety.MinEndpointsPercent)*total
 }

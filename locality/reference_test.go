@@ -49,6 +49,9 @@ func refGather(in Input, without catalog.Scope) []*refPlace {
 			if without.Region == b.Region && (without.Zone == "" || without.Zone == e.Zone) && (without.Cluster == "" || without.Cluster == b.Set.Cluster) {
 				continue
 			}
+			if refLacksLane(in, b, e) {
+				continue
+			}
 			at := catalog.Locality{Region: b.Region, Zone: e.Zone}
 			if places[at] == nil {
 				places[at] = &refPlace{at: at, factor: rat(1, 1), share: new(big.Rat)}
@@ -87,12 +90,14 @@ func without(places []*refPlace, match func(*refPlace) bool) (rest []*refPlace, 
 	return rest, len(rest) > 0 && (alive || !lost)
 }
 
-func refChoose(in Input, policy *catalog.Policy, places []*refPlace) []*refPlace {
-	c, all := in.Conditions, places
+// refChoose also returns the regions whose evacuation breaks a safety rule.
+func refChoose(in Input, policy *catalog.Policy, places []*refPlace) (_ []*refPlace, unsafe []string) {
+	c := in.Conditions
 	if len(policy.FailoverRegions) > 0 {
 		places, _ = without(places, func(p *refPlace) bool { return !slices.Contains(policy.FailoverRegions, p.at.Region) })
 	}
-	if rest, _ := without(places, func(p *refPlace) bool { return c.Reach[p.at.Region] == catalog.Out }); len(rest) > 0 {
+	places, _ = without(places, func(p *refPlace) bool { return refUnreachable(in, p.at.Region) })
+	if rest, _ := without(places, func(p *refPlace) bool { return c.Reach[p.at.Region] == catalog.Out || refPathDown(in, p.at.Region) }); len(rest) > 0 {
 		places = rest
 	}
 	if c.Isolated {
@@ -108,15 +113,22 @@ func refChoose(in Input, policy *catalog.Policy, places []*refPlace) []*refPlace
 		return strings.Compare(a.Region, b.Region)
 	})
 	for _, e := range order {
-		if rest, enough := without(places, func(p *refPlace) bool { return p.at.Region == e.Region }); enough && (e.Forced || refSafe(*policy, all, rest)) {
+		rest, enough := without(places, func(p *refPlace) bool { return p.at.Region == e.Region })
+		safe := refSafe(in, *policy, rest)
+		if flat, ok := refFlat(in); ok {
+			safe = !slices.Contains(flat.unsafeEvacuations, e.Region)
+		}
+		if enough && (e.Forced || safe) {
 			places = rest
+		} else if enough {
+			unsafe = append(unsafe, e.Region)
 		}
 	}
 	if rest, enough := without(places, weighsZero(*policy)); enough {
-		return rest
+		return rest, unsafe
 	}
 	policy.Weights = nil
-	return places
+	return places, unsafe
 }
 
 func weighsZero(policy catalog.Policy) func(*refPlace) bool {

@@ -36,7 +36,7 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	}
 	res := Resolution{
 		Service: p.in.Service.Name, Client: p.client, Policy: p.name, Drill: p.effect(),
-		Omitted: p.omitted, Ignored: p.ignored, in: p.in,
+		Omitted: p.omitted, Ignored: p.ignored, in: p.in, laneless: p.laneless,
 	}
 	p.describeLevels(&res, levels)
 	p.fill(&res)
@@ -188,13 +188,16 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 		for first < len(places) && places[first].Region != b.Region {
 			first++
 		}
-		at, own := -1, p.isPreferred(b)
+		at, own, way, needsLanes := -1, p.isPreferred(b), p.wayTo(b), p.view.needsLanes(b.Region)
 		var port catalog.Port
 		if p.in.Port != 0 {
 			port, _ = b.Set.Exposes(p.in.Service.TCPPort(p.in.Port))
 		}
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
+			if needsLanes && !p.hasLane(b, ep) {
+				continue
+			}
 			if at < 0 || places[at].Zone != ep.Zone || places[at].Region != b.Region {
 				if at = find(places, first, b.Region, ep.Zone, own); at < 0 {
 					continue
@@ -205,6 +208,9 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 			*to = Endpoint{Endpoint: ep, Cluster: b.Set.Cluster, Health: h, Drilled: drilled}
 			if port.Number != 0 {
 				to.Port = ep.PortNumber(port)
+			}
+			if way != nil {
+				to.makeRemote(way, port.Number)
 			}
 			if !p.in.Service.Headless || !b.Closed(j) {
 				to.Weight = places[at].endpointWeight(ep, h, localities[at].Serving, drilled)

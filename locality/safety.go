@@ -53,7 +53,7 @@ type Judgement struct {
 }
 
 // Safety evaluates the safety rules of one service, as [Resolve] does. The client matters only in
-// that its region selects the open breakers and the step of a rollout.
+// that its region selects the network, the open breakers and the step of a rollout.
 //
 // The result for a service with a split is that of its stable version. It also reports the rules
 // that another version would break.
@@ -137,7 +137,11 @@ func judge(in Input) Judgement {
 	if p.policy.Safety != nil {
 		j.Rule = *p.policy.Safety
 	}
-	j.Standing = p.standing(p.undrilled)
+	whole := &p
+	if p.flat != nil {
+		whole = p.flat
+	}
+	j.Standing = whole.standing(whole.undrilled)
 	j.Broken = j.Breaks(j.Rule)
 	return j
 }
@@ -181,10 +185,16 @@ func (p *plan) standing(remains func(*place) endpointCounts) Standing {
 	return s
 }
 
-// broken returns which rule of the policy would not be met if this remained of the
+// broken returns which rule of the policy would not be met if an exclusion left only this of the
 // places, as a [Omission.Rule]; "" if none.
-func (p *plan) broken(remains func(*place) endpointCounts) string {
+func (p *plan) broken(exclusion Omission, remains func(*place) endpointCounts) string {
 	if p.policy.Safety == nil {
+		return ""
+	}
+	if p.flat != nil {
+		if i := slices.IndexFunc(p.flat.ignored, exclusion.sameExclusion); i >= 0 {
+			return p.flat.ignored[i].Rule
+		}
 		return ""
 	}
 	if rule := p.standing(remains).Breaks(*p.policy.Safety); rule != "" {

@@ -114,19 +114,21 @@ func changedAvailability(before, after Input) (was, is map[catalog.Locality]uint
 	old, next := withoutEqualRegions(before.Service.Backends, after.Service.Backends)
 	unchanged := len(old)+len(next) == 0
 	switch {
-	case unchanged && before.Conditions == after.Conditions && len(before.Service.Breakers)+len(after.Service.Breakers) == 0:
+	case unchanged && before.Conditions == after.Conditions && CanTunnel(before.Service) == CanTunnel(after.Service) &&
+		len(before.Service.Breakers)+len(after.Service.Breakers) == 0:
 		return nil, nil
-	case len(old) < len(before.Service.Backends) && excludesNothing(before) && excludesNothing(after):
+	case len(old) < len(before.Service.Backends) && before.Conditions.Topology == after.Conditions.Topology &&
+		CanTunnel(before.Service) == CanTunnel(after.Service) && excludesNothing(before) && excludesNothing(after):
 		before.Service, after.Service = withBackends(before.Service, old), withBackends(after.Service, next)
 	}
 	return Availability(before), Availability(after)
 }
 
-// withoutEqualRegions removes the regions at the start and at the end that have the same endpoints
-// and health in both lists. The lists are ordered by region.
+// withoutEqualRegions removes the regions at the start and at the end that have the same endpoints,
+// lanes and health in both lists. The lists are ordered by region.
 func withoutEqualRegions(a, b []catalog.Backend) (_, _ []catalog.Backend) {
 	same := func(x, y *catalog.Backend) bool {
-		return x.Set == y.Set && x.Region == y.Region && slices.Equal(x.Health, y.Health)
+		return x.Set == y.Set && x.Region == y.Region && x.Lanes == y.Lanes && slices.Equal(x.Health, y.Health)
 	}
 	isBoundary := func(list []catalog.Backend, i int) bool {
 		return i == 0 || i == len(list) || list[i-1].Region != list[i].Region
@@ -147,13 +149,21 @@ func withoutEqualRegions(a, b []catalog.Backend) (_, _ []catalog.Backend) {
 	return a[:len(a)-end], b[:len(b)-end]
 }
 
-// excludesNothing reports whether [plan.choose] has no exclusion to apply, apart from drills. The
-// availability of a locality then depends only on its own endpoints.
+// excludesNothing reports whether [plan.choose] has no exclusion to apply, apart from drills and
+// those that are never ignored for lack of a lane or a tunnel. The availability of a locality then
+// depends only on its own endpoints.
 func excludesNothing(in Input) bool {
 	c := in.Conditions
 	for _, reach := range c.Reach {
 		if reach == catalog.Out {
 			return false
+		}
+	}
+	if c.Topology != nil {
+		for _, path := range c.Topology.Paths {
+			if path.State != catalog.PathUp {
+				return false
+			}
 		}
 	}
 	policy, _ := c.Policy(in.Service.Name)

@@ -19,8 +19,9 @@ func randomBackends(r *rand.Rand, list []catalog.Backend, service catalog.Servic
 	n := r.IntN(6)
 	b := catalog.Backend{Region: fmt.Sprint("r", n/2), Set: &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: fmt.Sprint("c", n), Service: service}}}
 	for range 3 {
-		b.Set.Endpoints = append(b.Set.Endpoints, catalog.Endpoint{Zone: fmt.Sprint("z", r.IntN(3)), Weight: 1})
+		b.Set.Endpoints = append(b.Set.Endpoints, catalog.Endpoint{Zone: fmt.Sprint("z", r.IntN(3)), Weight: 1, Slot: uint8(1 + r.IntN(2))})
 	}
+	b.Set.Ports = []catalog.Port{webPort}
 	list = slices.Clone(list)
 	i := slices.IndexFunc(list, func(other catalog.Backend) bool { return other.Set.Cluster >= b.Set.Cluster })
 	if i < 0 {
@@ -36,6 +37,7 @@ func randomBackends(r *rand.Rand, list []catalog.Backend, service catalog.Servic
 	for range b.Set.Endpoints {
 		b.Health = append(b.Health, []catalog.Health{catalog.Healthy, catalog.Healthy, catalog.Unhealthy}[r.IntN(3)])
 	}
+	b.Lanes = lanesTo(b.Set, 20000, webPort.Number, []uint8{1, 2}[:r.IntN(3)]...)
 	return slices.Insert(list, i, b)
 }
 
@@ -54,13 +56,18 @@ func randomRampConditions(r *rand.Rand) *catalog.Conditions {
 		c.Policies = map[string]catalog.Policy{rampedName.String(): {FailoverRegions: []string{region}}}
 	case 5:
 		c.Policies = map[string]catalog.Policy{rampedName.String(): {Ramp: new(catalog.Duration(time.Duration(r.IntN(3)) * time.Second))}}
+	case 6, 7, 8:
+		c.Topology = &catalog.Topology{Region: "r0", Networks: map[string]string{"r0": "a", "r1": "b", "r2": "b"}, Paths: map[string]catalog.Path{}}
+		for _, remote := range []string{"r1", "r2"} {
+			c.Topology.Paths[remote] = []catalog.Path{pathUp, pathUp, pathUp, pathDown, noGateway}[r.IntN(5)]
+		}
 	}
 	return c
 }
 
 func randomRampInput(r *rand.Rand, in Input) Input {
 	if in.Service == nil {
-		in.Service = &catalog.Service{Name: rampedName, Backends: randomBackends(r, nil, rampedName)}
+		in.Service = &catalog.Service{Name: rampedName, Ports: []catalog.Port{webPort}, Backends: randomBackends(r, nil, rampedName)}
 		return in
 	}
 	s, version := *in.Service, traffic.Target{Service: traffic.Name{Namespace: "shop", Name: "next"}}
@@ -87,6 +94,8 @@ func randomRampInput(r *rand.Rand, in Input) Input {
 		}
 	case 11:
 		s.Backends = randomBackends(r, s.Backends, catalog.ServiceName(version.Service)) // as after a rollout
+	case 12:
+		s.Headless = r.IntN(4) == 0
 	default:
 		s.Backends = randomBackends(r, s.Backends, rampedName)
 	}

@@ -258,13 +258,14 @@ func achieve(backends []*backend, stable *backend) {
 	split(Unit, len(backends), func(i int) uint64 { return kept[i] }, func(i int, part uint64) { backends[i].Achieved = uint32(part) })
 }
 
-// ready reports whether some traffic goes to a healthy or degraded endpoint in a region that is not out.
+// ready reports whether some traffic goes to a healthy or degraded endpoint in a region that is not
+// out, and whose path is up.
 func (r *Resolution) ready() bool {
 	for i := range r.Priorities {
 		for j := range r.Priorities[i].Localities {
 			l := &r.Priorities[i].Localities[j]
 			if l.Weight > 0 && r.in.Conditions.Reach[l.Region] != catalog.Out && slices.ContainsFunc(l.Endpoints, func(e Endpoint) bool {
-				return e.Weight > 0 && isAvailable(e.Health)
+				return e.Weight > 0 && isAvailable(e.Health) && (e.Remote == nil || e.Remote.State == catalog.PathUp)
 			}) {
 				return true
 			}

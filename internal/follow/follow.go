@@ -74,6 +74,9 @@ func (f *Follower) Input(name catalog.ServiceName, now time.Time) (in locality.I
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	in = locality.Input{Service: f.catalog.Service(name), Conditions: f.conditions}
+	if in.Service != nil && !KnowsRegions(in.Conditions, in.Service) {
+		in.Conditions = f.catalog.Conditions()
+	}
 	before := f.previous[name]
 	if f.previous[name] = (previousInput{in.Service, in.Conditions}); in.Service == nil {
 		delete(f.previous, name)

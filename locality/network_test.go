@@ -1,0 +1,189 @@
+package locality
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic"
+)
+
+var (
+	webPort   = catalog.Port{Name: "web", Protocol: catalog.TCP, Number: 80}
+	pathUp    = catalog.Path{State: catalog.PathUp, Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}
+	pathDown  = catalog.Path{State: catalog.PathDown, Gateways: pathUp.Gateways}
+	noGateway = catalog.Path{State: catalog.PathNoRemoteGateway}
+)
+
+// lanesTo opens the lanes to some slots of a port. The lane of slot n is first+2n.
+func lanesTo(set *catalog.EndpointSet, first, port uint16, slots ...uint8) *catalog.SetLanes {
+	var lanes []catalog.Lane
+	for _, slot := range slots {
+		target := catalog.LaneTarget{SetKey: set.SetKey, Port: port, Slot: slot}
+		lanes = append(lanes, catalog.Lane{Number: first + 2*uint16(slot), LaneTarget: target, State: catalog.LaneOpen})
+	}
+	return catalog.IndexLanes(lanes)[set.SetKey]
+}
+
+// withLanes gives a set one port, and every endpoint a slot and an open lane.
+func withLanes(b catalog.Backend, first uint16, port catalog.Port) catalog.Backend {
+	var slots []uint8
+	for i := range b.Set.Endpoints {
+		b.Set.Endpoints[i].Slot = uint8(i + 1)
+		slots = append(slots, uint8(i+1))
+	}
+	b.Set.Ports, b.Lanes = []catalog.Port{port}, lanesTo(b.Set, first, port.Number, slots...)
+	return b
+}
+
+// separate puts all regions into the network aws, and prepares the service for tunnels.
+func (in Input) separate() Input {
+	t := &catalog.Topology{Region: "us-west", Networks: map[string]string{}, Paths: map[string]catalog.Path{}}
+	for _, region := range testRegions {
+		t.Networks[region] = "aws"
+	}
+	in.Conditions.Topology, in.Service.Ports = t, []catalog.Port{webPort}
+	for i, b := range in.Service.Backends {
+		in.Service.Backends[i] = withLanes(b, 20000+100*uint16(i), webPort)
+	}
+	return in
+}
+
+func (in Input) inNetwork(region, network string, path catalog.Path) Input {
+	in.Conditions.Topology.Networks[region], in.Conditions.Topology.Paths[region] = network, path
+	return in
+}
+
+func (in Input) with(change func(*Input)) Input {
+	change(&in)
+	return in
+}
+
+func directOnly(in *Input) { in.DirectOnly = true }
+
+func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
+	both := func(path catalog.Path) Input {
+		return world("eu-central/a hh", "us-west/a hh").separate().inNetwork("eu-central", "gcp", path)
+	}
+	onlyRemote := func(path catalog.Path) Input {
+		return world("eu-central/a hh").separate().inNetwork("eu-central", "gcp", path)
+	}
+	twoRegions := catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}
+	three := func(path catalog.Path) Input {
+		return world("asia-east/a h", "eu-central/a h", "us-west/a h").separate().inNetwork("eu-central", "gcp", path).policy(twoRegions)
+	}
+	const local, remote = "100[us-west/a 100]", "100[eu-central/a 100]"
+	for name, tt := range map[string]struct {
+		in                               Input
+		want, omitted, ignored, explains string
+	}{
+		"the path is up":   {both(pathUp), local + " 0[eu-central/a 0]", "", "", "in network gcp, reached through gateways"},
+		"the path is down": {both(pathDown), local, "eu-central no-path", "", "the gateways of network aws cannot reach those of network gcp"},
+		"last resort":      {onlyRemote(pathDown), remote, "", "eu-central no-path", "it is used anyway"},
+		"no gateway":       {onlyRemote(noGateway), "", "eu-central no-path", "", "network gcp has no gateway with an advertised address"},
+		"no lanes": {onlyRemote(pathUp).with(func(in *Input) { in.Service.Backends[0].Lanes = nil }),
+			"", "eu-central no-path", "", "no open lane"},
+		"one lane is missing": {onlyRemote(pathUp).with(func(in *Input) { in.Service.Backends[0].Set.Endpoints[1].Slot = 9 }),
+			remote, "", "", "pod-1 (10.10.0.1, cluster eu-central-1) not used: it is in another network, and no lane to it is open"},
+		"DNS": {onlyRemote(pathUp).with(directOnly), "", "eu-central other-network", "", "cannot use a gateway"},
+		"headless": {onlyRemote(pathUp).with(func(in *Input) { in.Service.Headless = true }),
+			"", "eu-central other-network", "", "clients of a headless service"},
+		"UDP": {onlyRemote(pathUp).with(func(in *Input) { in.Service.Ports[0].Protocol = catalog.UDP }),
+			"", "eu-central other-network", "", "gateways carry only TCP"},
+		"a pinned name": {onlyRemote(pathUp).from("eu-central").with(func(in *Input) { in.Pin, in.DirectOnly = "eu-central", true }),
+			"", "eu-central other-network", "", "cannot reach any allowed region"},
+		"a region that the conditions do not know": {both(pathUp).with(func(in *Input) { delete(in.Conditions.Topology.Networks, "eu-central") }).with(directOnly),
+			local, "eu-central other-network", "", ""},
+		"an evacuation needs a path": {both(pathDown).evacuate("us-west", 0), local, "eu-central no-path", "us-west evacuated", ""},
+		"a drill needs a tunnel":     {both(pathUp).drill("d", "us-west", 100).with(directOnly), local, "eu-central other-network", "us-west drilled", ""},
+		"another network's paths are assumed to work": {both(noGateway).from("eu-central/a").drill("d", "eu-central", 100),
+			local, "eu-central drilled", "", "in network aws, reached through gateways"},
+		"safety rules count what other clients reach": {three(pathUp).evacuate("us-west", 0).with(directOnly),
+			"100[asia-east/a 100]", "eu-central other-network, us-west evacuated", "", ""},
+		"safety rules do not count a region without a path": {three(pathDown).evacuate("us-west", 0),
+			local + " 0[asia-east/a 0]", "eu-central no-path", "us-west evacuated: would leave 1 region serving, the policy asks for 2", ""},
+	} {
+		res := Resolve(tt.in)
+		if ladder(res) != tt.want || list(res.Omitted) != tt.omitted || list(res.Ignored) != tt.ignored {
+			t.Errorf("%s: got %q, omitted %q, ignored %q; want %q, %q, %q", name, ladder(res), list(res.Omitted), list(res.Ignored), tt.want, tt.omitted, tt.ignored)
+		}
+		if steps := fmt.Sprint(Explain(res)); !strings.Contains(steps, tt.explains) {
+			t.Errorf("%s: the explanation lacks %q: %s", name, tt.explains, steps)
+		}
+	}
+}
+
+func targetsOf(res Resolution) (targets []netip.AddrPort) {
+	for _, p := range res.Priorities {
+		for _, l := range p.Localities {
+			for i := range l.Endpoints {
+				if l.Weight > 0 {
+					targets = l.Endpoints[i].AppendTargets(targets, 2)
+				}
+			}
+		}
+	}
+	slices.SortFunc(targets, netip.AddrPort.Compare)
+	return targets
+}
+
+func TestARemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
+	in := world("us-west/a h").separate().inNetwork("eu-central", "gcp", pathUp)
+	port, name := catalog.Port{Protocol: catalog.TCP, Number: 8080}, traffic.Name{Namespace: "shop", Name: "checkout-v2"}
+	canary := &catalog.Service{Name: catalog.ServiceName(name), Ports: []catalog.Port{port}, Backends: []catalog.Backend{withLanes(clusterOf("eu-central/a hh"), 30000, port)}}
+	in.Service.Versions = map[traffic.Target]*catalog.Service{{Service: name}: canary, {Service: traffic.Name(checkout)}: withBackends(in.Service, in.Service.Backends)}
+	in.Port, in.Backends = 80, []traffic.Backend{{Service: traffic.Name(checkout), Weight: 9}, {Service: name, Port: 8080, Weight: 1}}
+	if got, want := fmt.Sprint(targetsOf(Resolve(in))), "[10.7.0.0:80 192.0.2.1:30002 192.0.2.1:30004]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	in.inNetwork("eu-central", "gcp", pathDown)
+	if got, want := fmt.Sprint(targetsOf(Resolve(in))), "[10.7.0.0:80]"; got != want {
+		t.Errorf("a version without a path keeps its share: got %s, want %s", got, want)
+	}
+}
+
+func TestAReturningPathRampsUp(t *testing.T) {
+	at := func(path catalog.Path) Input {
+		return world("eu-central/a hh", "us-west/a hh").separate().inNetwork("eu-central", "gcp", path)
+	}
+	var ramps SparseRamps
+	factors, next := ramps.Step(epoch, at(pathDown), at(pathUp))
+	if got := factors[catalog.Locality{Region: "eu-central", Zone: "a"}]; got != rampFloor || next.IsZero() {
+		t.Errorf("got the factors %v until %v, want a ramp from a tenth", factors, next)
+	}
+	if factors, _ = ramps.Step(epoch.Add(time.Minute), at(pathUp), at(pathUp)); factors != nil {
+		t.Errorf("the ramp has not ended: %v", factors)
+	}
+}
+
+func TestConditionsAreEquivalentIfThePathsAreTheSame(t *testing.T) {
+	base := func() *catalog.Conditions {
+		return world().separate().inNetwork("eu-central", "gcp", pathUp).Conditions
+	}
+	path := func(p catalog.Path) func(*catalog.Topology) {
+		return func(t *catalog.Topology) { t.Paths["eu-central"] = p }
+	}
+	for name, tt := range map[string]struct {
+		change func(*catalog.Topology)
+		want   bool
+	}{
+		"a probe result": {func(t *catalog.Topology) {
+			t.Health = map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayDraining}}
+		}, true},
+		"a pool":         {func(t *catalog.Topology) { t.Pools = map[string]*catalog.GatewayPool{"eu-central": {}} }, true},
+		"the state":      {path(pathDown), false},
+		"the gateways":   {path(catalog.Path{State: catalog.PathUp}), false},
+		"the generation": {path(catalog.Path{State: catalog.PathUp, Gateways: pathUp.Gateways, Generation: 1}), false},
+		"one network":    {func(t *catalog.Topology) { t.Paths = nil }, false},
+	} {
+		changed := base()
+		tt.change(changed.Topology)
+		if got := Equivalent(base(), changed); got != tt.want {
+			t.Errorf("%s: got %v, want %v", name, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package locality
+
+import (
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// This file has the rules of the reference implementation for separate networks.
+
+func refRemote(in Input, region string) bool {
+	t := in.Conditions.Topology
+	return t.NetworkOf(region) != t.NetworkOf(in.Client.Region)
+}
+
+// refKnowsPath reports whether the client reaches a region through the gateways of this replica's network.
+func refKnowsPath(in Input, region string) bool {
+	return refRemote(in, region) && !in.DirectOnly && !in.Conditions.Topology.Remote(in.Client.Region)
+}
+
+func refLacksLane(in Input, b catalog.Backend, e catalog.Endpoint) bool {
+	return refKnowsPath(in, b.Region) && b.Lanes.Number(webPort.Number, e.Slot) == 0
+}
+
+func refUnreachable(in Input, region string) bool {
+	return refRemote(in, region) && in.DirectOnly || refKnowsPath(in, region) && len(in.Conditions.Topology.Paths[region].Gateways) == 0
+}
+
+func refPathDown(in Input, region string) bool {
+	return refKnowsPath(in, region) && in.Conditions.Topology.Paths[region].State != catalog.PathUp
+}
+
+func refReachesAny(in Input) bool {
+	return slices.ContainsFunc(refGather(in, catalog.Scope{}), func(p *refPlace) bool { return !refUnreachable(in, p.at.Region) })
+}
+
+// refSafety lists the exclusions that break a safety rule.
+type refSafety struct {
+	unsafeEvacuations []string
+	unsafeDrill       bool
+}
+
+// refFlat evaluates the safety rules on a flat network, if the client cannot use gateways.
+func refFlat(in Input) (result refSafety, ok bool) {
+	if !in.DirectOnly {
+		return result, false
+	}
+	flat := *in.Conditions
+	flat.Topology, in.Conditions, in.DirectOnly = nil, &flat, false
+	policy, _ := flat.Policy(in.Service.Name)
+	places, unsafe := refChoose(in, &policy, refGather(in, catalog.Scope{}))
+	_, _, result.unsafeDrill = refDrill(in, policy, places)
+	result.unsafeEvacuations = unsafe
+	return result, true
+}
+
+// drawNetworks puts the regions into up to three networks, with random paths and lanes.
+func drawNetworks(t *rapid.T) Input {
+	in := drawInput(t).separate()
+	for _, region := range testRegions[:3] {
+		if network := rapid.SampledFrom([]string{"aws", "gcp", "azure"}).Draw(t, "network"); network != "aws" {
+			in.inNetwork(region, network, rapid.SampledFrom([]catalog.Path{pathUp, pathUp, pathDown, noGateway}).Draw(t, "path"))
+		}
+	}
+	for i := range in.Service.Backends {
+		if b := &in.Service.Backends[i]; rapid.IntRange(0, 3).Draw(t, "few lanes") == 0 {
+			b.Lanes = lanesTo(b.Set, 20000, webPort.Number, rapid.SliceOfN(rapid.Uint8Range(1, 6), 0, 4).Draw(t, "slots")...)
+		}
+	}
+	in.Port = rapid.SampledFrom([]uint16{0, webPort.Number}).Draw(t, "port")
+	in.DirectOnly = rapid.IntRange(0, 2).Draw(t, "direct") == 0
+	return in
+}
+
+func TestResolveAgreesWithTheReferenceAcrossNetworks(t *testing.T) {
+	checkAgainstReference(t, drawNetworks)
+}
+
+func TestEveryListedEndpointIsReachable(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		in := drawNetworks(t)
+		for _, p := range Resolve(in).Priorities {
+			for _, l := range p.Localities {
+				for _, e := range l.Endpoints {
+					if remote := refRemote(in, l.Region); e.Address.IsValid() == remote || (e.Remote != nil) != remote || (l.Remote() != nil) != remote {
+						t.Fatalf("an endpoint in %s has the address %s and the remote part %v", l, e.Address, e.Remote)
+					}
+					if refKnowsPath(in, l.Region) && len(e.Remote.Entrances(webPort.Number, 1)) == 0 {
+						t.Fatalf("%s in %s has no entrance", e.ID, l)
+					}
+				}
+			}
+		}
+	})
+}
+
+func TestWorkingPathsResolveLikeAFlatNetwork(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		in := drawInput(t)
+		want := Resolve(in)
+		got := Resolve(in.separate().inNetwork("eu-central", "gcp", pathUp).inNetwork("asia-east", "azure", pathUp))
+		if ladder(got) != ladder(want) || list(got.Omitted) != list(want.Omitted) || list(got.Ignored) != list(want.Ignored) {
+			t.Fatalf("got %s, want %s", ladder(got), ladder(want))
+		}
+	})
+}
