@@ -37,7 +37,7 @@ const (
 	zone        = "clusterset.local"
 )
 
-const envoyImage = "federator.test/envoy:1"
+const envoyImage = controlplane.EnvoyImage
 
 // federation is three clusters in which federator runs.
 type federation struct {
@@ -54,20 +54,26 @@ type federation struct {
 
 // open finds or makes the clusters, in which there is nothing of ours yet.
 func open(ctx context.Context, names ...string) (*federation, error) {
+	return openWith(ctx, controlplane.Options{Clusters: names, Audit: []string{"system:serviceaccounts:" + namespace}})
+}
+
+// openWith is open with options of the world. Nodes, DNS and pod certificates are always on.
+func openWith(ctx context.Context, options controlplane.Options) (*federation, error) {
+	options.Nodes, options.DNS, options.PodCertificates, options.Progress = true, true, true, os.Stderr
 	dir, err := os.MkdirTemp("", "federator-clusters-")
 	if err != nil {
 		return nil, err
 	}
-	f, err := openIn(ctx, dir, names)
+	f, err := openIn(ctx, dir, options)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return f, nil
 }
 
-func openIn(ctx context.Context, dir string, names []string) (*federation, error) {
+func openIn(ctx context.Context, dir string, options controlplane.Options) (*federation, error) {
 	if path := os.Getenv(kubeconfigVariable); path != "" {
-		f, err := existing(path, names)
+		f, err := existing(path, options.Clusters)
 		if err == nil {
 			f.dir = dir
 			f.binary, err = fleet.Binary(root, dir)
@@ -82,14 +88,10 @@ func openIn(ctx context.Context, dir string, names []string) (*federation, error
 	images := []string{f.image, dir + "/example.tar"}
 	if envoy := xdsserver.Envoy(); envoy != "" {
 		images = append(images, dir+"/envoy.tar")
-		work.Go(func() error {
-			return controlplane.WriteImage(dir+"/envoy.tar", controlplane.Image{Names: []string{envoyImage}, Program: envoy, Dynamic: true})
-		})
+		work.Go(func() error { return controlplane.WriteEnvoyImage(dir+"/envoy.tar", envoy) })
 	}
 	work.Go(func() (err error) {
-		f.world, err = controlplane.Start(ctx, controlplane.Options{
-			Clusters: names, Nodes: true, DNS: true, PodCertificates: true, Audit: []string{"system:serviceaccounts:" + namespace}, Progress: os.Stderr,
-		})
+		f.world, err = controlplane.Start(ctx, options)
 		return err
 	})
 	err := work.Wait()

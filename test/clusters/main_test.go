@@ -16,6 +16,10 @@ import (
 // kubeconfigVariable names a kubeconfig of clusters to run on.
 const kubeconfigVariable = "FEDERATOR_CLUSTERS_KUBECONFIG"
 
+// ownClustersVariable is set by the make targets whose tests create their own clusters. Its value
+// names the suite. The shared federation is then not formed.
+const ownClustersVariable = "FEDERATOR_E2E_SUITE"
+
 // formTimeout bounds how long the federation may take to form, with its image.
 const formTimeout = 8 * time.Minute
 
@@ -26,7 +30,7 @@ var shared *federation
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) (code int) {
-	if !controlplane.Wanted() && os.Getenv(kubeconfigVariable) == "" || os.Getenv(helmVariable) != "" {
+	if !controlplane.Wanted() && os.Getenv(kubeconfigVariable) == "" || os.Getenv(helmVariable) != "" || os.Getenv(ownClustersVariable) != "" {
 		return m.Run()
 	}
 	beside.Run(8)

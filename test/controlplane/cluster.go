@@ -50,6 +50,8 @@ type Cluster struct {
 
 	etcd, apiServer, controllerManager, scheduler *process
 	node                                          *node // nil without nodes
+
+	balancers *balancerController // nil without load balancers
 }
 
 func newCluster(w *World, number int, name string) *Cluster {
@@ -61,11 +63,17 @@ func newCluster(w *World, number int, name string) *Cluster {
 	if w.options.Nodes {
 		c.address = hostPrefix(w.record.number).Addr()
 	}
+	if w.options.SamePodCIDR {
+		c.plan.pods = planOf(w.record.number, 0).pods
+	}
+	if w.options.LoadBalancers {
+		c.balancers = &balancerController{cluster: c, last: c.plan.balancers.Addr()}
+	}
 	return c
 }
 
 // Pods is where the addresses of the cluster's pods are. No two clusters of this
-// machine overlap.
+// machine overlap, except with [Options.SamePodCIDR].
 func (c *Cluster) Pods() netip.Prefix { return c.plan.pods }
 
 // Services is where the cluster's services have their IPv4 addresses. No two
@@ -148,7 +156,10 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err != nil || !c.world.options.Nodes {
 		return err
 	}
-	return c.startNode(ctx)
+	if err := c.startNode(ctx); err != nil || c.balancers == nil {
+		return err
+	}
+	return c.balancers.start()
 }
 
 // identify makes the cluster's keys, its clients and what is to be run.
@@ -235,6 +246,9 @@ func (c *Cluster) etcdReady(ctx context.Context) error {
 
 // end kills all of the cluster.
 func (c *Cluster) end() error {
+	if c.balancers != nil && c.balancers.stop != nil {
+		c.balancers.stop()
+	}
 	var errs []error
 	if c.node != nil {
 		errs = append(errs, c.node.end())

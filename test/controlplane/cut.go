@@ -61,9 +61,13 @@ func (w *World) enforce() error {
 	})
 }
 
-// prefixes are those of the cluster's node and pods.
+// prefixes are those of the cluster's node, pods and load balancers.
 func (c *Cluster) prefixes() []netip.Prefix {
-	return []netip.Prefix{netip.PrefixFrom(c.plan.node, 32), c.plan.pods}
+	all := []netip.Prefix{netip.PrefixFrom(c.plan.node, 32), c.plan.balancers}
+	if !c.world.options.SeparateNetworks { // otherwise pods have the node's address on the bridge
+		all = append(all, c.plan.pods)
+	}
+	return all
 }
 
 // drop is a rule that drops IPv4 packets from one prefix to another.

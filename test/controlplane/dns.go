@@ -36,6 +36,10 @@ func (c *Cluster) startDNS(ctx context.Context) error {
 	}
 	path := c.path("dns.yaml")
 	text := strings.NewReplacer("DNS_ADDRESS", c.DNS().String(), "IMAGE", dnsImage).Replace(dnsManifest)
+	if server := c.world.balancerNames; server != nil {
+		const start = "  Corefile: |\n"
+		text = strings.Replace(text, start, fmt.Sprintf("%s    %s:53 {\n        forward . %s\n    }\n", start, balancerZone, server.PacketConn.LocalAddr()), 1)
+	}
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		return err
 	}

@@ -49,6 +49,10 @@
 // by CoreDNS. Nothing enforces NetworkPolicies, and there is no way out of the
 // network of the nodes but to this machine.
 //
+// [Options.LoadBalancers] adds a network namespace at 10.W.0.2, which forwards the
+// addresses 10.W.1.0/24 of the first cluster, 10.W.2.0/24 of the second, and so on, to
+// node ports. [Options.SeparateNetworks] removes the routes between the clusters' pods.
+//
 // # What is left behind
 //
 // Nothing. Processes are killed by the kernel when the test process is gone,
@@ -60,6 +64,7 @@
 //
 // [Cluster.StopAPIServer], [Cluster.FreezeEtcd], [Cluster.KillKubelet],
 // [World.Cut], [Cluster.SnapshotEtcd], [Cluster.RestoreEtcd], [Cluster.Rebuild],
+// [Cluster.SetBalancers], [Cluster.MoveBalancer],
 // and what undoes them.
 //
 // The package and what uses it is built on Linux only: such files begin with

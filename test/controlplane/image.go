@@ -87,6 +87,14 @@ func BuildExample(ctx context.Context, checkout, tar string) error {
 	return WriteImage(tar, Image{Names: []string{ExampleImage}, Program: program})
 }
 
+// EnvoyImage has Envoy as its entry point, and no shell.
+const EnvoyImage = "federator.test/envoy:1"
+
+// WriteEnvoyImage writes it as a tar that [Cluster.Load] takes. program is the path of Envoy.
+func WriteEnvoyImage(tar, program string) error {
+	return WriteImage(tar, Image{Names: []string{EnvoyImage}, Program: program, Dynamic: true})
+}
+
 // WriteImage writes an image as a tar that [Cluster.Load] takes.
 func WriteImage(path string, image Image) (err error) {
 	layer, err := os.CreateTemp(filepath.Dir(path), "layer-")

@@ -28,6 +28,8 @@ type network struct {
 	world int
 	hub   *os.File // the namespace
 	cuts  map[[2]string]bool
+
+	balancer *os.File // the namespace of the load balancers; nil without them
 }
 
 func newNetwork(world int) (*network, error) {
@@ -160,7 +162,7 @@ func (n *network) addNode(c *Cluster, namespace *os.File) error {
 	if err := n.join(namespace, nodeLink, port); err != nil {
 		return err
 	}
-	host := hostPrefix(n.world)
+	host, options := hostPrefix(n.world), c.world.options
 	err := inside(namespace, func() error {
 		lo, err := netlink.LinkByName("lo")
 		if err != nil {
@@ -171,17 +173,26 @@ func (n *network) addNode(c *Cluster, namespace *os.File) error {
 			return err
 		}
 		for _, other := range c.world.Clusters {
-			if other != c {
+			if other != c && !options.SeparateNetworks {
 				if err := route(nodeLink, other.plan.pods, other.plan.node); err != nil {
 					return err
 				}
 			}
 		}
+		if err := c.world.routeToBalancers(nodeLink); err != nil {
+			return err
+		}
 		// Also what makes service addresses routable before they are translated.
 		return route(nodeLink, netip.PrefixFrom(netip.IPv4Unspecified(), 0), host.Addr())
 	})
+	if err == nil && options.SeparateNetworks {
+		err = applyRules(namespace, c.separationRules())
+	}
 	if err != nil {
 		return fmt.Errorf("the network of the node of %s: %w", c.Name, err)
+	}
+	if options.SamePodCIDR {
+		return nil
 	}
 	return route(hostLink(n.world), c.plan.pods, c.plan.node)
 }
@@ -214,5 +225,9 @@ func set(name, value string) error {
 
 // close removes the bridge, and with it all links.
 func (n *network) close() error {
-	return errors.Join(removeLink(hostLink(n.world)), n.hub.Close())
+	err := errors.Join(removeLink(hostLink(n.world)), n.hub.Close())
+	if n.balancer != nil {
+		err = errors.Join(err, n.balancer.Close())
+	}
+	return err
 }

@@ -66,6 +66,9 @@ func (w *World) prepareNodes(ctx context.Context) error {
 			return fmt.Errorf("expected the program %s, found none: apt-get install %s", program, of)
 		}
 	}
+	if _, err := exec.LookPath("iptables"); err != nil && w.options.HostPorts {
+		return errors.New("the portmap plugin requires iptables: apt-get install iptables")
+	}
 	if _, err := hierarchies(); err != nil {
 		return err
 	}

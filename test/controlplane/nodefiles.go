@@ -85,6 +85,10 @@ disabled_plugins = [
 // networkConfig gives each pod a link of its own to the node, which routes: so also
 // the answers of services whose endpoint is on the same node pass through it.
 func (c *Cluster) networkConfig() []byte {
+	portmap := ""
+	if c.world.options.HostPorts {
+		portmap = `, {"type": "portmap", "capabilities": {"portMappings": true}}`
+	}
 	return fmt.Appendf(nil, `{
   "cniVersion": "0.4.0",
   "name": "pods",
@@ -97,9 +101,9 @@ func (c *Cluster) networkConfig() []byte {
       "ranges": [[{"subnet": %q}]],
       "routes": [{"dst": "0.0.0.0/0"}]
     }
-  }]
+  }%s]
 }
-`, c.plan.pods)
+`, c.plan.pods, portmap)
 }
 
 func (c *Cluster) kubeletConfig() []byte {

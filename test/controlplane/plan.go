@@ -32,6 +32,7 @@ func portOf(world, cluster, port int) int {
 type plan struct {
 	node      netip.Addr     // of its node
 	pods      netip.Prefix   // in which its pods are
+	balancers netip.Prefix   // in which its load balancers are
 	services  netip.Prefix   // in which its services are; the same in every world, as they never leave the node
 	services6 netip.Prefix   // and those of IPv6
 	ports     map[int]uint16 // by portEtcd and so on
@@ -42,6 +43,7 @@ func planOf(world, cluster int) plan {
 	p := plan{
 		node:      netip.AddrFrom4([4]byte{10, w, 0, byte(11 + cluster)}),
 		pods:      netip.PrefixFrom(netip.AddrFrom4([4]byte{10, w, byte(32 * (cluster + 1)), 0}), 19),
+		balancers: netip.PrefixFrom(netip.AddrFrom4([4]byte{10, w, byte(1 + cluster), 0}), 24),
 		services:  netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(firstServiceByte + cluster), 0, 0}), 16),
 		services6: netip.MustParsePrefix(fmt.Sprintf("fd96:%x::/112", cluster+1)),
 		ports:     map[int]uint16{},
@@ -55,6 +57,12 @@ func planOf(world, cluster int) plan {
 // hostPrefix is this machine's address in the network of a world's nodes.
 func hostPrefix(world int) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(firstWorldOctet + world), 0, 1}), 24)
+}
+
+// balancerPrefix is the address of the load balancers' namespace in that network.
+func balancerPrefix(world int) netip.Prefix {
+	host := hostPrefix(world)
+	return netip.PrefixFrom(host.Addr().Next(), host.Bits())
 }
 
 // hostLink is the link of this machine into that network.

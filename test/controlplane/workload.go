@@ -75,21 +75,26 @@ func (c *Cluster) RunWorkload(ctx context.Context, namespace, name string, label
 // Fetch has a workload pod, given by its address, fetch a URL, and returns what it
 // got.
 func Fetch(ctx context.Context, pod, target string) (string, error) {
-	return ask(ctx, http.MethodGet, pod, "/fetch", url.Values{"url": {target}})
+	return ask(ctx, nil, http.MethodGet, pod, "/fetch", url.Values{"url": {target}})
+}
+
+// Fetch is [Fetch] for a pod of this cluster, which it reaches from the node.
+func (c *Cluster) Fetch(ctx context.Context, pod, target string) (string, error) {
+	return ask(ctx, c.Dial, http.MethodGet, pod, "/fetch", url.Values{"url": {target}})
 }
 
 // Lookup has a workload pod resolve a name, and returns the addresses, one a line.
 func Lookup(ctx context.Context, pod, name string) (string, error) {
-	return ask(ctx, http.MethodGet, pod, "/lookup", url.Values{"name": {name}})
+	return ask(ctx, nil, http.MethodGet, pod, "/lookup", url.Values{"name": {name}})
 }
 
 // SetReady has a workload pod tell the kubelet that it is ready, or not.
 func SetReady(ctx context.Context, pod string, ready bool) error {
-	_, err := ask(ctx, http.MethodPost, pod, "/ready", url.Values{"ok": {fmt.Sprint(ready)}})
+	_, err := ask(ctx, nil, http.MethodPost, pod, "/ready", url.Values{"ok": {fmt.Sprint(ready)}})
 	return err
 }
 
-func ask(ctx context.Context, method, pod, path string, query url.Values) (string, error) {
+func ask(ctx context.Context, dial func(context.Context, string, string) (net.Conn, error), method, pod, path string, query url.Values) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	u := url.URL{Scheme: "http", Host: net.JoinHostPort(pod, fmt.Sprint(WorkloadPort)), Path: path, RawQuery: query.Encode()}
@@ -97,7 +102,7 @@ func ask(ctx context.Context, method, pod, path string, query url.Values) (strin
 	if err != nil {
 		return "", err
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
 	response, err := client.Do(request)
 	if err != nil {
 		return "", err

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
@@ -43,6 +44,18 @@ type Options struct {
 	// PodCertificates turns them on, with cluster trust bundles. Without, they are off, as in
 	// clusters before 1.37.
 	PodCertificates bool
+	// LoadBalancers gives each LoadBalancer Service an address that all clusters and the test can
+	// reach, over TCP and UDP. Like a cloud's proxy, a load balancer forwards to the node port, and
+	// does not preserve source addresses. See [Cluster.SetBalancers]. It requires Nodes.
+	LoadBalancers bool
+	// HostPorts makes the hostPort of a container work. It requires Nodes, and iptables.
+	HostPorts bool
+	// SeparateNetworks drops packets for the pods of other clusters. Nodes and load balancers stay
+	// reachable, and see the node's address as the source. It requires Nodes.
+	SeparateNetworks bool
+	// SamePodCIDR gives all clusters the same pod CIDR, and requires SeparateNetworks. The test then
+	// reaches pods only with [Cluster.Dial] and [Cluster.Fetch].
+	SamePodCIDR bool
 	// Audit names groups of users whose requests the API servers log, as metadata,
 	// to [Cluster.AuditLog].
 	Audit []string
@@ -61,6 +74,12 @@ func (o Options) validate() error {
 	}
 	if o.DNS && !o.Nodes {
 		return errors.New("expected Nodes with DNS, which is pods")
+	}
+	if (o.LoadBalancers || o.HostPorts || o.SeparateNetworks) && !o.Nodes {
+		return errors.New("the options LoadBalancers, HostPorts and SeparateNetworks require Nodes")
+	}
+	if o.SamePodCIDR && !o.SeparateNetworks {
+		return errors.New("the option SamePodCIDR requires SeparateNetworks")
 	}
 	if os.Geteuid() != 0 {
 		return fmt.Errorf("expected to be root, found user %d: run the tests as root, or without %s", os.Geteuid(), Variable)
@@ -85,6 +104,8 @@ type World struct {
 	workload string   // an image
 	dns      string   // an image
 	closed   bool
+
+	balancerNames *dns.Server // nil without load balancers
 }
 
 // Need returns a world that ends with the test, and shows what its programs said
@@ -148,6 +169,11 @@ func (w *World) start(ctx context.Context) error {
 	}
 	if w.options.Nodes {
 		if err := w.prepareNodes(ctx); err != nil {
+			return err
+		}
+	}
+	if w.options.LoadBalancers {
+		if err := w.prepareBalancers(); err != nil {
 			return err
 		}
 	}
@@ -236,6 +262,9 @@ func (w *World) Close() error {
 	var errs []error
 	for _, c := range w.Clusters {
 		errs = append(errs, c.end())
+	}
+	if w.balancerNames != nil {
+		errs = append(errs, w.balancerNames.Shutdown())
 	}
 	if w.network != nil {
 		errs = append(errs, w.network.close())
