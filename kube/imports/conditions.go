@@ -116,7 +116,7 @@ func (in *Input) conflicts() (reasons []string, message string) {
 		for _, reason := range catalog.Disagreements(set, first.Set) {
 			properties[reason]++
 		}
-		own := familiesOf(set)
+		own := in.reachableFamilies(&in.Service.Backends[i])
 		reached += btoi(own != families{} && own != all)
 	}
 	var words []string

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/locality"
 )
 
 // families is a set of IP families. It is empty if they are unknown.
@@ -40,10 +41,25 @@ func familiesOf(set *catalog.EndpointSet) (f families) {
 	return f
 }
 
+// reachableFamilies returns the families in which this cluster reaches a backend. Those of a backend
+// in another network are the families of the local gateways.
+func (in *Input) reachableFamilies(b *catalog.Backend) (f families) {
+	t := in.topology()
+	if !t.Remote(b.Region) {
+		return familiesOf(b.Set)
+	}
+	if pool := t.PoolOf(t.Region); pool != nil && locality.CanTunnel(in.Service) {
+		for _, g := range pool.Gateways {
+			f = f.with(families{g.Address.Is4(), !g.Address.Is4()})
+		}
+	}
+	return f
+}
+
 // exportedFamilies returns the union of all exporters' families.
 func (in *Input) exportedFamilies() (f families) {
 	for i := range in.Service.Backends {
-		f = f.with(familiesOf(in.Service.Backends[i].Set))
+		f = f.with(in.reachableFamilies(&in.Service.Backends[i]))
 	}
 	return f
 }

@@ -16,7 +16,7 @@ import (
 
 // planSlices plans the writes to the EndpointSlices, and returns the import's state.
 func (p *planner) planSlices(state importState) importState {
-	p.listed = ready(p.Facts.Slices)
+	p.listed = listingsOf(p.Facts.Slices)
 	var groups []*group
 	served := false
 	classes := p.portClasses()
@@ -24,7 +24,7 @@ func (p *planner) planSlices(state importState) importState {
 		res := p.resolve(class, "")
 		listed := p.listed
 		if len(classes) > 1 {
-			listed = ready(slicesWith(p.Facts.Slices, p.Service.Ports, class.ports))
+			listed = listingsOf(slicesWith(p.Facts.Slices, p.Service.Ports, class.ports))
 		}
 		for _, four := range p.families() {
 			c := chooser{res: &res, four: four, cluster: p.Cluster, limit: max(1, maxEndpoints/len(classes)), listed: listed}
@@ -39,7 +39,8 @@ func (p *planner) planSlices(state importState) importState {
 	}
 	layouts, rest := arrange(p.Input, groups, p.Facts.Slices)
 	slices.SortFunc(layouts, func(a, b *layout) int { return strings.Compare(a.name, b.name) })
-	if classes[0].split != 0 { // a port that moves to slices of its own must be there before it leaves the old ones
+	// A port that moves to slices of its own must be there before it leaves the old ones.
+	if classes[0].split != 0 || p.spansNetworks() {
 		slices.SortStableFunc(layouts, func(a, b *layout) int { return btoi(a.have != nil) - btoi(b.have != nil) })
 	}
 	p.layouts = layouts
@@ -59,7 +60,7 @@ func (p *planner) planSlices(state importState) importState {
 // resolve resolves a class of ports for the clients in a zone of this cluster, or in any zone.
 func (in *Input) resolve(class portClass, zone string) locality.Resolution {
 	return locality.Resolve(locality.Input{
-		Service: class.service, Conditions: in.Conditions, Ramp: in.Ramp, Port: class.split,
+		Service: class.service, Conditions: in.Conditions, Ramp: in.Ramp, Port: class.split, DirectOnly: class.directOnly,
 		Client: catalog.Locality{Region: in.Region, Zone: zone}, Cluster: in.Cluster,
 	})
 }
@@ -69,6 +70,7 @@ func (c *chooser) choose(in *Input, class portClass) selection {
 	if class.service.Headless {
 		return c.headless()
 	}
+	c.assignEntrances(in, class)
 	s := c.balanced()
 	if !c.divided() { // with hints, the share of a version would differ from zone to zone
 		addHints(in, class, s.members)
@@ -88,9 +90,11 @@ func (c *chooser) any() bool {
 	return false
 }
 
-// endpoints reports whether the service has any.
+// endpoints reports whether the service has any. Those that [Input.obstacles] explains do not count.
 func (in *Input) endpoints() bool {
-	return slices.ContainsFunc(in.Service.Backends, func(b catalog.Backend) bool { return len(b.Set.Endpoints) > 0 })
+	return slices.ContainsFunc(in.Service.Backends, func(b catalog.Backend) bool {
+		return len(b.Set.Endpoints) > 0 && (!in.topology().Remote(b.Region) || len(in.obstacles(&b)) == 0)
+	})
 }
 
 // families returns the IP families to list, with true for IPv4. These are the derived Service's
@@ -113,19 +117,6 @@ func (p *planner) families() []bool {
 	return out
 }
 
-// ready returns the addresses in the slices, true for the ready ones.
-func ready(have []*discoveryv1.EndpointSlice) map[netip.Addr]bool {
-	out := map[netip.Addr]bool{}
-	for _, s := range have {
-		for i := range s.Endpoints {
-			e := &s.Endpoints[i]
-			addr := addressOf(e)
-			out[addr] = out[addr] || value(e.Conditions.Ready)
-		}
-	}
-	return out
-}
-
 // planSlice brings one slice up to date.
 func (p *planner) planSlice(l *layout) {
 	var annotations map[string]string
@@ -140,7 +131,7 @@ func (p *planner) planSlice(l *layout) {
 		p.write(Create, p.newSlice(l))
 	case l.have.DeletionTimestamp != nil:
 		p.Again = true // its name is free again soon
-	case !l.same(p.Service.Headless) || !p.sameLabels(l.have, sliceLabels(p.Input, l.cluster)) || !owned(l.have, p.Facts.Import):
+	case !l.same(p.Service.Headless) || !p.sameLabels(l.have, sliceLabels(p.Input, l.group)) || !owned(l.have, p.Facts.Import):
 		p.write(Update, p.fill(l.have.DeepCopy(), l))
 	}
 }
@@ -171,25 +162,19 @@ func (p *planner) setUrgency(first int) {
 	if first == len(p.Writes) {
 		return
 	}
-	before, after, live, fallen := 0, 0, false, false
-	wanted := map[netip.Addr]bool{}
+	wanted := map[netip.AddrPort]bool{}
 	for _, l := range p.layouts {
-		for _, addr := range l.addrs {
-			if l.members[addr].ready {
-				wanted[addr] = true
-				after++
-				live = live || p.listed[addr]
-			}
-		}
+		l.workingTargets(wanted)
 	}
-	for addr, was := range p.listed {
+	before, after, live, fallen := 0, len(wanted), false, false
+	for target, was := range p.listed.targets {
 		if was {
 			before++
-			fallen = fallen || !wanted[addr]
+			live, fallen = live || wanted[target], fallen || !wanted[target]
 		}
 	}
 	notes := &p.Writes[first].Notes
-	known := len(p.listed) > 0 || len(p.Facts.Import.Spec.IPs) > 0
+	known := len(p.listed.targets) > 0 || len(p.Facts.Import.Spec.IPs) > 0
 	switch {
 	case after > 0 && !live && known:
 		p.Urgency = Dead

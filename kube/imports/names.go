@@ -13,6 +13,9 @@ const (
 	// LabelImport marks an object as managed by this package. Its value is the name of the
 	// service.
 	LabelImport = "federator.dev/import"
+	// LabelSourceNetwork marks an EndpointSlice that lists local gateways in place of the source
+	// cluster's endpoints. Its value is the name of that cluster's network.
+	LabelSourceNetwork = "federator.dev/source-network"
 	// AnnotationOrigin holds what the object was planned from, an [Origin].
 	AnnotationOrigin = "federator.dev/planned-from"
 	// AnnotationShares of a ServiceImport holds the wanted and achieved shares of

@@ -184,7 +184,8 @@ func (in *Input) fill(s *discoveryv1.EndpointSlice, l *layout) *discoveryv1.Endp
 		s.Labels = map[string]string{}
 	}
 	delete(s.Labels, corev1.IsHeadlessService)
-	maps.Copy(s.Labels, sliceLabels(in, l.cluster))
+	delete(s.Labels, LabelSourceNetwork)
+	maps.Copy(s.Labels, sliceLabels(in, l.group))
 	s.Annotations = withOrigin(s.Annotations, in.sourceOrigin(l.cluster))
 	s.Ports, s.Endpoints = l.ports, l.endpoints(in.Service.Headless)
 	if !owned(s, in.Facts.Import) {
@@ -196,7 +197,7 @@ func (in *Input) fill(s *discoveryv1.EndpointSlice, l *layout) *discoveryv1.Endp
 // sameLabels reports whether the slice has the labels that it should have.
 func (in *Input) sameLabels(s *discoveryv1.EndpointSlice, want map[string]string) bool {
 	_, headless := s.Labels[corev1.IsHeadlessService]
-	if headless != in.Service.Headless {
+	if headless != in.Service.Headless || s.Labels[LabelSourceNetwork] != want[LabelSourceNetwork] {
 		return false
 	}
 	for k, v := range want {

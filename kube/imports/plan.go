@@ -3,7 +3,6 @@ package imports
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -145,7 +144,7 @@ type planner struct {
 	Plan
 	choices []selection
 	layouts []*layout
-	listed  map[netip.Addr]bool
+	listed  listings
 }
 
 // Make returns the plan for a service. It is pure, and idempotent: after the writes of a plan
@@ -347,8 +346,14 @@ func (p *planner) status(i *mcsv1beta1.ServiceImport, state importState) {
 	for k := range p.Service.Backends {
 		want.Clusters = append(want.Clusters, mcsv1beta1.ClusterStatus{Cluster: p.Service.Backends[k].Set.Cluster})
 	}
-	ready := []metav1.Condition{p.importCondition(state, p.Err)}
-	changed := setTransitionTimes(i.Status.Conditions, ready, i.Generation, p.Now)
+	conditions := []metav1.Condition{p.importCondition(state, p.Err)}
+	if p.spansNetworks() {
+		conditions = append(conditions, p.reachableCondition())
+	}
+	foreign := slices.DeleteFunc(slices.Clone(i.Status.Conditions), func(c metav1.Condition) bool {
+		return c.Type == conditions[0].Type || c.Type == conditionReachable
+	})
+	changed := setTransitionTimes(i.Status.Conditions, conditions, i.Generation, p.Now) || len(foreign)+len(conditions) != len(i.Status.Conditions)
 	// A definition of the API that is older than the field drops it from every write.
 	present := i.Status.EndpointSliceObjects == want.EndpointSliceObjects || i.Status.EndpointSliceObjects == ""
 	if !changed && present && slices.Equal(i.Status.Clusters, want.Clusters) {
@@ -356,6 +361,6 @@ func (p *planner) status(i *mcsv1beta1.ServiceImport, state importState) {
 	}
 	next := i.DeepCopy()
 	next.Status.EndpointSliceObjects, next.Status.Clusters = want.EndpointSliceObjects, want.Clusters
-	next.Status.Conditions = append(slices.DeleteFunc(next.Status.Conditions, func(c metav1.Condition) bool { return c.Type == ready[0].Type }), ready...)
+	next.Status.Conditions = append(foreign, conditions...)
 	p.write(UpdateStatus, next)
 }

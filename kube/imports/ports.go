@@ -58,6 +58,8 @@ type portClass struct {
 	service *catalog.Service
 	// split is the number of the class's only port if that port has a split, and otherwise 0.
 	split uint16
+	// directOnly is true if gateways cannot carry the ports.
+	directOnly bool
 }
 
 // classesByExposure groups the service's ports, with the most widely exposed first. A headless

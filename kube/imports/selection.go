@@ -15,11 +15,30 @@ import (
 type member struct {
 	*locality.Endpoint
 	region string
+	// entrance is set if the endpoint is in another network.
+	entrance *entrance
 	// ready members get traffic. The others are listed because they would get traffic if they
 	// were healthy.
 	ready bool
 	// hints are the zones whose clients it is for, nil if there are no hints.
 	hints []string
+}
+
+// address returns the address under which the member is listed.
+func (m *member) address() netip.Addr {
+	if m.entrance != nil {
+		return m.entrance.at.Addr()
+	}
+	return m.Address
+}
+
+// zone returns the zone under which the member is listed. An entrance has none: the gateway is not
+// in the endpoint's zone.
+func (m *member) zone() string {
+	if m.entrance != nil {
+		return ""
+	}
+	return m.Zone
 }
 
 // Share is what one locality has of an import's traffic, in percent: wanted by the
@@ -49,7 +68,9 @@ type chooser struct {
 	four    bool
 	cluster string // the importing one: each has subsets of its own
 	limit   int
-	listed  map[netip.Addr]bool // what is listed now: true if ready
+	listed  listings
+	// entrances has the remote endpoints that can be listed.
+	entrances map[*locality.Endpoint]*entrance
 }
 
 // part is one bin with its endpoints, the best by rendezvous first.
@@ -102,7 +123,7 @@ func (c *chooser) balanced() selection {
 	}
 	for i := range parts {
 		for _, e := range parts[i].ready[:bins[i].count] {
-			s.members = append(s.members, member{Endpoint: e.Endpoint, region: parts[i].Region, ready: true})
+			s.members = append(s.members, member{Endpoint: e.Endpoint, region: parts[i].Region, entrance: c.entrances[e.Endpoint], ready: true})
 		}
 	}
 	s.shares = c.sharesOf(parts, bins, total)
@@ -123,6 +144,9 @@ func (c *chooser) localities(yield func(*locality.Locality) bool) {
 
 // eligible reports whether the endpoint is in the chooser's family and can be listed.
 func (c *chooser) eligible(e *locality.Endpoint) bool {
+	if e.Remote != nil {
+		return c.entrances[e] != nil
+	}
 	return e.Address.Is4() == c.four && listable(e.Address)
 }
 
@@ -157,7 +181,7 @@ func (c *chooser) parts() []part {
 			}
 			p := &parts[index[k]]
 			p.ready = append(p.ready, scored{e, c.score(e)})
-			if c.listed[e.Address] {
+			if _, ready := c.wasListed(e); ready {
 				p.held++
 			}
 			sums[k] += uint64(e.Weight)
@@ -243,9 +267,9 @@ func (c *chooser) addUnready(s *selection, parts []part, bins []bin) {
 			if e.Weight > 0 || !c.eligible(e) {
 				continue
 			}
-			_, was := c.listed[e.Address]
+			was, _ := c.wasListed(e)
 			if len(s.members) < c.limit && (was || serves && c.score(e) >= lowest) {
-				s.members = append(s.members, member{Endpoint: e, region: at.Region})
+				s.members = append(s.members, member{Endpoint: e, region: at.Region, entrance: c.entrances[e]})
 			}
 		}
 	}

@@ -24,6 +24,7 @@ const maxPerSlice = 100
 // and one set of port numbers.
 type group struct {
 	cluster string
+	network string // of the cluster, if that is another network
 	family  discoveryv1.AddressType
 	ports   []discoveryv1.EndpointPort
 	members map[netip.Addr]*member
@@ -70,6 +71,9 @@ func grouped(in *Input, four bool, members []member, class portClass) []*group {
 		key := make([]byte, 0, 16)
 		for _, x := range s.exposes {
 			n := cmp.Or(m.Port, m.PortNumber(x.port))
+			if m.entrance != nil {
+				n = in.laneOf(m.Endpoint, class, x.index)
+			}
 			numbers = append(numbers, n)
 			key = append(key, byte(n>>8), byte(n))
 		}
@@ -79,15 +83,23 @@ func grouped(in *Input, four bool, members []member, class portClass) []*group {
 				cluster: m.Cluster, family: familyOf(four), members: map[netip.Addr]*member{},
 				ports: slicePorts(in, names, s.exposes, numbers),
 			}
+			if m.entrance != nil {
+				g.network = in.topology().NetworkOf(m.region)
+				g.ports = slices.DeleteFunc(g.ports, func(p discoveryv1.EndpointPort) bool { return *p.Port == 0 }) // no lane is open yet
+			}
 			s.groups[string(key)] = g
 			out = append(out, g)
 		}
-		if g.members[m.Address] == nil {
-			g.members[m.Address] = m
-			g.order = append(g.order, m.Address)
-		}
+		g.add(m)
 	}
 	return out
+}
+
+func (g *group) add(m *member) {
+	if addr := m.address(); g.members[addr] == nil {
+		g.members[addr] = m
+		g.order = append(g.order, addr)
+	}
 }
 
 // layout is one slice as it should be: have is the slice that exists, nil for a new
@@ -251,7 +263,7 @@ func sameEndpoint(m *member, e *discoveryv1.Endpoint, headless bool) bool {
 		hostname = m.Hostname
 	}
 	return value(e.Conditions.Ready) == m.ready && value(e.Conditions.Serving) == serving &&
-		value(e.Conditions.Terminating) == terminating && value(e.Hostname) == hostname && value(e.Zone) == m.Zone &&
+		value(e.Conditions.Terminating) == terminating && value(e.Hostname) == hostname && value(e.Zone) == m.zone() &&
 		sameHints(e.Hints, m.hints) && e.NodeName == nil && e.TargetRef == nil
 }
 
@@ -278,7 +290,7 @@ func (l *layout) endpoints(headless bool) []discoveryv1.Endpoint {
 		out[i] = discoveryv1.Endpoint{
 			Addresses:  []string{addr.String()},
 			Conditions: discoveryv1.EndpointConditions{Ready: new(m.ready), Serving: &serving, Terminating: &terminating},
-			Zone:       optional(m.Zone),
+			Zone:       optional(m.zone()),
 		}
 		if headless {
 			out[i].Hostname = optional(m.Hostname)
@@ -293,14 +305,17 @@ func (l *layout) endpoints(headless bool) []discoveryv1.Endpoint {
 	return out
 }
 
-// sliceLabels are the labels of the slices of one cluster.
-func sliceLabels(in *Input, cluster string) map[string]string {
+// sliceLabels are the labels of the slices of a group.
+func sliceLabels(in *Input, g *group) map[string]string {
 	labels := map[string]string{
 		LabelImport:                   in.Name.Name,
 		discoveryv1.LabelServiceName:  DerivedName(in.Name),
 		discoveryv1.LabelManagedBy:    ManagedBy,
 		mcsv1beta1.LabelServiceName:   in.Name.Name,
-		mcsv1beta1.LabelSourceCluster: labelValue(cluster),
+		mcsv1beta1.LabelSourceCluster: labelValue(g.cluster),
+	}
+	if g.network != "" {
+		labels[LabelSourceNetwork] = labelValue(g.network)
 	}
 	if in.Service.Headless {
 		labels[corev1.IsHeadlessService] = ""

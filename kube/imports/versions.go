@@ -13,7 +13,7 @@ import (
 // portClasses groups the service's ports. Each port with a split has a class of its own, because
 // its backends can expose it under any number. Those classes come first.
 func (in *Input) portClasses() []portClass {
-	classes := in.classesByExposure()
+	classes := in.splitByProtocol(in.classesByExposure())
 	if len(in.Service.Versions) == 0 || in.Service.Headless {
 		return classes
 	}
@@ -21,7 +21,7 @@ func (in *Input) portClasses() []portClass {
 	for _, class := range classes {
 		own := *class.service
 		own.Versions = nil
-		plain := portClass{service: &own}
+		plain := portClass{service: &own, directOnly: class.directOnly}
 		for _, i := range class.ports {
 			if p := in.Service.Ports[i]; p.Protocol == catalog.TCP && len(locality.SplitsOf(class.service, p.Number, in.Region)) > 0 {
 				split = append(split, portClass{ports: []int{i}, service: class.service, split: p.Number})
