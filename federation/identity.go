@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/internal/admission"
 	"github.com/federator/federator/federation/internal/ca/federatedbundles"
 	"github.com/federator/federator/federation/internal/ca/issuer"
@@ -61,6 +62,9 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	r.guard = identity.NewGuard(r.verifier)
 	r.gate = &port.Gate{}
 	r.peers = membership.NewPeers(r.info.TrustDomain, &port.Dialer{Guard: r.guard, Gate: r.gate, TLS: r.tls()}, r.members.InnerAddress)
+	if gossip.TCPOnly(r.info.Replica.GossipAddress) { // the quorum must not depend on a load balancer that all replicas share
+		r.peers.Only = r.members.PodAddresses
+	}
 	r.addrs.Members, r.addrs.Peers, r.addrs.Log = r.members, r.peers, r.log
 	r.region = consensus.New(r.members, r.peers, r.log)
 	r.ready = &readiness.Readiness{Region: r.region, Where: &r.addrs, Log: r.log}

@@ -31,6 +31,9 @@ type Config struct {
 	// of a peer, and Listener accepts them; Run closes the Listener.
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 	Listener Listener
+	// DialReplica replaces Dial if either replica is TCP-only, which it is if its gossip
+	// address has [TCPOnlyPort]. It may reach the peer at another address. Optional.
+	DialReplica func(ctx context.Context, peer NodeName, address string) (net.Conn, error)
 	// Proven returns the authenticated replica at the other end of a stream from Dial or
 	// Listener. ok is false if that is unknown. Optional.
 	Proven func(net.Conn) (region, name string, ok bool)
@@ -108,6 +111,9 @@ func (c Config) withDefaults(random func() uint64) (Config, error) {
 			return c, fmt.Errorf("gossip: local address %s: %w; set Advertise", c.Conn.LocalAddr(), err)
 		}
 		c.Advertise = a
+	}
+	if c.Advertise.Port() == discardPort {
+		c.Advertise = noUDP()
 	}
 	if c.Advertise.Addr().IsUnspecified() {
 		return c, fmt.Errorf("gossip: expected an address that other replicas can reach, found %s; set the advertised gossip address with --gossip-address", c.Advertise)

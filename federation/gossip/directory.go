@@ -179,7 +179,7 @@ func (d *directory) where(a memberlist.Address) string {
 	}
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	if t := d.recorded[name]; t.Named && t.UDP.IsValid() {
+	if t := d.recorded[name]; t.Named && t.UDP.IsValid() || t.UDP == noUDP() {
 		return t.UDP.String()
 	}
 	return a.Addr

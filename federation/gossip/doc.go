@@ -29,7 +29,7 @@
 // additional data. Streams come from an injected dialer, which uses mutual TLS in
 // production. They start with a similar type byte and the trust domain. If UDP is
 // blocked between two replicas, their packets are also tunnelled through a stream;
-// see tunnel.go.
+// see tunnel.go. A replica behind a TCP load balancer uses only tunnels; see tcponly.go.
 //
 // Two features of memberlist are replaced. The transport does the encryption, because
 // memberlist changes its keyring in place while packets are being decrypted. Reliable

@@ -34,6 +34,7 @@ type Gossip struct {
 	limiter   sourceLimiter
 	trials    trials
 	tunnels   tunnels
+	tcpPeers  atomic.Pointer[[]target] // see [Gossip.noteTCPPeers]
 	list      atomic.Pointer[memberlist.Memberlist]
 }
 
@@ -56,13 +57,14 @@ func New(cfg Config) (*Gossip, error) {
 		directory: newDirectory(self),
 		puller:    newPuller(),
 	}
+	g.noteTCPPeers(nil)
 	g.outbox = newOutbox(g.directory.size)
 	if g.metrics, err = newMetrics(cfg.Registerer, g.outbox.pending); err != nil {
 		return nil, fmt.Errorf("gossip metrics: %w", err)
 	}
 	g.transport = &transport{
-		conn: cfg.Conn, listener: cfg.Listener, dial: cfg.Dial, resolve: g.directory.dial,
-		where: g.directory.where, passes: g.passes,
+		conn: cfg.Conn, listener: cfg.Listener, dial: g.dialStream, resolve: g.directory.dial,
+		where: g.directory.where, passes: g.passes, tunnelPasses: g.tunnelPasses,
 		advertise: cfg.Advertise, keyring: cfg.Keyring, domain: []byte(cfg.TrustDomain),
 		tunnels: &g.tunnels, echo: g.handleHeartbeat, reliable: g.answer, tunnelled: g.acceptTunnel,
 		log: g.log, metrics: g.metrics,
@@ -181,13 +183,18 @@ func (g *Gossip) refresh(ctx context.Context) {
 	_ = lookups.Wait() // a name that does not resolve is logged, and tried again
 	g.directory.record(targets)
 	now, _ := g.moment()
-	g.observer.setPeers(now, g.permitted())
+	peers := g.permitted()
+	g.observer.setPeers(now, peers)
+	g.noteTCPPeers(peers)
 }
 
 // locate resolves the addresses of a replica. A replica whose name does not resolve is still
 // monitored, and counts as unreachable.
 func (g *Gossip) locate(ctx context.Context, r catalog.Replica) target {
 	n := NodeName{Region: r.Region, Name: r.Name}
+	if TCPOnly(r.GossipAddress) || g.cfg.Advertise == noUDP() {
+		return target{NodeName: n, UDP: noUDP(), TCP: r.PeerAddress}
+	}
 	udp, err := g.directory.locate(ctx, g.cfg.Clock(), r.GossipAddress)
 	if err != nil {
 		g.log.Debug("cannot resolve a replica's gossip address", "peer", n.String(), "address", r.GossipAddress, "error", err)

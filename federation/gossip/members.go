@@ -49,7 +49,7 @@ func (g *Gossip) Members() []Member {
 		m := &list[i]
 		name := NodeName{m.Region, m.Name}
 		m.Gossiping = g.directory.member(name)
-		if t := g.tunnels.to(name); t != nil {
+		if t := g.tunnels.to(name); t != nil && !g.tcpOnly(name) {
 			m.LostThere, m.LostHere = t.lost(now)
 		}
 		if age := m.age; age < neverAge {

@@ -59,8 +59,9 @@ func (t *transport) accept() {
 // admit starts to serve a stream unless there are too many.
 func (t *transport) admit(conn net.Conn) {
 	s := &stream{Conn: conn, owner: t}
+	limit := maxStreams + t.tunnels.countAcceptedPermanent()
 	t.mu.Lock()
-	full := len(t.open) >= maxStreams
+	full := len(t.open) >= limit
 	if !full {
 		t.open[s] = struct{}{}
 	}
@@ -142,7 +143,7 @@ func (t *transport) connect(ctx context.Context, kind byte, addr memberlist.Addr
 	if err != nil {
 		return nil, err
 	}
-	conn, err := t.dial(ctx, address)
+	conn, err := t.dial(ctx, addr, address)
 	if err != nil {
 		return nil, fmt.Errorf("gossip stream to %s at %s: %w", addr.String(), address, err)
 	}

@@ -48,7 +48,7 @@ var errShutdown = errors.New("gossip is shut down")
 type transport struct {
 	conn      net.PacketConn
 	listener  Listener
-	dial      func(ctx context.Context, address string) (net.Conn, error)
+	dial      func(ctx context.Context, to memberlist.Address, address string) (net.Conn, error)
 	resolve   func(memberlist.Address) (string, error) // to a TCP address
 	where     func(memberlist.Address) string          // to a UDP address
 	passes    func(netip.AddrPort) bool                // whether packets from or to it do now
@@ -61,6 +61,8 @@ type transport struct {
 	tunnelled func(net.Conn) // likewise
 	log       *slog.Logger
 	metrics   *metrics
+
+	tunnelPasses func(NodeName) bool // like passes, for a tunnel, whose peer is known by name
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -119,7 +121,7 @@ func (t *transport) packet(b []byte, from netip.AddrPort, by *tunnel) {
 		t.metrics.drop(dropUndecodable)
 		return
 	}
-	if !t.passes(from) {
+	if !t.admits(by, from) {
 		t.metrics.drop(dropShut)
 		return
 	}
@@ -141,6 +143,14 @@ func (t *transport) packet(b []byte, from netip.AddrPort, by *tunnel) {
 	default:
 		t.enqueue(&memberlist.Packet{Buf: plain, From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()})
 	}
+}
+
+// admits reports whether a packet may pass now: through a tunnel, or over UDP from or to an address.
+func (t *transport) admits(by *tunnel, address netip.AddrPort) bool {
+	if by != nil {
+		return t.tunnelPasses(by.peer.NodeName)
+	}
+	return t.passes(address)
 }
 
 func (t *transport) enqueue(p *memberlist.Packet) {
@@ -170,7 +180,10 @@ func (t *transport) send(kind byte, plain []byte, who NodeName, to netip.AddrPor
 
 // sendBy seals one packet and sends it by a tunnel, or over UDP if that is nil.
 func (t *transport) sendBy(by *tunnel, kind byte, plain []byte, to netip.AddrPort) error {
-	if !t.passes(to) {
+	if by == nil && t.tcpOnly(to) {
+		return nil
+	}
+	if !t.admits(by, to) {
 		t.metrics.drop(dropShut)
 		return nil // as if it were lost on the way
 	}

@@ -27,7 +27,8 @@ const (
 	tunnelTimeout    = 3 * time.Second
 	tunnelRetryDelay = 5 * time.Second
 	// tunnelsAtOnce bounds the attempts that begin together, maxTunnels what is open: it
-	// leaves room for other streams among maxStreams.
+	// leaves room for other streams among maxStreams. Permanent tunnels count toward neither
+	// limit, because there is at most one for each known replica.
 	tunnelsAtOnce = 8
 	maxTunnels    = 64
 	// tunnelQueue bounds the packets that wait for a slow stream. The rest is lost, as it
@@ -50,6 +51,8 @@ type tunnel struct {
 	out    chan []byte
 	done   chan struct{} // closed with the tunnel
 	end    sync.Once
+	// permanent is set if either replica was TCP-only when the tunnel was opened.
+	permanent bool
 
 	mu sync.Mutex
 	// nonce identifies the last UDP test, and inRow counts the consecutive tests that were
@@ -118,6 +121,13 @@ func (t *tunnel) hear(now time.Duration) {
 	t.here = now
 }
 
+// excuse restarts the wait for UDP packets, while none are expected.
+func (t *tunnel) excuse(now time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.there, t.here = now, now
+}
+
 // lost reports in which directions UDP is blocked: to the peer, and from the peer.
 func (t *tunnel) lost(now time.Duration) (there, here bool) {
 	t.mu.Lock()
@@ -138,6 +148,22 @@ func (t *tunnels) to(n NodeName) *tunnel {
 	return t.open[n]
 }
 
+// countAcceptedPermanent returns the number of permanent tunnels that other replicas have opened.
+func (t *tunnels) countAcceptedPermanent() int {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.countLocked(func(one *tunnel) bool { return one.permanent && one.dialer == one.peer.NodeName })
+}
+
+func (t *tunnels) countLocked(matches func(*tunnel) bool) (n int) {
+	for _, one := range t.open {
+		if matches(one) {
+			n++
+		}
+	}
+	return n
+}
+
 // add registers a tunnel, or reports that it is redundant. If two replicas open tunnels to
 // each other at once, both keep the one opened by the replica whose name sorts first.
 func (t *tunnels) add(one *tunnel) bool {
@@ -145,7 +171,7 @@ func (t *tunnels) add(one *tunnel) bool {
 	defer t.mu.Unlock()
 	old := t.open[one.peer.NodeName]
 	switch {
-	case old == nil && len(t.open) >= maxTunnels:
+	case old == nil && !one.permanent && t.countLocked(func(o *tunnel) bool { return !o.permanent }) >= maxTunnels:
 		return false
 	case old != nil && old.dialer.String() < one.dialer.String():
 		return false
@@ -178,7 +204,6 @@ func (g *Gossip) keepTunnels(ctx context.Context) {
 	for g.nextTick(ctx, tick) {
 		now, _ := g.moment()
 		for _, t := range g.dueTunnels(now, due) {
-			due[t.NodeName] = now + tunnelRetryDelay
 			open.Go(func() {
 				if err := g.openTunnel(ctx, t); err != nil {
 					g.log.Debug("cannot open a TCP tunnel for gossip", "peer", t.NodeName.String(), "error", err)
@@ -188,19 +213,24 @@ func (g *Gossip) keepTunnels(ctx context.Context) {
 	}
 }
 
-// dueTunnels returns the replicas that do not answer and are to get a tunnel now.
+// dueTunnels returns the replicas that are to get a tunnel now, and notes when to try them again.
+// They are TCP-only or do not answer.
 func (g *Gossip) dueTunnels(now time.Duration, due map[NodeName]time.Duration) (list []target) {
 	for name, at := range due {
 		if now >= at {
 			delete(due, name)
 		}
 	}
-	for _, t := range g.observer.unanswered(now) {
-		_, tried := due[t.NodeName]
-		if len(list) < tunnelsAtOnce && !tried && t.UDP.IsValid() && t.TCP != "" && g.passes(t.UDP) && g.tunnels.to(t.NodeName) == nil {
-			list = append(list, t)
+	add := func(candidates []target, retryDelay time.Duration) {
+		for _, t := range candidates {
+			_, tried := due[t.NodeName]
+			if len(list) < tunnelsAtOnce && !tried && t.UDP.IsValid() && t.TCP != "" && g.tunnels.to(t.NodeName) == nil && g.tunnelPasses(t.NodeName) {
+				list, due[t.NodeName] = append(list, t), now+retryDelay
+			}
 		}
 	}
+	add(*g.tcpPeers.Load(), tunnelTimeout) // a tunnel is the only path, so do not pause after a timeout
+	add(g.observer.unanswered(now), tunnelRetryDelay)
 	return list
 }
 
@@ -258,6 +288,7 @@ func (g *Gossip) isFrom(conn net.Conn, who NodeName) bool {
 
 // carry takes packets out of a tunnel until it ends.
 func (g *Gossip) carry(t *tunnel) {
+	t.permanent = g.transport.tcpOnly(t.peer.UDP)
 	if !g.tunnels.add(t) {
 		return
 	}
@@ -313,6 +344,11 @@ func (g *Gossip) feed(t *tunnel) {
 
 // tryUDP sends the peer a heartbeat over UDP. It reports whether UDP works again.
 func (g *Gossip) tryUDP(t *tunnel) bool {
+	if g.tcpOnly(t.peer.NodeName) {
+		now, _ := g.moment()
+		t.excuse(now)
+		return false
+	}
 	nonce := g.observer.nonce()
 	if t.next(nonce) {
 		return true

@@ -19,6 +19,7 @@ import (
 type agent struct {
 	*grpc.ClientConn
 	cluster string
+	inner   string // where invited pods reach this replica first; "" for its advertised address
 }
 
 // The timeout of a call, and the lifetime of a token.
@@ -34,7 +35,7 @@ func dial(socket, cluster string) (*agent, error) {
 		return nil, err
 	}
 	conn, err := grpc.NewClient("unix:"+path, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	return &agent{conn, cluster}, err
+	return &agent{ClientConn: conn, cluster: cluster}, err
 }
 
 // Members implements [pod.Membership].
@@ -72,7 +73,11 @@ func (a *agent) Invite(ctx context.Context, name string) (string, time.Time, err
 	answer, err := client.CreateToken(ctx, &pb.CreateTokenRequest{
 		Ttl: durationpb.New(tokenLife), Region: status.GetSelf().GetRegion(), Cluster: a.cluster, Description: "for pod " + name,
 	})
-	return answer.GetToken(), answer.GetInfo().GetExpires().AsTime(), err
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	text, err := withFirstAddress(answer.GetToken(), a.inner)
+	return text, answer.GetInfo().GetExpires().AsTime(), err
 }
 
 // Remove implements [pod.Membership]. It is never forced.

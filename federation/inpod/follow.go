@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net"
-	"time"
 
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/wait"
@@ -14,34 +13,41 @@ import (
 // follow watches the addresses of the pod's load balancers, and passes changes to the replica. The replica
 // may have started before they had an address, and a recreated load balancer gets a new one.
 func (r *runner) follow(ctx context.Context, moved chan<- federation.Advertise) error {
-	every := 10 * cmp.Or(r.Pod.Every, 2*time.Second)
-	peer, _, _ := net.SplitHostPort(r.Config.Advertise.Peer) // "" if it is not known yet
-	gossip, _, _ := net.SplitHostPort(r.Config.Advertise.Gossip)
+	at := r.Config.Advertise // its addresses are "" if they are not known yet
 	var seen federation.Advertise
-	for wait.For(ctx, every) {
-		newPeer, newGossip := r.look(ctx, peer, gossip)
-		now := federation.Advertise{}
-		if newPeer != "" {
-			now.Peer = pod.HostPort(newPeer, r.Ports.Peer)
-		}
-		if newGossip != "" {
-			now.Gossip = pod.HostPort(newGossip, r.Ports.Gossip)
-		}
+	for wait.For(ctx, 10*r.pollInterval()) {
+		now := r.look(ctx, at)
 		if last := seen; now == (federation.Advertise{}) || now != last { // it may be for a moment
 			seen = now
 			continue
 		}
+		if r.Expose == pod.BySharedLoadBalancer && !r.awaitTurn(ctx) {
+			break
+		}
 		select {
 		case moved <- now:
-			peer, gossip = cmp.Or(newPeer, peer), cmp.Or(newGossip, gossip)
+			at.Peer, at.Gossip = cmp.Or(now.Peer, at.Peer), cmp.Or(now.Gossip, at.Gossip)
 		case <-ctx.Done():
 		}
 	}
 	return nil
 }
 
-func (r *runner) look(ctx context.Context, peer, gossip string) (newPeer, newGossip string) {
+// look returns those addresses of the pod's load balancers that differ from at.
+func (r *runner) look(ctx context.Context, at federation.Advertise) (changed federation.Advertise) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return r.Pod.Moved(ctx, peer, gossip)
+	if r.Expose == pod.BySharedLoadBalancer {
+		return r.lookShared(ctx, at)
+	}
+	peer, _, _ := net.SplitHostPort(at.Peer)
+	gossip, _, _ := net.SplitHostPort(at.Gossip)
+	peer, gossip = r.Pod.Moved(ctx, peer, gossip)
+	if peer != "" {
+		changed.Peer = pod.HostPort(peer, r.Ports.Peer)
+	}
+	if gossip != "" {
+		changed.Gossip = pod.HostPort(gossip, r.Ports.Gossip)
+	}
+	return changed
 }

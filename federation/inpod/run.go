@@ -143,7 +143,7 @@ const memberTimeout = 5 * time.Second
 func (r *runner) find(ctx context.Context) error {
 	member := federation.HasReplica(r.Config.DataDir)
 	a := &r.Config.Advertise
-	r.follows = r.Expose == pod.ByLoadBalancer && a.Peer == "" && a.Gossip == ""
+	r.follows = r.Expose.UsesLoadBalancer() && a.Peer == "" && a.Gossip == ""
 	if err := r.hosts(ctx, member); err != nil {
 		return err
 	}
@@ -190,6 +190,9 @@ func (r *runner) hosts(ctx context.Context, member bool) error {
 		short, cancel = context.WithTimeout(ctx, memberTimeout)
 	}
 	defer cancel()
+	if r.Expose == pod.BySharedLoadBalancer {
+		return r.sharedHosts(ctx, short)
+	}
 	for _, one := range []struct {
 		address *string
 		find    func(context.Context, pod.Exposure, func(string)) (string, error)
@@ -325,12 +328,16 @@ func (r *runner) serve(ctx context.Context) error {
 		return err
 	}
 	defer agent.Close()
+	agent.inner = r.innerAddress()
 	set, _, err := r.Pod.Self.Ordinal()
 	if err != nil {
 		return err
 	}
 	own := &federation.Pod{Namespace: r.Pod.Self.Namespace, StatefulSet: set, Rights: r.Rights}
 	g, running := errgroup.WithContext(running)
+	if r.Expose == pod.BySharedLoadBalancer {
+		g.Go(func() error { return r.keepEndpoint(running) })
+	}
 	if r.follows {
 		moved := make(chan federation.Advertise)
 		r.Process.Moved = moved

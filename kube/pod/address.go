@@ -24,10 +24,17 @@ const (
 	ByHostPort Exposure = "hostport"
 	// ByLoadBalancer uses the addresses of the pod's own Services.
 	ByLoadBalancer Exposure = "loadbalancer"
+	// BySharedLoadBalancer uses the pod's port of the Service [SharedService], and no UDP.
+	BySharedLoadBalancer Exposure = "shared-loadbalancer"
 )
 
 // Exposures are all of them.
-func Exposures() []Exposure { return []Exposure{ByPod, ByHostPort, ByLoadBalancer} }
+func Exposures() []Exposure {
+	return []Exposure{ByPod, ByHostPort, ByLoadBalancer, BySharedLoadBalancer}
+}
+
+// UsesLoadBalancer reports whether the exposure requires Services of type LoadBalancer.
+func (e Exposure) UsesLoadBalancer() bool { return e == ByLoadBalancer || e == BySharedLoadBalancer }
 
 // The ports on which a replica listens in its pod, and is reached outside.
 const (
@@ -95,6 +102,9 @@ func (p *Pod) address(ctx context.Context, e Exposure, protocol corev1.Protocol,
 		return p.Self.HostIP.String(), nil
 	case ByLoadBalancer:
 		return p.balancer(ctx, protocol, waiting)
+	case BySharedLoadBalancer:
+		host, _, err := p.SharedAddress(ctx, waiting)
+		return host, err
 	}
 	return "", fmt.Errorf("expose %q: expected one of %v", e, Exposures())
 }

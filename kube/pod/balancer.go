@@ -52,15 +52,11 @@ func (p *Pod) balancer(ctx context.Context, protocol corev1.Protocol, waiting fu
 		service, err := p.service(ctx, protocol)
 		switch {
 		case err == nil:
-			hosts, lacks := Outside(service, protocol)
-			if len(hosts) == 0 {
-				waiting(fmt.Sprintf("the load balancer of Service %s to %s; for the provider's Events, run kubectl -n %s describe service %s", service.Name, lacks, service.Namespace, service.Name))
-				break
+			host, missing := p.balancerHost(ctx, service, protocol, "")
+			if missing == "" {
+				return host, nil
 			}
-			if err := p.resolves(ctx, hosts[0]); err == nil {
-				return hosts[0], nil
-			}
-			waiting(fmt.Sprintf("the host name %s of the load balancer of Service %s to resolve", hosts[0], service.Name))
+			waiting(missing)
 		case apierrors.IsNotFound(err):
 			waiting(fmt.Sprintf("the Service %s of type LoadBalancer: apply the output of federator manifests --expose loadbalancer for this number of replicas", name))
 		default:
@@ -70,6 +66,20 @@ func (p *Pod) balancer(ctx context.Context, protocol corev1.Protocol, waiting fu
 			return "", err
 		}
 	}
+}
+
+// balancerHost returns a host of a Service's load balancer, preferably the current one, or what is missing.
+func (p *Pod) balancerHost(ctx context.Context, service *corev1.Service, protocol corev1.Protocol, current string) (host, missing string) {
+	hosts, lacks := Outside(service, protocol)
+	switch {
+	case len(hosts) == 0:
+		return "", fmt.Sprintf("the load balancer of Service %s to %s; for the provider's Events, run kubectl -n %s describe service %s", service.Name, lacks, service.Namespace, service.Name)
+	case slices.Contains(hosts, current):
+		return current, ""
+	case p.resolves(ctx, hosts[0]) != nil:
+		return "", fmt.Sprintf("the host name %s of the load balancer of Service %s to resolve", hosts[0], service.Name)
+	}
+	return hosts[0], ""
 }
 
 // Moved checks whether the pod's load balancers have addresses other than tcp and udp, which

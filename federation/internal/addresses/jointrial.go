@@ -35,6 +35,9 @@ type JoinTrial struct {
 // Listen listens at the replica's addresses, or returns nil if it cannot. Behind a NAT or a load balancer the
 // listen address is not known yet, and the other replicas test it once the agent runs.
 func (j JoinTrial) Listen(ctx context.Context) *enroll.Trial {
+	if gossip.TCPOnly(j.Self.GossipAddress) {
+		return nil
+	}
 	m, _ := interfaces.Look()
 	peer, gossip := localListenAddress(ctx, m, j.Self.PeerAddress), localListenAddress(ctx, m, j.Self.GossipAddress)
 	if peer == "" || gossip == "" {
@@ -78,6 +81,9 @@ func (j JoinTrial) TryUDP(ctx context.Context, trial *enroll.Trial, a *enroll.Re
 	here := trial.GossipAddr().String()
 	trial.Close()
 	by, ok := admittedBy(a, tokenRegion)
+	if gossip.TCPOnly(by.GossipAddress) {
+		return nil
+	}
 	if !ok {
 		found.other = "the replica that admitted this one (" + a.Address + ")"
 		return found.warnings()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/internal/host/interfaces"
 )
 
@@ -65,6 +66,9 @@ func (w *Tracker) startLookup(ctx context.Context, address string) (_ context.Co
 func (w *Tracker) ListenAddress(ctx context.Context, configured, advertised string) (string, error) {
 	if configured != "" {
 		return configured, nil
+	}
+	if gossip.TCPOnly(advertised) && advertised != w.Info.Replica.PeerAddress {
+		return "127.0.0.1:0", nil // the socket is not used
 	}
 	host, number, err := net.SplitHostPort(advertised)
 	if err != nil {
@@ -169,6 +173,9 @@ func hostAddresses(ctx context.Context, lookup func(ctx context.Context, network
 // now, a local address is therefore a safe substitute.
 func (w *Tracker) Advertised(ctx context.Context, local net.Addr) netip.AddrPort {
 	address := w.Info.Replica.GossipAddress
+	if gossip.TCPOnly(address) { // only the port matters
+		return netip.MustParseAddrPort("127.0.0.1:" + gossip.TCPOnlyPort)
+	}
 	ctx, done := w.startLookup(ctx, address)
 	defer done()
 	found, err := LookUp(ctx, net.DefaultResolver.LookupNetIP, address)

@@ -130,10 +130,24 @@ func (w *Tracker) TryAddresses(ctx context.Context) error {
 	return nil
 }
 
+// DialGossip opens a gossip stream to a replica, inside the cluster if possible.
+func (w *Tracker) DialGossip(ctx context.Context, peer gossip.NodeName, address string) (net.Conn, error) {
+	return w.Peers.Reach(ctx, port.Gossip, peer.Region, peer.Name, address)
+}
+
 // tryBoth connects to a replica's peer address, and sends a heartbeat to its gossip address. A response from
 // a different replica is a failure.
 func (w *Tracker) tryBoth(ctx context.Context, name, peer, gossipAt string) (peerErr, gossipErr error) {
 	region := w.Info.Replica.Region
+	if gossip.TCPOnly(gossipAt) || gossip.TCPOnly(w.Info.Replica.GossipAddress) {
+		// The replicas of a cluster do not use their load balancer, and often cannot reach it.
+		conn, err := w.Peers.Reach(ctx, port.GRPC, region, name, peer)
+		if err != nil {
+			return fmt.Errorf("TCP: %w", err), nil
+		}
+		_ = conn.Close()
+		return nil, nil
+	}
 	var both sync.WaitGroup
 	both.Go(func() {
 		conn, err := w.Peers.Dialer.Dial(ctx, port.GRPC, peer, identity.AllowID(identity.ReplicaID(w.Info.TrustDomain, region, name)))

@@ -25,6 +25,8 @@ type Peers struct {
 	Dialer      *port.Dialer
 	// inner returns a replica's second address, inside its cluster; "" if it has none.
 	inner func(region, name string) string
+	// Only returns the addresses that replace all others of a replica, or none. It may be nil.
+	Only func(region, name, advertised string) []string
 
 	mu      sync.Mutex
 	clients map[string]*client // by region/name@address
@@ -66,13 +68,26 @@ const headStart = 300 * time.Millisecond
 // with its identity first.
 func (p *Peers) Reach(ctx context.Context, protocol, region, name, address string) (net.Conn, error) {
 	only := identity.AllowID(identity.ReplicaID(p.trustDomain, region, name))
-	inner := p.inner(region, name)
-	if inner == "" || inner == address {
-		return p.Dialer.Dial(ctx, protocol, address, only)
+	addresses := p.addressesOf(region, name, address)
+	if len(addresses) == 1 {
+		return p.Dialer.Dial(ctx, protocol, addresses[0], only)
 	}
-	return race(ctx, headStart, []string{inner, address}, func(ctx context.Context, address string) (net.Conn, error) {
+	return race(ctx, headStart, addresses, func(ctx context.Context, address string) (net.Conn, error) {
 		return p.Dialer.Dial(ctx, protocol, address, only)
 	})
+}
+
+// addressesOf returns the addresses of a replica in the order in which to try them.
+func (p *Peers) addressesOf(region, name, advertised string) []string {
+	if p.Only != nil {
+		if only := p.Only(region, name, advertised); len(only) > 0 {
+			return only
+		}
+	}
+	if inner := p.inner(region, name); inner != "" && inner != advertised {
+		return []string{inner, advertised}
+	}
+	return []string{advertised}
 }
 
 // race dials addresses, each one when the one before has failed or its head start
