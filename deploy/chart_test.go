@@ -113,6 +113,8 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 		`{region: west, cluster: a.b, expose: loadbalancer, replicas: 5, serviceMonitor: {enabled: true}, image: {digest: "sha256:` + strings.Repeat("a", 64) + `"}}`: {
 			Region: "west", Cluster: "a.b", Namespace: "fed", Expose: "loadbalancer", Replicas: 5, ServiceMonitor: true, Image: "federator.dev/federator@sha256:" + strings.Repeat("a", 64)},
 		`{region: west, paused: true}`: {Region: "west", Cluster: "west", Namespace: "fed", Paused: true},
+		`{region: west, expose: shared-loadbalancer, replicas: 5}`: {
+			Region: "west", Cluster: "west", Namespace: "fed", Expose: "shared-loadbalancer", Replicas: 5},
 	} {
 		want := rendered(t, v)
 		delete(want, "Namespace/"+v.Namespace)

@@ -188,6 +188,7 @@ func (v Values) fill(objects []object) ([]object, error) {
 	if err != nil {
 		return nil, err
 	}
+	objects = v.withSharedPorts(objects)
 	if v.TrustDomain != "" {
 		objects = append(objects, object{
 			"apiVersion": "v1", "kind": "ConfigMap",

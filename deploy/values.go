@@ -25,7 +25,7 @@ type Values struct {
 	StorageClass string
 	// Ephemeral uses no persistent disks. It is for tests.
 	Ephemeral bool
-	// Expose is pod, hostport or loadbalancer. Default "pod".
+	// Expose is pod, hostport, loadbalancer or shared-loadbalancer. Default "pod".
 	Expose string
 	// ServiceMonitor adds one for the Prometheus operator.
 	ServiceMonitor bool
@@ -59,9 +59,9 @@ func (v Values) validate() error {
 		errs = append(errs, fmt.Errorf("replicas: expected %d to %d, found %d", minReplicas, maxReplicas, v.Replicas))
 	}
 	switch v.Expose {
-	case "pod", "hostport", "loadbalancer":
+	case "pod", "hostport", "loadbalancer", "shared-loadbalancer":
 	default:
-		errs = append(errs, fmt.Errorf("expose: expected pod, hostport or loadbalancer, found %q", v.Expose))
+		errs = append(errs, fmt.Errorf("expose: expected pod, hostport, loadbalancer or shared-loadbalancer, found %q", v.Expose))
 	}
 	if strings.ContainsAny(v.Image, " \t\n") {
 		errs = append(errs, fmt.Errorf("image: expected NAME:TAG or NAME@DIGEST, found %q", v.Image))

@@ -12,9 +12,9 @@ trustDomain: ""
 # The public key (age1...) that "federator recovery-key FILE" prints. It is not a secret.
 recoveryRecipient: ""
 
-# How other clusters reach the replicas: pod, hostport or loadbalancer.
+# How other clusters reach the replicas: pod, hostport, loadbalancer or shared-loadbalancer.
 expose: pod
-# Annotations for the Services of "expose: loadbalancer".
+# Annotations for the Services of "expose: loadbalancer" and "expose: shared-loadbalancer".
 loadBalancerAnnotations: {}
 
 # Stops all replicas, and keeps their volumes and load balancers.

@@ -262,8 +262,10 @@ func (p *Pod) waitingFor() string {
 // examineAddresses reports load balancers that are missing or have no address.
 func (f *Facts) examineAddresses(l *problemList) {
 	switch {
-	case f.Expose != string(pod.ByLoadBalancer):
-	case len(f.Balancers) < f.Replicas || len(f.NoBalancer) > 0:
+	case !pod.Exposure(f.Expose).UsesLoadBalancer():
+	case f.sharedBalancerGap() != "":
+		f.reportSharedBalancerGap(l)
+	case f.Expose == string(pod.ByLoadBalancer) && (len(f.Balancers) < f.Replicas || len(f.NoBalancer) > 0):
 		found := fmt.Sprint(len(f.Balancers))
 		if len(f.NoBalancer) > 0 {
 			found = "no Service named " + strings.Join(f.NoBalancer, ", ")

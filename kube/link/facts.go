@@ -93,7 +93,9 @@ type Facts struct {
 	helmRelease string
 	// unusedBalancers are the Services of type LoadBalancer that no pod uses.
 	unusedBalancers []string
-	sidecars        sidecarFacts
+	// withoutSharedPort are the pods for which the shared load balancer has no port.
+	withoutSharedPort []string
+	sidecars          sidecarFacts
 }
 
 // Pod is a pod of federator.
@@ -115,6 +117,8 @@ type Pod struct {
 	warning string
 	// balanced: it was started to be reached through load balancers.
 	balanced bool
+	// sharesBalancer: it was started to be reached through the shared load balancer.
+	sharesBalancer bool
 }
 
 // JoinSecret describes a Secret with a join token. It does not contain the token.

@@ -294,7 +294,7 @@ func (f *Facts) stalePods() []Pod {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(f.Pods), func(p Pod) bool {
-		oldBalancer := p.balanced && f.Expose != string(pod.ByLoadBalancer) && f.Ready == 0
+		oldBalancer := (p.balanced && f.Expose != string(pod.ByLoadBalancer) || f.awaitsOldSharedBalancer(p)) && f.Ready == 0
 		return p.Ready || p.Trouble == "" && !oldBalancer || p.Trouble == terminating || p.Revision == f.Revision
 	})
 }

@@ -204,6 +204,7 @@ func (f *Facts) installed(ctx context.Context, c *laptop.Cluster) {
 	if f.Expose == string(pod.ByLoadBalancer) {
 		f.balancers(ctx, c)
 	}
+	f.lookAtSharedBalancer(ctx, c)
 }
 
 // exists reports whether a Get found its object. NotFound and Forbidden count as absent. Any other
@@ -327,6 +328,8 @@ func podOf(ctx context.Context, c *laptop.Cluster, p *corev1.Pod) Pod {
 		Name: p.Name, UID: string(p.UID), Ready: laptop.Ready(p), Running: p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil,
 		Revision: p.Labels[appsv1.ControllerRevisionHashLabelKey], Trouble: podTrouble(commandTargetOf(c), p),
 		balanced: p.Annotations[exposeAnnotation] == string(pod.ByLoadBalancer),
+
+		sharesBalancer: p.Annotations[exposeAnnotation] == string(pod.BySharedLoadBalancer),
 	}
 	out.Address, _ = netip.ParseAddr(p.Status.PodIP) // none yet
 	if out.Ready || !out.Running {

@@ -171,7 +171,7 @@ func examineReachability(l *problemList, joining, to *Facts, is Wanted) {
 		}
 	}
 	f := *to
-	if f.Expose == string(pod.ByLoadBalancer) {
+	if pod.Exposure(f.Expose).UsesLoadBalancer() {
 		other := problemList{subject: "context " + to.Context}
 		f.examineAddresses(&other)
 		l.problems = append(l.problems, other.problems...)

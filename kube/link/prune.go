@@ -32,6 +32,7 @@ func optionalKinds() []optionalKind {
 	role := regexp.MustCompile(`^federator-loadbalancer$`)
 	return []optionalKind{
 		{corev1.SchemeGroupVersion.WithResource("services"), balancerName},
+		{corev1.SchemeGroupVersion.WithResource("services"), regexp.MustCompile("^" + pod.SharedService + "$")},
 		{schema.GroupVersionResource{Group: rbac, Version: "v1", Resource: "rolebindings"}, role},
 		{schema.GroupVersionResource{Group: rbac, Version: "v1", Resource: "roles"}, role},
 		{schema.GroupVersionResource{Group: "monitoring.coreos.com", Version: "v1", Resource: "servicemonitors"}, regexp.MustCompile(`^federator$`)},
@@ -57,7 +58,7 @@ func Leftovers(ctx context.Context, c *laptop.Cluster, manifests []byte) ([]Left
 	if err != nil {
 		return nil, err
 	}
-	keepsBalancers := target.replicas == 0 && target.expose == string(pod.ByLoadBalancer)
+	keepsBalancers := target.replicas == 0 && pod.Exposure(target.expose).UsesLoadBalancer()
 	var out []Leftover
 	for _, kind := range optionalKinds() {
 		list, err := c.Dynamic.Resource(kind.resource).Namespace(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})
@@ -117,7 +118,7 @@ func balancersInUse(ctx context.Context, c *laptop.Cluster, progress func(string
 		return "", err
 	}
 	for _, p := range f.Pods {
-		if p.balanced && (f.Expose != string(pod.ByLoadBalancer) || laptop.Ordinal(p.Name) >= f.Replicas) {
+		if p.balanced && (f.Expose != string(pod.ByLoadBalancer) || laptop.Ordinal(p.Name) >= f.Replicas) || f.awaitsOldSharedBalancer(p) {
 			return "pod " + p.Name + " to stop using its load balancers", nil
 		}
 	}
@@ -146,6 +147,9 @@ func (f *Facts) lookAtUnusedBalancers(ctx context.Context, c *laptop.Cluster) {
 		return
 	}
 	for _, s := range list.Items {
+		if s.Name == pod.SharedService && s.DeletionTimestamp == nil && !f.needsSharedBalancer() {
+			f.unusedBalancers = append(f.unusedBalancers, s.Name)
+		}
 		match := balancerName.FindStringSubmatch(s.Name)
 		if match == nil || s.Spec.Type != corev1.ServiceTypeLoadBalancer || s.DeletionTimestamp != nil {
 			continue

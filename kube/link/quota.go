@@ -55,6 +55,9 @@ func (t *installTarget) quotaUsage(f *Facts) map[corev1.ResourceName]int64 {
 	for name, each := range requestsOf(spec) {
 		needed[name], needed["requests."+name] = pods*each, pods*each
 	}
+	if t.expose == string(pod.BySharedLoadBalancer) && !f.needsSharedBalancer() {
+		needed[corev1.ResourceServicesLoadBalancers] = 1000
+	}
 	if t.expose == string(pod.ByLoadBalancer) {
 		needed[corev1.ResourceServicesLoadBalancers] = 1000 * int64(2*t.replicas-len(f.Balancers))
 	}

@@ -84,7 +84,7 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 	}
 	if err == nil {
 		t.examineNodes(ctx, c, l, nodes.Items)
-		if t.expose == string(pod.ByLoadBalancer) && !mayHaveBalancers(ctx, c, nodes.Items) {
+		if pod.Exposure(t.expose).UsesLoadBalancer() && !mayHaveBalancers(ctx, c, nodes.Items) {
 			l.note(warning, "balancer-pending", "a controller for Services of type LoadBalancer", "no sign of one: no node belongs to a cloud provider, and no such Service has an address",
 				"no action is needed if one is installed; otherwise the replicas never start: install one, such as MetalLB, or use --expose hostport or pod")
 		}

@@ -88,7 +88,7 @@ federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/ob
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
 federation: federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover internal/api/loadpb federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe internal/api/rolloutpb
-federation/inpod: federation kube kube/pod peering/enroll peering/token
+federation/inpod: federation federation/gossip federation/internal/membership kube kube/pod peering/enroll peering/token
 
 internal/api/loadpb:
 internal/convert: source/file

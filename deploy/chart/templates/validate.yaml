@@ -15,8 +15,8 @@
 {{- if and .ephemeral .paused }}
   {{- fail "paused cannot be combined with ephemeral: without volumes, stopping all replicas loses the region" }}
 {{- end }}
-{{- if and .loadBalancerAnnotations (ne .expose "loadbalancer") }}
-  {{- fail "loadBalancerAnnotations requires expose=loadbalancer" }}
+{{- if and .loadBalancerAnnotations (not (hasSuffix "loadbalancer" .expose)) }}
+  {{- fail "loadBalancerAnnotations requires expose=loadbalancer or expose=shared-loadbalancer" }}
 {{- end }}
 {{- range $name, $given := dict
   "podLabels" (pick (.podLabels | default dict) "app.kubernetes.io/name")

@@ -45,6 +45,8 @@ var fields = []field{
 	{"ConfigMap federator-init", "data recoveryRecipient", scalar, "$.Values.recoveryRecipient | quote"},
 	{"Service federator-dns", "spec clusterIP", optional, "$.Values.dns.clusterIP"},
 	{"Service federator-0.*", "metadata annotations z1", entries, "$.Values.loadBalancerAnnotations"},
+	{"Service federator-replicas", "metadata annotations", optional, "$.Values.loadBalancerAnnotations"},
+	{"Service federator-replicas", "spec ports", sharedPorts, "int $.Values.replicas"},
 	{"ServiceMonitor .*", "metadata labels z2", entries, "$.Values.serviceMonitor.labels"},
 	{"StatefulSet .*", "spec replicas", scalar, "ternary 0 (int $.Values.replicas) $.Values.paused"},
 	{"StatefulSet .*", "spec template metadata labels z1", entries, "$.Values.podLabels"},

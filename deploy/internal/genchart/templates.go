@@ -23,6 +23,7 @@ var features = []feature{
 	{`eq $.Values.expose "hostport"`, deploy.Values{Expose: "hostport"}},
 	{`eq $.Values.expose "loadbalancer"`, deploy.Values{Expose: "loadbalancer", Replicas: 1}},
 	{"$.Values.serviceMonitor.enabled", deploy.Values{ServiceMonitor: true}},
+	{`eq $.Values.expose "shared-loadbalancer"`, deploy.Values{Expose: "shared-loadbalancer"}},
 	{"$.Values.trustDomain", deploy.Values{TrustDomain: "example", RecoveryRecipient: "example"}},
 }
 

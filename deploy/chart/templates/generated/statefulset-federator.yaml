@@ -28,6 +28,9 @@ spec:
 {{- if eq $.Values.expose "loadbalancer" }}
         federator.dev/expose: loadbalancer
 {{- end }}
+{{- if eq $.Values.expose "shared-loadbalancer" }}
+        federator.dev/expose: shared-loadbalancer
+{{- end }}
         {{- with $.Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
