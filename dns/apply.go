@@ -83,7 +83,7 @@ func (s *Server) apply(ch catalog.Changes, now time.Time) {
 	}
 	next.latest.Store(t.after)
 	changed := false
-	if ch.All || diff.defaultPolicy || diff.exclusions {
+	if ch.All || diff.defaultPolicy || diff.exclusions || diff.networks {
 		changed = s.updateAll(t, &diff)
 	} else {
 		for _, name := range diff.withPolicies(ch.Services) {
@@ -109,9 +109,9 @@ func (s *Server) load(now time.Time) {
 func (s *Server) updateAll(t *transition, diff *conditionsDiff) (changed bool) {
 	services := s.catalog.Services()
 	for _, svc := range services {
-		old, newPolicy := s.index.named(svc.Name), diff.policies[svc.Name]
-		if old == nil || old.service != svc || newPolicy || diff.defaultPolicy || diff.exclusions && follow.CanLoseRegion(svc) {
-			changed = s.update(svc.Name, svc, t, newPolicy) || changed
+		old, outdated := s.index.named(svc.Name), diff.policies[svc.Name] || diff.networks
+		if old == nil || old.service != svc || outdated || diff.defaultPolicy || diff.exclusions && follow.CanLoseRegion(svc) {
+			changed = s.update(svc.Name, svc, t, outdated) || changed
 		}
 	}
 	if s.index.count.Load() == int64(len(services)) {
@@ -125,15 +125,16 @@ func (s *Server) updateAll(t *transition, diff *conditionsDiff) (changed bool) {
 	return true
 }
 
-// update steps the ramp of one service, which is nil if it was deleted. If that, the service or its
-// policy has changed, it discards the service's answers and returns true.
-func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *transition, newPolicy bool) bool {
+// update steps the ramp of one service, which is nil if it was deleted. If the ramp or the service has
+// changed, or if outdated is true, it discards the service's answers and returns true.
+func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *transition, outdated bool) bool {
 	old := s.index.named(name)
 	before := locality.Input{Conditions: t.before}
 	if old != nil {
 		before.Service = old.service
 	}
-	factors, again := s.ramps.Step(t.now, before, locality.Input{Service: svc, Conditions: t.after})
+	before.DirectOnly = true
+	factors, again := s.ramps.Step(t.now, before, locality.Input{Service: svc, Conditions: t.after, DirectOnly: true})
 	if again.IsZero() {
 		delete(s.rampDue, name)
 	} else {
@@ -142,10 +143,10 @@ func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *trans
 	var next *prepared
 	if svc != nil {
 		ips := s.lookupVIP(svc)
-		if old != nil && old.service == svc && !newPolicy && maps.Equal(old.ramp, factors) && slices.Equal(old.clustersetIPs, ips) {
+		if old != nil && old.service == svc && !outdated && maps.Equal(old.ramp, factors) && slices.Equal(old.clustersetIPs, ips) {
 			return false
 		}
-		next = newPrepared(svc, factors, s.ttl, &s.tallyIndex)
+		next = newPrepared(svc, s.topologyFor(svc, t.after), factors, s.ttl, &s.tallyIndex)
 		next.clustersetIPs = ips
 		if old != nil && t.rebuildWith != nil {
 			next.buildTablesInUse(old, t.rebuildWith, s.tables)
@@ -156,6 +157,17 @@ func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *trans
 		old.retire(s.tables)
 	}
 	return old != next
+}
+
+// topologyFor returns a topology that has the networks of all regions of a service.
+func (s *Server) topologyFor(svc *catalog.Service, c *catalog.Conditions) *catalog.Topology {
+	if !follow.KnowsRegions(c, svc) {
+		c = s.catalog.Conditions()
+	}
+	if !c.Topology.Separate() {
+		return nil
+	}
+	return c.Topology
 }
 
 // stepRamps steps the ramps that are due.

@@ -47,6 +47,9 @@ type conditionsDiff struct {
 	everyTable bool
 	// defaultPolicy and exclusions are changes that can start the ramps of many services.
 	defaultPolicy, exclusions bool
+	// networks is true if a region has entered or left this replica's network. DNS never uses
+	// gateways, so nothing else of the topology affects its answers.
+	networks bool
 	// policies has the services whose own policy has changed.
 	policies map[catalog.ServiceName]bool
 }
@@ -66,8 +69,17 @@ func diffConditions(a, b *catalog.Conditions) (diff conditionsDiff) {
 		}
 	}
 	diff.exclusions = !follow.SameExclusions(a, b)
-	diff.everyTable = diff.defaultPolicy || !follow.SameForClients(commonToAllAnswers(a), commonToAllAnswers(b))
+	diff.networks = !slices.Equal(remoteRegions(a.Topology), remoteRegions(b.Topology))
+	diff.everyTable = diff.defaultPolicy || diff.networks || !follow.SameForClients(commonToAllAnswers(a), commonToAllAnswers(b))
 	return diff
+}
+
+// remoteRegions returns the regions in other networks, in order.
+func remoteRegions(t *catalog.Topology) []string {
+	if !t.Separate() {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(t.Paths))
 }
 
 // commonToAllAnswers returns the conditions without the policies, and without the fields that DNS
@@ -75,6 +87,7 @@ func diffConditions(a, b *catalog.Conditions) (diff conditionsDiff) {
 func commonToAllAnswers(c *catalog.Conditions) *catalog.Conditions {
 	common := *c
 	common.Policies, common.PolicyOrigins, common.MTLS, common.Access, common.Faults, common.Localities = nil, nil, nil, nil, nil, nil
+	common.Topology = nil
 	return &common
 }
 

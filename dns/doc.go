@@ -47,6 +47,9 @@
 // A client inside the replica's own cluster, Config.Cluster, gets the service's clusterset IPs from
 // Config.VIPs instead, if there are any.
 //
+// No other answer contains an endpoint in another network than the replica's, because a client cannot
+// reach its address. Such endpoints have no names either.
+//
 // An SRV answer lists the endpoints that get traffic at priority 0, followed by each standby tier.
 // An active name lists priority 0 only, for load balancers that ignore priorities. These answers
 // are not random: they have up to 1000 records, or 100 for a recursive resolver, and every replica

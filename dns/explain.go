@@ -16,7 +16,8 @@ const maxHosts = 32
 // Answers lists the addresses that DNS answers with, the most likely first.
 // A known client gets one locality, drawn by share, and up to 8 addresses there;
 // a shared resolver up to 8 over all localities; a headless service is answered
-// with all that can serve, the nearest first.
+// with all that can serve, the nearest first. res must have been resolved with
+// [locality.Input.DirectOnly].
 func Answers(res locality.Resolution, headless, known bool) []string {
 	type answer struct {
 		address  string

@@ -64,7 +64,7 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 				if service == nil {
 					ramps.Drop(name)
 				} else {
-					reference.index.set(name, newPrepared(service, factors, reference.ttl, &reference.tallyIndex))
+					reference.index.set(name, newPrepared(service, nil, factors, reference.ttl, &reference.tallyIndex))
 				}
 				if got := s.Ramp(name); !maps.Equal(got, factors) {
 					t.Fatalf("seed %d, step %d: %s ramps with %v, want %v", seed, step, name, got, factors)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/follow"
 	"github.com/federator/federator/locality"
 )
 
@@ -58,15 +59,18 @@ type prepared struct {
 	hash      uint64
 	ttl       uint32
 	families  [2]bool // whether it has endpoints with A and AAAA records; set by the first build
-	absent    bool    // it has no names; see isAbsent
+	absent    bool    // it has no names, because it is headless and no endpoint is ready
 	byCluster bool    // its answers depend on the client's cluster
 	// clustersetIPs are the service's addresses in this cluster, and vip has their answers.
 	clustersetIPs []netip.Addr
 	vip           atomic.Pointer[vip]
 	ramp          locality.Factors
 	tallyIndex    *tallyIndex
-	// backends are the service's own, and those of its versions unless it is headless.
+	// backends are the service's own, and those of its versions unless it is headless. They leave
+	// out the clusters in other networks, whose addresses no answer may contain.
 	backends []catalog.Backend
+	// topology is the one that backends was chosen by.
+	topology *catalog.Topology
 
 	tables atomic.Pointer[[]*table] // ordered by key, replaced as a whole; nil if there are none
 	mu     sync.Mutex               // serialises building
@@ -75,11 +79,13 @@ type prepared struct {
 	placed uint64                   // the generation that places belongs to; 0 before the first build
 }
 
-func newPrepared(s *catalog.Service, ramp locality.Factors, ttl uint32, c *tallyIndex) *prepared {
-	p := &prepared{service: s, ramp: ramp, ttl: ttl, tallyIndex: c, absent: isAbsent(s), backends: s.Backends}
+func newPrepared(s *catalog.Service, topology *catalog.Topology, ramp locality.Factors, ttl uint32, c *tallyIndex) *prepared {
+	p := &prepared{service: s, topology: topology, ramp: ramp, ttl: ttl, tallyIndex: c, backends: s.Backends}
 	if !s.Headless {
 		p.backends = locality.AllBackends(s)
 	}
+	p.backends = locality.InOwnNetwork(p.backends, topology)
+	p.absent = s.Headless && !slices.ContainsFunc(p.backends, func(b catalog.Backend) bool { return b.Set != nil && anyOpen(&b) })
 	p.byCluster = locality.PrefersLocalCluster(s)
 	for _, c := range []byte(s.Name.String()) {
 		p.hash = mix64(p.hash, uint64(c))
@@ -159,7 +165,11 @@ func (p *prepared) buildTablesInUse(old *prepared, w *snapshot, b *budget) {
 // resolve resolves the service for the clients of a TCP port, or of its addresses if port is 0.
 func (p *prepared) resolve(w *snapshot, key tableKey, port uint16) locality.Resolution {
 	at := w.localities[key.locality()]
-	in := locality.Input{Service: p.service, Conditions: w.latest.Load(), Client: at, Ramp: p.ramp, Port: port, Cluster: w.clusters[key.cluster()]}
+	in := locality.Input{Service: p.service, Conditions: w.latest.Load(), Client: at, Ramp: p.ramp, Port: port, Cluster: w.clusters[key.cluster()], DirectOnly: true}
+	if p.topology != nil && !follow.KnowsRegions(in.Conditions, p.service) { // the next snapshot will know them
+		in.Conditions = new(*in.Conditions)
+		in.Conditions.Topology = p.topology
+	}
 	if key&pinned != 0 {
 		in.Pin = at.Region
 	}

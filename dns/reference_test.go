@@ -73,6 +73,10 @@ func (r *reference) below(l []string, pin string, active bool, name string, qtyp
 		return none
 	}
 	s := r.cat.Service(catalog.ServiceName{Namespace: l[m-1], Name: l[m-2]})
+	if s != nil { // DNS behaves as if the clusters of other networks exported no endpoints
+		s = new(*s)
+		s.Backends = slices.DeleteFunc(slices.Clone(s.Backends), func(b catalog.Backend) bool { return r.cond.Topology.Remote(b.Region) })
+	}
 	if s == nil || s.Headless && !slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return len(open(s, b)) > 0 }) {
 		return none
 	}
@@ -312,6 +316,7 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 		"_dns._udp.db.shop.svc.us-west.region.clusterset.local.", "clusterset.local.", "fd01--1." + svc,
 		"active.clusterset.local.", "active.active.clusterset.local.", "checkout.shop.svc.active.clusterset.local.", "_http._tcp.checkout.shop.svc.active.clusterset.local.",
 		"db.shop.svc.active.clusterset.local.", "us-west-1.db.shop.svc.active.clusterset.local.", "_dns._udp.db.shop.svc.us-west.region.active.clusterset.local.",
+		"10-2-0-1." + svc, "catalog.shop.svc.clusterset.local.", "checkout.shop.svc.eu-central.region.clusterset.local.",
 		"mute.shop.svc.clusterset.local.", "_dns._udp.mute.shop.svc.clusterset.local.", "a.us-west-1.mute.shop.svc.clusterset.local.",
 		"part.shop.svc.clusterset.local.", "b.us-west-1.part.shop.svc.clusterset.local.", "eu-central-1.part.shop.svc.clusterset.local.",
 		"sick.shop.svc.clusterset.local.", "_dns._udp.sick.shop.svc.clusterset.local.", "a.us-west-1.sick.shop.svc.clusterset.local."} {
@@ -326,6 +331,11 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 	answerWithVIP := newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7 fd96::7", peers: "10.96.0.8"})
 	inside := fx.server(func(c *Config) { c.Rate, c.Cluster, c.VIPs = -1, "us-west-1", answerWithVIP })
 	refInside := &reference{cat: fx.cat, cond: fx.cat.Conditions(), cluster: "us-west-1", vips: answerWithVIP.ips}
+	split := newFixture(f)
+	split.unready()
+	split.setNetwork("eu-central", "gcp")
+	separate := split.server(func(c *Config) { c.Rate = -1 })
+	refSeparate := &reference{cat: split.cat, cond: split.cat.Conditions()}
 	clients := []string{"10.1.0.9", "10.2.0.9", "10.3.0.9", "fd01::9", "203.0.113.7"}
 	f.Fuzz(func(t *testing.T, name string, qtype uint16, client byte, big bool) {
 		if _, ok := mdns.IsDomainName(name); !ok || !mdns.IsFqdn(name) || strings.ContainsAny(name, "\\") || qtype == typeOPT || qtype == typeAXFR || qtype == typeIXFR {
@@ -341,6 +351,7 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 		from := clients[int(client)%len(clients)]
 		ref.answer(name, qtype, netip.MustParseAddr(from)).check(t, ask(t, s, m, from))
 		refInside.answer(name, qtype, netip.MustParseAddr(from)).check(t, ask(t, inside, m, from))
+		refSeparate.answer(name, qtype, netip.MustParseAddr(from)).check(t, ask(t, separate, m, from))
 	})
 }
 

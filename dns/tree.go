@@ -2,7 +2,6 @@ package dns
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/federator/federator/federation/catalog"
 )
@@ -171,8 +170,8 @@ func (d node) withAddress(n names, r int) node {
 
 // withHostname narrows a headless service to [HOSTNAME.]CLUSTERID.
 func (d node) withHostname(n names, r int) node {
-	for i := range d.service.service.Backends {
-		set := d.service.service.Backends[i].Set
+	for i := range d.service.backends {
+		set := d.service.backends[i].Set
 		if set == nil {
 			continue
 		}
@@ -184,8 +183,8 @@ func (d node) withHostname(n names, r int) node {
 			}
 		}
 	}
-	for i := range d.service.service.Backends {
-		b := &d.service.service.Backends[i]
+	for i := range d.service.backends {
+		b := &d.service.backends[i]
 		if b.Set != nil && endsIn(b.Set.Cluster, n.span(0, r)) && anyOpen(b) {
 			return node{kind: nodeEmpty}
 		}
@@ -232,12 +231,6 @@ func (d *node) any(ok func(b *catalog.Backend, i int) bool) bool {
 		}
 	}
 	return false
-}
-
-// isAbsent reports whether a service is headless without an endpoint that its sources call
-// ready: then it has no names at all.
-func isAbsent(s *catalog.Service) bool {
-	return s.Headless && !slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return b.Set != nil && anyOpen(&b) })
 }
 
 // anyOpen reports whether a cluster has an endpoint that its source does not withhold.

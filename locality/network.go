@@ -79,6 +79,15 @@ func CanTunnel(s *catalog.Service) bool {
 	return !s.Headless && slices.ContainsFunc(s.Ports, func(p catalog.Port) bool { return p.Protocol == catalog.TCP })
 }
 
+// InOwnNetwork returns the clusters that are in this replica's network. The caller must not change the result.
+func InOwnNetwork(backends []catalog.Backend, t *catalog.Topology) []catalog.Backend {
+	remote := func(b catalog.Backend) bool { return t.Remote(b.Region) }
+	if t == nil || !slices.ContainsFunc(backends, remote) {
+		return backends
+	}
+	return slices.DeleteFunc(slices.Clone(backends), remote)
+}
+
 // networkView is what a client can reach. The zero value reaches every region directly.
 type networkView struct {
 	topology *catalog.Topology

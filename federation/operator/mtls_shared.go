@@ -26,13 +26,14 @@ func removesCaller(before, next, own []string, trustDomain string) bool {
 // port. Clients that the previous policy already rejected lose nothing, and are not counted.
 func (s *Server) refuseSharedServers(name string, before, next *catalog.MTLS) error {
 	services, current := s.Catalog.Services(), map[string]*catalog.MTLS{}
-	maps.Copy(current, s.Catalog.Conditions().MTLS)
+	cond := s.Catalog.Conditions()
+	maps.Copy(current, cond.MTLS)
 	current[name] = next
-	found := diagnose.FindSharedServers(map[string]*catalog.MTLS{name: next}, current, services, s.TrustDomain)
+	found := diagnose.FindSharedServers(map[string]*catalog.MTLS{name: next}, current, services, cond.Topology, s.TrustDomain)
 	if before != nil {
 		previous := *before // the previous servers, with the new callers
 		previous.Callers, current[name] = next.Callers, before
-		known := diagnose.FindSharedServers(map[string]*catalog.MTLS{name: &previous}, current, services, s.TrustDomain)
+		known := diagnose.FindSharedServers(map[string]*catalog.MTLS{name: &previous}, current, services, cond.Topology, s.TrustDomain)
 		found = slices.DeleteFunc(found, func(f diagnose.SharedServers) bool {
 			appliedBefore := slices.ContainsFunc(known, func(k diagnose.SharedServers) bool {
 				return k.Service == f.Service && k.Port == f.Port && k.Plaintext == f.Plaintext

@@ -120,12 +120,14 @@ func (c *client) locate() {
 	}
 	c.locatedWith = cond
 	_, known := cond.Reach[c.declaredLocality.Region]
+	// A client is in the network of its replica, whatever its bootstrap says.
+	plausible := !cond.Topology.Remote(c.declaredLocality.Region)
 	switch at, network, _ := cond.Place(c.address, c.server.Self.Cluster); {
 	case network.IsValid():
 		c.place, c.placedBy = at, "address"
-	case slices.Contains(cond.Localities, c.declaredLocality):
+	case plausible && slices.Contains(cond.Localities, c.declaredLocality):
 		c.place, c.placedBy = c.declaredLocality, "bootstrap"
-	case known: // zones in which nothing is resolve alike
+	case plausible && known: // zones in which nothing is resolve alike
 		c.place, c.placedBy = catalog.Locality{Region: c.declaredLocality.Region}, "bootstrap"
 	default: // without the zone: it is chance which replica a client gets
 		c.place, c.placedBy = catalog.Locality{Region: c.server.Self.Region}, "replica"

@@ -20,6 +20,9 @@ import (
 // about ramps or drills. Priority 0 therefore has every locality that gets traffic, weighted by its
 // share. The standby localities follow in order, for clients that detect a failure before federator
 // does. Excluded endpoints are left out, so that a client's own panic mode cannot use them.
+//
+// An endpoint in another network is listed as its lane on the local gateways. The lane keeps the
+// endpoint's locality, so load reports attribute its requests to the remote region.
 func (s *service) endpoints(cluster string, in locality.Input, trustDomain string) []*endpointv3.LocalityLbEndpoints {
 	spec := s.clusters[cluster]
 	in.Service, in.Port, in.Backends = in.Service.Offering(spec.port, s.mtls, trustDomain), spec.port.Number, s.backends[cluster]
@@ -28,7 +31,10 @@ func (s *service) endpoints(cluster string, in locality.Input, trustDomain strin
 		in.Service.Traffic = new(*config)
 		in.Service.Traffic.Policy.LoadBalancer = spec.settings.LoadBalancer
 	}
-	l := priorityList{listed: map[netip.AddrPort]bool{}, localities: map[localityKey]*endpointv3.LocalityLbEndpoints{}}
+	l := priorityList{
+		listed: map[netip.AddrPort]*endpointv3.LocalityLbEndpoints{}, localities: map[localityKey]*endpointv3.LocalityLbEndpoints{},
+		ring: spec.settings.LoadBalancer.Algorithm() == traffic.RingHash,
+	}
 	priorities := locality.Resolve(in).Priorities
 	for _, p := range priorities {
 		for i := range p.Localities {
@@ -43,7 +49,7 @@ func (s *service) endpoints(cluster string, in locality.Input, trustDomain strin
 			}
 		}
 	}
-	if spec.settings.LoadBalancer.Algorithm() == traffic.RingHash {
+	if l.ring {
 		weighEndpointsForRing(l.out)
 	}
 	return l.out
@@ -53,7 +59,8 @@ func (s *service) endpoints(cluster string, in locality.Input, trustDomain strin
 // weight of 0, no address twice, and no locality twice in one priority.
 type priorityList struct {
 	localities map[localityKey]*endpointv3.LocalityLbEndpoints
-	listed     map[netip.AddrPort]bool
+	listed     map[netip.AddrPort]*endpointv3.LocalityLbEndpoints
+	ring       bool // clients hash their requests
 	priority   uint32
 	out        []*endpointv3.LocalityLbEndpoints
 }
@@ -76,25 +83,59 @@ func (l *priorityList) add(at *locality.Locality, share uint32) {
 	var total uint64
 	for i := range at.Endpoints {
 		e := &at.Endpoints[i]
-		address := netip.AddrPortFrom(e.Address, e.Port)
-		if share == 0 || e.Weight == 0 || e.Port == 0 || l.listed[address] {
+		if share == 0 || e.Weight == 0 {
 			continue
 		}
-		l.listed[address] = true
-		key := localityKey{l.priority, at.Locality, subZone(e)}
-		group := l.localities[key]
-		if group == nil {
-			group = &endpointv3.LocalityLbEndpoints{Priority: l.priority, Locality: &corev3.Locality{Region: at.Region, Zone: at.Zone, SubZone: key.subZone}}
-			l.localities[key], l.out = group, append(l.out, group)
+		if group := l.list(at, e); group != nil {
+			weights[group] += uint64(e.Weight)
+			total += uint64(e.Weight)
 		}
-		group.LbEndpoints = append(group.LbEndpoints, healthyAt(address))
-		weights[group] += uint64(e.Weight)
-		total += uint64(e.Weight)
 	}
 	for group, weight := range weights {
 		part := uint32(max(1, math.Round(float64(share)*float64(weight)/float64(total))))
 		group.LoadBalancingWeight = wrapperspb.UInt32(group.GetLoadBalancingWeight().GetValue() + part)
 	}
+}
+
+// list adds the address or the lane of an endpoint, and returns the group that gets the endpoint's
+// weight, or nil. A lane that several endpoints share is listed once, and gets the weight of them all.
+func (l *priorityList) list(at *locality.Locality, e *locality.Endpoint) *endpointv3.LocalityLbEndpoints {
+	var buffer [gatewaysPerLane]netip.AddrPort
+	targets := e.AppendTargets(buffer[:0], l.gatewaysPerLane())
+	if len(targets) == 0 {
+		return nil
+	}
+	if group := l.listed[targets[0]]; group != nil {
+		if e.Remote == nil || group.GetPriority() != l.priority {
+			return nil
+		}
+		return group
+	}
+	key := localityKey{l.priority, at.Locality, subZone(e)}
+	group := l.localities[key]
+	if group == nil {
+		group = &endpointv3.LocalityLbEndpoints{Priority: l.priority, Locality: &corev3.Locality{Region: at.Region, Zone: at.Zone, SubZone: key.subZone}}
+		l.localities[key], l.out = group, append(l.out, group)
+	}
+	for _, address := range targets {
+		if l.listed[address] != nil {
+			continue
+		}
+		listed := healthyAt(address)
+		if l.ring && e.Remote != nil {
+			listed.Metadata = laneHashKey(e)
+		}
+		l.listed[address], group.LbEndpoints = group, append(group.LbEndpoints, listed)
+	}
+	return group
+}
+
+// gatewaysPerLane is 1 for a hash ring, where each endpoint must have one position.
+func (l *priorityList) gatewaysPerLane() int {
+	if l.ring {
+		return 1
+	}
+	return gatewaysPerLane
 }
 
 // subZone is the endpoint's cluster. gRPC's round robin ignores the weights of endpoints and

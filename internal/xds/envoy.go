@@ -50,6 +50,9 @@ func (o *serviceConfig) envoyCluster(name string, spec clusterSpec, secrets stri
 		c.TransportSocket = envoyClientTLS(secrets, o.servers)
 	}
 	applyEnvoyClusterPolicy(c, traffic.Effective{Settings: spec.settings})
+	if o.separateNetworks {
+		ejectDeadLanes(c.GetOutlierDetection())
+	}
 	if o.telemetry != nil {
 		limitConnectionAge(c)
 	}

@@ -33,7 +33,8 @@ type serverGroup struct {
 	port    access.Port
 	mtls    bool
 	// addresses also match a server that runs with the wrong identity, so that it is not told to
-	// serve in plaintext.
+	// serve in plaintext. A cluster in another network has none: a local server at the same address
+	// is unrelated.
 	addresses map[netip.AddrPort]bool
 	// identities and listenPorts match a server that is not an endpoint yet. That is done only with
 	// mTLS, whose owner has been warned about services that share both.
@@ -47,7 +48,7 @@ func (g *serverGroup) runsAs(id string, port uint16) bool {
 	return g.mtls && g.listenPorts[port] && slices.Contains(g.identities, id)
 }
 
-func serverGroups(policy *catalog.MTLS, s *catalog.Service, trustDomain string) (groups []serverGroup) {
+func serverGroups(policy *catalog.MTLS, s *catalog.Service, topology *catalog.Topology, trustDomain string) (groups []serverGroup) {
 	for _, use := range s.PortUses() {
 		for _, b := range use.Version.Backends {
 			p, has := b.Set.Exposes(use.VersionPort)
@@ -61,9 +62,12 @@ func serverGroups(policy *catalog.MTLS, s *catalog.Service, trustDomain string) 
 			if len(b.Set.Endpoints) == 0 {
 				g.listenPorts[p.Number] = true
 			}
+			local := !topology.Remote(b.Region)
 			for i := range b.Set.Endpoints {
 				e := &b.Set.Endpoints[i]
-				g.addresses[netip.AddrPortFrom(e.Address, e.PortNumber(p))], g.listenPorts[e.PortNumber(p)] = true, true
+				if g.listenPorts[e.PortNumber(p)] = true; local {
+					g.addresses[netip.AddrPortFrom(e.Address, e.PortNumber(p))] = true
+				}
 			}
 			groups = append(groups, g)
 		}
@@ -73,11 +77,11 @@ func serverGroups(policy *catalog.MTLS, s *catalog.Service, trustDomain string) 
 
 // newInbound finds the servers of a service. s is nil if it is not exported, and policy is nil if it
 // does not require mTLS.
-func newInbound(policy *catalog.MTLS, s *catalog.Service, trustDomain string) *inbound {
+func newInbound(policy *catalog.MTLS, s *catalog.Service, topology *catalog.Topology, trustDomain string) *inbound {
 	if s == nil {
 		s = &catalog.Service{}
 	}
-	in := &inbound{groups: serverGroups(policy, s, trustDomain)}
+	in := &inbound{groups: serverGroups(policy, s, topology, trustDomain)}
 	if policy == nil {
 		return in
 	}

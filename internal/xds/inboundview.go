@@ -48,7 +48,7 @@ func (v *view) updateInbound(name catalog.ServiceName, in locality.Input, now ti
 		telemetry = telemetryOf(in.Service.Traffic)
 	}
 	if mtls != nil || telemetry != nil || len(policies) > 0 && in.Service != nil {
-		guard = newInbound(mtls, in.Service, v.trustDomain)
+		guard = newInbound(mtls, in.Service, in.Conditions.Topology, v.trustDomain)
 		guard.policies, again = policies, guard.keepFormerGroups(v.inbounds[name], name, mtls, now)
 	}
 	if !reflect.DeepEqual(v.inbounds[name], guard) || in.Conditions.Access != nil && in.Conditions != v.conditions || guard != nil && changed[topic{configOf, name}] {

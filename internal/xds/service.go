@@ -43,6 +43,9 @@ type serviceConfig struct {
 	telemetry *traffic.TelemetrySettings
 	// limitsCallers is true if access depends on the caller; see [lendsIdentity].
 	limitsCallers bool
+	// separateNetworks is true if endpoints can be lanes. It does not depend on the current endpoints,
+	// because Envoy replaces its connections when a cluster changes.
+	separateNetworks bool
 	// clusters has all clusters by their base names.
 	clusters map[string]clusterSpec
 	// rules has the rules for Envoy and for gRPC, in order of precedence.
@@ -57,7 +60,7 @@ func newService(in locality.Input, trustDomain string, now time.Time) *service {
 		}
 	}
 	s.compileRules(in.Service.Traffic, now)
-	s.telemetry = telemetryOf(in.Service.Traffic)
+	s.telemetry, s.separateNetworks = telemetryOf(in.Service.Traffic), in.Conditions.Topology.Separate()
 	if s.mtls != nil {
 		s.limitsCallers = limitsCallers(in.Conditions.Access, in.Service)
 		s.servers = sortedOrDenyAll(serverIdentities(in.Service, trustDomain), trustDomain)

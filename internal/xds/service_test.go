@@ -33,10 +33,10 @@ func TestAServerTakesTheCallersThatAllItsPoliciesAllow(t *testing.T) {
 	exported := input(backend("a", 1, "h")).Service
 	exported.Backends[0].Set.Identities = []string{"shop/checkout"}
 	policy := func(callers ...string) *inbound {
-		return newInbound(&catalog.MTLS{Callers: callers}, exported, trustDomain)
+		return newInbound(&catalog.MTLS{Callers: callers}, exported, nil, trustDomain)
 	}
-	withdrawn := newInbound(&catalog.MTLS{Servers: policy().servers}, nil, trustDomain)
-	unreadable := newInbound(catalog.ReadMTLS(&catalog.Object{Spec: []byte(`{"callers":1}`)}), exported, trustDomain)
+	withdrawn := newInbound(&catalog.MTLS{Servers: policy().servers}, nil, nil, trustDomain)
+	unreadable := newInbound(catalog.ReadMTLS(&catalog.Object{Spec: []byte(`{"callers":1}`)}), exported, nil, trustDomain)
 	for _, tt := range []struct {
 		name, account, at string
 		policies          []*inbound

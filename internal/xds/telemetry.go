@@ -60,7 +60,11 @@ func labelEndpoints(localities []*endpointv3.LocalityLbEndpoints) {
 	for _, l := range localities {
 		labels := &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{metadataKey: stringStruct(map[string]string{"region": l.GetLocality().GetRegion()})}}
 		for _, e := range l.GetLbEndpoints() {
-			e.Metadata = labels
+			if own := e.GetMetadata(); own != nil {
+				own.FilterMetadata[metadataKey] = labels.GetFilterMetadata()[metadataKey]
+			} else {
+				e.Metadata = labels
+			}
 		}
 	}
 }

@@ -33,9 +33,10 @@ func (s SharedServers) Effect() string {
 }
 
 // serverKey is one way in which a policy recognises a server: by identity and port, or by
-// address and port.
+// network, address and port.
 type serverKey struct {
 	identity string
+	network  string
 	address  netip.Addr
 	port     uint16
 }
@@ -47,16 +48,16 @@ func (k serverKey) String() string {
 	return fmt.Sprintf("the identity %s and port %d", k.identity, k.port)
 }
 
-// serverKeys lists the servers of one port of a set, without repeating an identity's port.
-func serverKeys(set *catalog.EndpointSet, p catalog.Port, trustDomain string) (keys []serverKey) {
-	ports := map[uint16]bool{}
+// serverKeys lists the servers of one port of a cluster, without repeating an identity's port.
+func serverKeys(b *catalog.Backend, p catalog.Port, topology *catalog.Topology, trustDomain string) (keys []serverKey) {
+	set, network, ports := b.Set, topology.NetworkOf(b.Region), map[uint16]bool{}
 	if len(set.Endpoints) == 0 {
 		ports[p.Number] = true
 	}
 	for i := range set.Endpoints {
 		e := &set.Endpoints[i]
 		ports[e.PortNumber(p)] = true
-		keys = append(keys, serverKey{address: e.Address, port: e.PortNumber(p)})
+		keys = append(keys, serverKey{network: network, address: e.Address, port: e.PortNumber(p)})
 	}
 	for _, id := range set.SPIFFEIDs(trustDomain) {
 		for _, port := range slices.Sorted(maps.Keys(ports)) {
@@ -67,7 +68,7 @@ func serverKeys(set *catalog.EndpointSet, p catalog.Port, trustDomain string) (k
 }
 
 // policiesByServer returns the names of the policies that apply to each server.
-func policiesByServer(policies map[string]*catalog.MTLS, services []*catalog.Service, trustDomain string) map[serverKey][]string {
+func policiesByServer(policies map[string]*catalog.MTLS, services []*catalog.Service, topology *catalog.Topology, trustDomain string) map[serverKey][]string {
 	byName := make(map[string]*catalog.Service, len(services))
 	for _, s := range services {
 		byName[s.Name.String()] = s
@@ -85,7 +86,7 @@ func policiesByServer(policies map[string]*catalog.MTLS, services []*catalog.Ser
 		for _, b := range service.Backends {
 			for _, p := range b.Set.Ports {
 				if policies[name].Covers(p) {
-					keys = append(keys, serverKeys(b.Set, p, trustDomain)...)
+					keys = append(keys, serverKeys(&b, p, topology, trustDomain)...)
 				}
 			}
 		}
@@ -117,11 +118,11 @@ func governedBackends(policies map[string]*catalog.MTLS, services []*catalog.Ser
 
 // FindSharedServers returns the service ports whose clients are rejected because of one of the
 // examined policies. current holds the policies that those clients follow.
-func FindSharedServers(examined, current map[string]*catalog.MTLS, services []*catalog.Service, trustDomain string) (found []SharedServers) {
+func FindSharedServers(examined, current map[string]*catalog.MTLS, services []*catalog.Service, topology *catalog.Topology, trustDomain string) (found []SharedServers) {
 	if len(examined) == 0 {
 		return nil
 	}
-	index, seen := policiesByServer(examined, services, trustDomain), map[SharedServers]bool{}
+	index, seen := policiesByServer(examined, services, topology, trustDomain), map[SharedServers]bool{}
 	intended := governedBackends(examined, services)
 	for _, s := range services {
 		own := current[s.Name.String()]
@@ -130,7 +131,7 @@ func FindSharedServers(examined, current map[string]*catalog.MTLS, services []*c
 				if p.Protocol != catalog.TCP || own != nil && own.Redirect[p.Number] != 0 {
 					continue
 				}
-				for _, key := range serverKeys(b.Set, p, trustDomain) {
+				for _, key := range serverKeys(&b, p, topology, trustDomain) {
 					for _, name := range index[key] {
 						one := SharedServers{policy: name, Service: s.Name.String(), Port: p.Number, Plaintext: !own.Covers(p)}
 						if seen[one] || intended[SharedServers{policy: name, Service: one.Service, Port: one.Port}] {
@@ -169,7 +170,7 @@ func Allows(allowed []string, caller, trustDomain string) bool {
 
 // checkSharedServers reports the ports that the mTLS policy of another service or port breaks.
 func (v *View) checkSharedServers() (out []problem) {
-	for _, f := range FindSharedServers(v.Conditions.MTLS, v.Conditions.MTLS, v.Services, v.TrustDomain) {
+	for _, f := range FindSharedServers(v.Conditions.MTLS, v.Conditions.MTLS, v.Services, v.Conditions.Topology, v.TrustDomain) {
 		severity := warning
 		if f.Plaintext {
 			severity = severe

@@ -1,0 +1,65 @@
+package dns
+
+import (
+	"net/netip"
+	"testing"
+
+	mdns "github.com/miekg/dns"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+func replicaIn(region, network string) catalog.Record {
+	return catalog.Record{Replica: &catalog.Replica{Name: region + "-0", Region: region, Cluster: region + "-1", Network: network}}
+}
+
+func (f *fixture) setNetwork(region, network string) { f.upsert(region, replicaIn(region, network)) }
+
+func TestNoAnswerHasAnAddressOfAnotherNetwork(t *testing.T) {
+	f := newFixture(t)
+	queue := catalog.ServiceName{Namespace: "shop", Name: "queue"}
+	f.upsert("eu-central", set("eu-central-1", peers, true, host("db-9", "10.2.2.1", "a")), set("eu-central-1", queue, true, host("q", "10.2.3.1", "a")))
+	s := f.server(func(c *Config) {
+		c.Cluster, c.VIPs = "us-west-1", newVIPs(map[catalog.ServiceName]string{far: "10.96.0.7"})
+	})
+	const farName, outside = "catalog.shop.svc.clusterset.local.", "10.3.0.9"
+	Case{Qname: farName, Qtype: mdns.TypeA, Client: outside, Answer: []string{farName + " A 10.2.1.1"}}.run(t, s)
+
+	f.setNetwork("eu-central", "gcp")
+	s.apply(catalog.Changes{Conditions: true}, epoch)
+	none := []string{soa}
+	for _, c := range []Case{
+		{Name: "address", Qname: farName, Qtype: mdns.TypeA, Client: outside, Ns: none},
+		{Name: "SRV", Qname: farName, Qtype: mdns.TypeSRV, Client: outside, Ns: none},
+		{Name: "active", Qname: "catalog.shop.svc.active.clusterset.local.", Qtype: mdns.TypeA, Ns: none},
+		{Name: "pinned", Qname: "checkout.shop.svc.eu-central.region.clusterset.local.", Qtype: mdns.TypeA, Ns: none},
+		{Name: "endpoint", Qname: "10-2-0-1." + svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
+		{Name: "host", Qname: "db-9.eu-central-1.db.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
+		{Name: "cluster", Qname: "eu-central-1.db.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
+		{Name: "headless", Qname: "queue.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
+		{Name: "clusterset IP", Qname: farName, Qtype: mdns.TypeA, Answer: []string{farName + " A 10.96.0.7"}},
+		{Name: "a client in the other network's prefix", Qname: svc, Qtype: mdns.TypeA, Client: "10.2.0.9", Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}},
+	} {
+		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
+	}
+}
+
+// The server reads the conditions first and the services afterwards, so a region can join in between.
+func TestAServiceThatIsNewerThanTheConditionsHasNoRemoteAddress(t *testing.T) {
+	f := newFixture(t)
+	s := f.server()
+	name := catalog.ServiceName{Namespace: "shop", Name: "new"}
+	f.region("af-south", replicaIn("af-south", "gcp"), f.cluster("af-south-1", "10.1.0.0/16", ""), set("af-south-1", name, false, ep("10.1.0.7", "a")))
+	s.apply(catalog.Changes{Services: []catalog.ServiceName{name}}, epoch)
+	Case{Qname: "new.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Ns: []string{soa}}.run(t, s)
+}
+
+func TestAChangeOfAPathKeepsThePreparedAnswers(t *testing.T) {
+	with := func(path catalog.Path) *catalog.Conditions {
+		return &catalog.Conditions{Topology: &catalog.Topology{Paths: map[string]catalog.Path{"eu-central": path}}}
+	}
+	up := catalog.Path{State: catalog.PathUp, Gateways: []netip.Addr{netip.MustParseAddr("10.1.0.200")}}
+	if diff := diffConditions(with(up), with(catalog.Path{State: catalog.PathDown})); diff.everyTable || diff.networks {
+		t.Errorf("got %+v, want no change of answers", diff)
+	}
+}
