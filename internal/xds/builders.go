@@ -37,6 +37,9 @@ type clientContext struct {
 	// homeCluster is the result of [catalog.Conditions.ClusterOf].
 	homeCluster string
 	proxy       *Proxy // nil for gRPC
+	// gateway is set for an east-west gateway, and gatewayConfigured once it has accepted its configuration.
+	gateway           *gatewayNode
+	gatewayConfigured bool
 	// nodeJS acknowledges callers in routes and ignores them (grpc-js-xds 1.14).
 	nodeJS bool
 	// rust ignores priorities, and would call backups too (tonic-xds 0.1).
@@ -46,6 +49,8 @@ type clientContext struct {
 func (a clientContext) resourceBuilder(k kind, name string) resourceBuilder {
 	envoy := a.proxy != nil
 	switch {
+	case a.gateway != nil:
+		return a.gatewayBuilder(k, name)
 	case k == eds:
 		return a.endpoints(name)
 	case k == cds && name != wildcard:

@@ -15,7 +15,7 @@
 // Pure functions build the resources. rules.go reduces the routes of a service to what each kind of
 // client supports, and names the clusters that they need. endpoints.go serves all clients, and
 // the files that start with grpc and envoy serve one kind. validate.go checks each service's routes
-// before they are sent.
+// before they are sent. The files that start with gateway configure east-west gateways.
 //
 // Resources never contain keys or trust bundles; the bootstrap (bootstrap.go)
 // names the files that do.
@@ -31,4 +31,8 @@
 //	server/ADDRESS:PORT               the listener of a server, and its routes
 //	services                          Envoy's HTTP listener, and its routes
 //	forward/ADDRESS:PORT              Envoy's listener for one service
+//	lane/PORT                         a gateway's listener for one lane
+//	tunnel, probe, status             a gateway's other listeners, and their routes
+//	tunnel_REGION                     a gateway's cluster for the gateways of a region
+//	checkout.shop.CLUSTER.export:80   a gateway's cluster for a port of its own network, and its endpoints
 package xds

@@ -169,6 +169,9 @@ func (q *sequencer) beforeRouting(s *subscription, latest *resource) *resource {
 // ask for the endpoints of a cluster that it rejected.
 func (q *sequencer) usable(cluster string) bool {
 	clusters, endpoints := &q.subscriptions[cds], &q.subscriptions[eds]
+	if isTunnelCluster(cluster) { // there is none for an unknown region
+		return clusters.repliedTo(cluster) || cluster == tunnelClusterPrefix
+	}
 	if isObserved(cluster) { // its listener starts when it has its routes
 		return clusters.repliedTo(cluster) && q.subscriptions[rds].repliedTo(cluster)
 	}
@@ -199,6 +202,8 @@ func (q *sequencer) presumedRoutes(latest *resource) *resource {
 
 // resume takes over what the first listener request of a stream says about an earlier stream.
 func (c *client) resume(r request) {
+	// A gateway that has its status listener was configured on an earlier stream, and must stay ready.
+	c.gatewayConfigured = c.gateway != nil && r.versions[statusName] != ""
 	listeners := len(r.names)
 	if c.proxy != nil {
 		listeners = len(c.proxy.Forward) + len(c.proxy.Serve)

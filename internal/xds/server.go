@@ -38,6 +38,9 @@ type Config struct {
 	Catalog     *catalog.Catalog
 	Log         *slog.Logger
 	Metrics     prometheus.Registerer
+	// GatewayNamespace is the namespace in the SPIFFE ID of this replica's gateways. If it is empty, no
+	// stream gets the role of a gateway.
+	GatewayNamespace string
 	// Refused is called for each rejection that is logged. It may be nil, and must not block.
 	Refused func(client identity.ID, message string)
 	// Reported is called for each load report that has entries. It may be nil, and must not block.

@@ -34,7 +34,11 @@ func (c *client) describe() *pb.XDSClient {
 		Id: c.id(), Identity: c.identity, Address: c.from.String(), Node: c.node, UserAgent: c.userAgent,
 		Locality: c.place.String(), PlacedBy: c.placedBy, Delta: c.delta, Since: timestamppb.New(c.since),
 	}
-	c.describeTargets(out)
+	if c.gateway != nil {
+		c.describeGateway(out)
+	} else {
+		c.describeTargets(out)
+	}
 	if strings.Contains(out.GetRole(), "client") {
 		if out.LoadReports = "no"; c.reportsLoad() {
 			out.LoadReports = "yes"
@@ -94,6 +98,15 @@ func (c *client) describeTargets(out *pb.XDSClient) {
 	out.Role = strings.Join(slices.Sorted(maps.Keys(roles)), "+")
 	if out.Tls = strings.Join(slices.Collect(maps.Keys(modes)), ""); len(modes) > 1 {
 		out.Tls = "mixed"
+	}
+}
+
+// describeGateway lists the regions that a gateway opens tunnels to as its targets.
+func (c *client) describeGateway(out *pb.XDSClient) {
+	peers, _ := c.view.gateways.current()
+	out.Role, out.Tls, out.TargetCount = "gateway", tlsMode(true), uint32(len(peers.remote))
+	for _, region := range slices.Sorted(maps.Keys(peers.remote))[:min(len(peers.remote), shownTargets)] {
+		out.Targets = append(out.Targets, &pb.XDSTarget{Name: region, Role: out.GetRole(), Tls: out.GetTls()})
 	}
 }
 

@@ -25,7 +25,11 @@ const (
 	configOf                      // one service
 	anyConfig
 	anyInbound
-	anyTelemetry // the services with telemetry, their servers and their collectors
+	anyTelemetry   // the services with telemetry, their servers and their collectors
+	exportOf       // the endpoints of one export of the gateways; see [exportTopic]
+	anyExport      // the list of exports
+	anyGatewayPeer // the gateways of other networks
+	anyLane
 )
 
 // view is the catalog as xDS needs it. One goroutine updates it. All streams read it, and compile
@@ -33,6 +37,7 @@ const (
 type view struct {
 	catalog     *catalog.Catalog
 	follower    *follow.Follower
+	gateways    *gatewayView
 	trustDomain string
 	rebuildAt   map[catalog.ServiceName]time.Time // for the next step of a ramp, or when a policy expires
 
@@ -47,7 +52,7 @@ func newView(c *catalog.Catalog, trustDomain string) *view {
 	return &view{
 		catalog: c, follower: follow.New(c, follow.SameForClients), trustDomain: trustDomain,
 		rebuildAt: map[catalog.ServiceName]time.Time{}, services: map[catalog.ServiceName]*service{}, inboundView: newInboundView(),
-		dormant: map[catalog.ServiceName]dormantService{},
+		dormant: map[catalog.ServiceName]dormantService{}, gateways: newGatewayView(c),
 	}
 }
 
@@ -57,7 +62,9 @@ func (v *view) take(ch catalog.Changes, now time.Time) (changed map[topic]bool, 
 	if all {
 		names = v.everyName()
 	}
-	return v.update(names, now), all
+	changed = v.update(names, now)
+	v.gateways.take(ch, changed)
+	return changed, all
 }
 
 // everyName lists the services and policies that there are or were.

@@ -1,0 +1,108 @@
+package xds
+
+import (
+	"maps"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/tunnel"
+)
+
+// This file builds the probe port and the status port of a gateway, and what they share with the tunnel port.
+const (
+	probeName, statusName = "probe", "status"
+	// callerPingInterval is how often a gateway pings those that connect to it.
+	callerPingInterval = 10 * time.Second
+)
+
+// connectListener accepts CONNECT requests over mTLS. Its routes have the same name.
+func connectListener(name string, at netip.AddrPort, tls *tlsv3.CommonTlsContext, filters ...*hcmv3.HttpFilter) *listenerv3.Listener {
+	http2 := tunnelHTTP2(callerPingInterval, deadPeerTimeout)
+	http2.MaxConcurrentStreams.Value *= 2 // a caller may open a stream before this end has closed an old one
+	manager := &hcmv3.HttpConnectionManager{
+		StatPrefix: name, RouteSpecifier: routesByName(name), HttpFilters: append(filters, router()), Http2ProtocolOptions: http2,
+		StreamIdleTimeout: durationpb.New(0), RequestHeadersTimeout: durationpb.New(requestHeadersTimeout), GenerateRequestId: wrapperspb.Bool(false),
+		UpgradeConfigs: []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: http.MethodConnect}},
+	}
+	tls.AlpnProtocols = []string{"h2", "http/1.1"}
+	l := socketListener(name, at, chain(manager, overTLS(&tlsv3.DownstreamTlsContext{
+		CommonTlsContext: tls, RequireClientCertificate: wrapperspb.Bool(true), DisableStatefulSessionResumption: true,
+		SessionTicketKeysType: &tlsv3.DownstreamTlsContext_DisableStatelessSessionResumption{DisableStatelessSessionResumption: true},
+	})))
+	l.FilterChains[0].TransportSocketConnectTimeout = durationpb.New(handshakeTimeout)
+	l.StatPrefix, l.DrainType = name, listenerv3.Listener_MODIFY_ONLY
+	return l
+}
+
+func probeListener(g *gatewayNode, trustDomain string) *listenerv3.Listener {
+	replicas := envoyTLS(g.Secrets, []string{"spiffe://" + trustDomain + "/federator/*"})
+	return connectListener(probeName, netip.AddrPortFrom(g.Address, catalog.GatewayProbePort), replicas)
+}
+
+// probeRoutes pass the CONNECT requests of a replica on to the gateways of a region, over the same
+// connections as the tunnels of lanes.
+func probeRoutes(peers gatewayPeers) *routev3.RouteConfiguration {
+	routes := readyRoutes()
+	for _, region := range slices.Sorted(maps.Keys(peers.remote)) {
+		action := toCluster(tunnelClusterPrefix + region)
+		action.Timeout, action.RetryPolicy = durationpb.New(0), retryUnsent()
+		action.RetryPolicy.RetryOn, action.RetryPolicy.RetryPriority = "connect-failure,refused-stream,reset", nil
+		action.RetryPolicy.NumRetries = wrapperspb.UInt32(tunnelAttempts - 1)
+		routes = append(routes, &routev3.Route{Match: connectMatch(hasHeader(tunnel.RegionHeader, matcher(region))), Action: &routev3.Route_Route{Route: action}})
+	}
+	return forAnyHost(probeName, append(routes, directResponse(connectMatch(), http.StatusNotFound, "expected a region of another network in the header "+tunnel.RegionHeader))...)
+}
+
+func statusListener(address netip.Addr) *listenerv3.Listener {
+	routes := forAnyHost(statusName, append(readyRoutes(),
+		&routev3.Route{Match: getMatch(MetricsPath), Action: &routev3.Route_Route{Route: toCluster(adminCluster)}},
+		directResponse(anyPath(), http.StatusNotFound, "this port serves only GET "+tunnel.ReadyPath+" and GET "+MetricsPath))...)
+	l := socketListener(statusName, netip.AddrPortFrom(address, catalog.GatewayStatusPort), chain(&hcmv3.HttpConnectionManager{
+		StatPrefix: statusName, RouteSpecifier: &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes}, HttpFilters: []*hcmv3.HttpFilter{router()},
+		RequestHeadersTimeout:     durationpb.New(requestHeadersTimeout),
+		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(metricsIdleTimeout)},
+		HttpProtocolOptions:       &corev3.Http1ProtocolOptions{AcceptHttp_10: true, DefaultHostForHttp_10: statusName}, // as some load balancers send
+	}, nil))
+	l.StatPrefix, l.DrainType = statusName, listenerv3.Listener_MODIFY_ONLY
+	return l
+}
+
+func readyRoutes() []*routev3.Route {
+	return []*routev3.Route{
+		directResponse(whileDraining(getMatch(tunnel.ReadyPath)), http.StatusServiceUnavailable, "draining"),
+		directResponse(getMatch(tunnel.ReadyPath), http.StatusOK, "ready"),
+	}
+}
+
+// whileDraining limits a match to the time after [tunnel.Drain].
+func whileDraining(m *routev3.RouteMatch) *routev3.RouteMatch {
+	m.RuntimeFraction = &corev3.RuntimeFractionalPercent{DefaultValue: &typev3.FractionalPercent{}, RuntimeKey: tunnel.DrainingKey}
+	return m
+}
+
+func getMatch(path string) *routev3.RouteMatch {
+	m := exactPath(path)
+	m.Headers = []*routev3.HeaderMatcher{hasHeader(":method", matcher(http.MethodGet))}
+	return m
+}
+
+func connectMatch(headers ...*routev3.HeaderMatcher) *routev3.RouteMatch {
+	return &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_ConnectMatcher_{ConnectMatcher: &routev3.RouteMatch_ConnectMatcher{}}, Headers: headers}
+}
+
+func hasHeader(name string, value *matcherv3.StringMatcher) *routev3.HeaderMatcher {
+	return &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: value}}
+}
