@@ -13,7 +13,7 @@ import (
 var helpSections = []struct{ title, commands string }{
 	{"Try it out", "dev"},
 	{"Set up Kubernetes clusters", "install join dns manifests pod unlink uninstall"},
-	{"Set up replicas on machines", "init token agent leave"},
+	{"Set up replicas on machines", "init token agent gateway leave"},
 	{"Publish services and route traffic", "export unexport services policy export-rule mesh xds"},
 	{"Manage configuration files", "apply get delete validate"},
 	{"Inspect and troubleshoot", "ui status check members endpoints resolve top audit debug"},

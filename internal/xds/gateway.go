@@ -99,7 +99,7 @@ func (c *client) becomeGateway(metadata *structpb.Value) error {
 	if s.GatewayNamespace == "" {
 		return status.Errorf(codes.FailedPrecondition, "replica %s does not serve gateways", s.Self.Name)
 	}
-	if want := identity.WorkloadID(s.TrustDomain, s.GatewayNamespace, catalog.GatewayAccount).String(); c.identity != want {
+	if want := s.GatewayIdentity(); c.identity != want {
 		return status.Errorf(codes.PermissionDenied, "a gateway must have the identity %s, but this Envoy has %s; issue its certificate with \"federator svid issue %s/%s\"",
 			want, c.identity, s.GatewayNamespace, catalog.GatewayAccount)
 	}
@@ -129,9 +129,20 @@ func (s *Server) Gateways() []catalog.Gateway {
 	return slices.SortedFunc(maps.Values(byName), func(a, b catalog.Gateway) int { return strings.Compare(a.Name, b.Name) })
 }
 
+// GatewaysChanged is readable when the result of [Server.Gateways] may have changed. It has one reader.
+func (s *Server) GatewaysChanged() <-chan struct{} { return s.gatewayEvents.ready }
+
+// GatewayIdentity returns the SPIFFE ID that a gateway must present, or "" if the server accepts none.
+func (s *Server) GatewayIdentity() string {
+	if s.GatewayNamespace == "" {
+		return ""
+	}
+	return identity.WorkloadID(s.TrustDomain, s.GatewayNamespace, catalog.GatewayAccount).String()
+}
+
 // gatewayClients returns the streams that have the identity of a gateway, the oldest first.
 func (s *Server) gatewayClients() (out []*client) {
-	id := identity.WorkloadID(s.TrustDomain, s.GatewayNamespace, catalog.GatewayAccount).String()
+	id := s.GatewayIdentity()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.clients {
@@ -147,7 +158,7 @@ func (s *Server) gatewayClients() (out []*client) {
 // gateway never reports that it is ready with a part of its configuration. A later rejection does
 // not take it out of service, because all gateways of a pool might reject the same update.
 func (c *client) noteGatewayProgress() {
-	if c.gateway == nil || c.gatewayConfigured {
+	if c.gateway == nil || c.gatewayConfigured || c.closed {
 		return
 	}
 	for k := range kinds {
@@ -159,4 +170,5 @@ func (c *client) noteGatewayProgress() {
 	c.gatewayConfigured = true
 	c.watchAgain(lds)
 	c.inbox.wake()
+	c.server.gatewayEvents.wake()
 }

@@ -203,7 +203,10 @@ func (q *sequencer) presumedRoutes(latest *resource) *resource {
 // resume takes over what the first listener request of a stream says about an earlier stream.
 func (c *client) resume(r request) {
 	// A gateway that has its status listener was configured on an earlier stream, and must stay ready.
-	c.gatewayConfigured = c.gateway != nil && r.versions[statusName] != ""
+	if c.gateway != nil && r.versions[statusName] != "" {
+		c.gatewayConfigured = true
+		c.server.gatewayEvents.wake()
+	}
 	listeners := len(r.names)
 	if c.proxy != nil {
 		listeners = len(c.proxy.Forward) + len(c.proxy.Serve)

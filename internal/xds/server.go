@@ -58,8 +58,9 @@ type Server struct {
 	warnings *rate.Limiter
 	readers  sync.WaitGroup
 
-	destinations destinations
-	pacer        reportPacer
+	destinations  destinations
+	pacer         reportPacer
+	gatewayEvents *inbox
 
 	mu      sync.Mutex
 	clients map[*client]bool
@@ -72,7 +73,7 @@ func New(c Config) *Server {
 		Config: c, view: newView(c.Catalog, c.TrustDomain), cache: newCache(), quota: quota{by: map[string]int{}}, metrics: newMetrics(c.Metrics),
 		arrivals: throttle.New(streamRate, streamBurst, 4096, time.Now), warnings: rate.NewLimiter(rate.Every(time.Second), 20),
 		clients: map[*client]bool{}, destinations: destinations{found: map[Destination]foundDestination{}},
-		pacer: reportPacer{callers: map[string]*reportingCaller{}},
+		pacer: reportPacer{callers: map[string]*reportingCaller{}}, gatewayEvents: newInbox(),
 	}
 }
 
@@ -168,6 +169,9 @@ func (s *Server) removeClient(c *client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.clients, c)
+	if c.identity == s.GatewayIdentity() {
+		s.gatewayEvents.wake()
+	}
 }
 
 func (s *Server) connected() []*client {

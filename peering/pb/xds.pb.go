@@ -85,8 +85,10 @@ type XDSServer struct {
 	Unlisted uint32 `protobuf:"varint,7,opt,name=unlisted,proto3" json:"unlisted,omitempty"`
 	// It sets TCP keepalive on an Envoy's listeners if the bootstrap asks for that.
 	ListenerKeepalive bool `protobuf:"varint,8,opt,name=listener_keepalive,json=listenerKeepalive,proto3" json:"listener_keepalive,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The SPIFFE ID that it requires of an east-west gateway; empty if it serves none.
+	GatewayIdentity string `protobuf:"bytes,9,opt,name=gateway_identity,json=gatewayIdentity,proto3" json:"gateway_identity,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *XDSServer) Reset() {
@@ -173,6 +175,13 @@ func (x *XDSServer) GetListenerKeepalive() bool {
 		return x.ListenerKeepalive
 	}
 	return false
+}
+
+func (x *XDSServer) GetGatewayIdentity() string {
+	if x != nil {
+		return x.GatewayIdentity
+	}
+	return ""
 }
 
 // XDSClient is one stream. gRPC opens one for each target, and one for its servers.
@@ -655,7 +664,7 @@ const file_federator_v1_xds_proto_rawDesc = "" +
 	"\n" +
 	"\x16federator/v1/xds.proto\x12\ffederator.v1\x1a\x1fgoogle/protobuf/timestamp.proto\",\n" +
 	"\x10XDSStatusRequest\x12\x18\n" +
-	"\aclients\x18\x01 \x01(\bR\aclients\"\x95\x02\n" +
+	"\aclients\x18\x01 \x01(\bR\aclients\"\xc0\x02\n" +
 	"\tXDSServer\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1f\n" +
@@ -666,7 +675,8 @@ const file_federator_v1_xds_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x121\n" +
 	"\aclients\x18\x06 \x03(\v2\x17.federator.v1.XDSClientR\aclients\x12\x1a\n" +
 	"\bunlisted\x18\a \x01(\rR\bunlisted\x12-\n" +
-	"\x12listener_keepalive\x18\b \x01(\bR\x11listenerKeepalive\"\xe9\x03\n" +
+	"\x12listener_keepalive\x18\b \x01(\bR\x11listenerKeepalive\x12)\n" +
+	"\x10gateway_identity\x18\t \x01(\tR\x0fgatewayIdentity\"\xe9\x03\n" +
 	"\tXDSClient\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x18\n" +

@@ -123,7 +123,7 @@ internal/spiffe/workloadapi: internal/host/accounts internal/spiffe/bundle inter
 internal/host/logqueue:
 internal/spiffe/reload:
 internal/host/systemd:
-internal/xds: internal/follow locality peering/svid
+internal/xds: internal/follow internal/tunnel locality peering/svid
 internal/xds/relay: peering/svid
 `
 

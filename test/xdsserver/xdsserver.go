@@ -49,7 +49,7 @@ func Over(t testing.TB, c *catalog.Catalog) *Server {
 	s := &Server{Domain: NewDomain(t, TrustDomain), Registry: prometheus.NewRegistry(), records: map[string]map[catalog.RecordKey]catalog.Record{}}
 	s.Server = xds.New(xds.Config{
 		Self: catalog.Replica{Name: "a", Region: Region, Cluster: Region + "-1"}, TrustDomain: TrustDomain, Zone: "clusterset.local",
-		Catalog: c, Log: slog.New(slog.DiscardHandler), Metrics: s.Registry,
+		Catalog: c, Log: slog.New(slog.DiscardHandler), Metrics: s.Registry, GatewayNamespace: "federator-system",
 	})
 	l := s.Listen()
 	s.Address = l.Addr().String()

@@ -31,7 +31,7 @@ func (p *Server) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
 	if p.Number == 0 {
 		return out
 	}
-	out.Address, out.ListenerKeepalive = p.address(), true
+	out.Address, out.ListenerKeepalive, out.GatewayIdentity = p.address(), true, p.GatewayIdentity()
 	if _, named := netip.ParseAddrPort(p.Self.PeerAddress); named == nil && !p.InPod && p.Self.DNSAddress != "" {
 		out.SharedName, out.DnsAddress = p.SharedName, p.Self.DNSAddress
 	}

@@ -1,0 +1,198 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/tunnel"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/svid"
+)
+
+type bootstrapFlags struct {
+	address, name, svid, secrets, admin string
+	advertise                           []string
+}
+
+func (a *app) bootstrapCmd() *cobra.Command {
+	var flags bootstrapFlags
+	cmd := &cobra.Command{
+		Use: "bootstrap", Short: "Print the Envoy bootstrap file of a gateway", Args: usage.Args(cobra.NoArgs),
+		Long: `Print the bootstrap file that makes an Envoy a gateway of this region. Gateways carry the
+traffic between clusters in separate networks. The file contains no secrets. Further
+setup steps are printed on standard error.
+
+On Kubernetes, "federator install --network NAME" sets up the gateways instead.`,
+		Example: `  federator svid issue federator-system/federator-gateway --renew --out /run/svid &
+  federator gateway bootstrap --address 10.0.0.9 --advertise 203.0.113.7:7445 > envoy.yaml`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.printBootstrap(cmd.Context(), &flags) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&flags.address, "address", "", "the IP address that the gateway listens on, and that its own network reaches")
+	f.StringSliceVar(&flags.advertise, "advertise", nil, "HOST:PORT at which other networks reach its port 7445, repeatable (default: the address and 7445)")
+	f.StringVar(&flags.name, "name", "", "a name that is unique in the region (default: derived from the address)")
+	f.StringVar(&flags.svid, "svid", xds.DefaultSVID, "the directory of the gateway's certificate")
+	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files (default: that of the certificate)")
+	f.StringVar(&flags.admin, "admin", tunnel.DefaultAdmin, "the loopback [IP:]PORT of Envoy's admin interface")
+	usage.Required(cmd, "address")
+	return cmd
+}
+
+func (flags *bootstrapFlags) gateway() (xds.Gateway, error) {
+	address, err := netip.ParseAddr(flags.address)
+	if err != nil {
+		return xds.Gateway{}, usage.Errorf("--address %q: expected an IP address without a port, for example 10.0.0.9", flags.address)
+	}
+	g := xds.Gateway{Name: flags.name, Address: address.Unmap(), Advertise: flags.advertise}
+	switch {
+	case g.Name != "":
+	case g.Address.Is4():
+		g.Name = "gateway-" + strings.ReplaceAll(g.Address.String(), ".", "-")
+	default:
+		g.Name = "gateway-" + hex.EncodeToString(g.Address.AsSlice())
+	}
+	if len(g.Advertise) == 0 {
+		g.Advertise = []string{netip.AddrPortFrom(g.Address, catalog.GatewayTunnelPort).String()}
+	}
+	if err := g.Validate(); err != nil {
+		return g, usage.Wrap(err)
+	}
+	return g, nil
+}
+
+func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
+	g, err := flags.gateway()
+	if err != nil {
+		return err
+	}
+	admin, err := parseAdmin(flags.admin)
+	if err != nil {
+		return err
+	}
+	b := &xds.Bootstrap{}
+	if b.SVID, err = filepath.Abs(flags.svid); err != nil {
+		return err
+	}
+	secrets, err := filepath.Abs(cmp.Or(flags.secrets, flags.svid))
+	if err != nil {
+		return err
+	}
+	id, err := a.findReplicas(ctx, b)
+	if err != nil {
+		return err
+	}
+	if err := a.checkCertificate(b.SVID, id); err != nil {
+		return err
+	}
+	if err := writeSecretFiles(b, secrets); err != nil {
+		return fmt.Errorf("%w; Envoy needs this file to follow renewals: pass a writable directory with --sds-dir", err)
+	}
+	a.Progress("Wrote envoy-svid.json and envoy-bundle.json to " + secrets + "; Envoy needs them there.")
+	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " + strings.Join(xds.GatewayFlags(), " "))
+	a.Progress(fmt.Sprintf("Allow TCP from the gateways of other networks to %s, and from this network to ports %d, %d and %d-%d of %s.",
+		strings.Join(g.Advertise, " and "), catalog.GatewayProbePort, catalog.GatewayStatusPort, catalog.FirstLanePort, catalog.LastLanePort, g.Address))
+	format := output.YAML
+	if a.MachineReadable() {
+		format = a.Format
+	}
+	text, err := output.Encode(b.Gateway(g, secrets, admin), format)
+	if err == nil {
+		_, err = a.Out.Write(text)
+	}
+	return err
+}
+
+// findReplicas adds the xDS servers of the agent's region to b, and returns the identity that they
+// require of a gateway.
+func (a *app) findReplicas(ctx context.Context, b *xds.Bootstrap) (identity.ID, error) {
+	var servers *pb.ListXDSServersResponse
+	var members *pb.MembersResponse
+	err := a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) (err error) {
+		if servers, err = agent.ListXDSServers(ctx, &pb.ListXDSServersRequest{}); err == nil {
+			members, err = agent.Members(ctx, &pb.MembersRequest{Region: servers.GetRegion()})
+		}
+		return err
+	})
+	if err != nil {
+		return identity.ID{}, err
+	}
+	if old := tooOld(members); len(old) > 0 {
+		return identity.ID{}, fmt.Errorf("gateways require Raft protocol %d, which these replicas of region %s do not support: %s; upgrade them first",
+			catalog.NetworkProtocol, servers.GetRegion(), output.Sanitize(strings.Join(old, ", ")))
+	}
+	b.TrustDomain = servers.GetTrustDomain()
+	for _, s := range servers.GetServers() {
+		if s.GetAddress() != "" && s.GetError() == "" {
+			b.Servers = append(b.Servers, s)
+		} else {
+			a.Progress(output.Sanitize("Left out: replica " + s.GetReplica() + " " + cmp.Or(s.GetError(), "has xDS turned off")))
+		}
+	}
+	if len(b.Servers) == 0 {
+		return identity.ID{}, fmt.Errorf("a gateway gets its configuration by xDS, which no replica of region %s serves; start the agents with --xds-port (listen.xdsPort), which defaults to 7444 only if the peer port is 7443", servers.GetRegion())
+	}
+	id, err := identity.ParseIDString(b.Servers[0].GetGatewayIdentity())
+	if err != nil {
+		return id, fmt.Errorf("replica %s does not serve gateways; upgrade it first", output.Sanitize(b.Servers[0].GetReplica()))
+	}
+	// Replicas in other clusters of the region can have another namespace, and would refuse the gateway.
+	b.Servers = slices.DeleteFunc(b.Servers, func(s *pb.XDSServer) bool {
+		other := s.GetGatewayIdentity() != id.String()
+		if other {
+			a.Progress(output.Sanitize("Left out: replica " + s.GetReplica() + " requires another identity of its gateways"))
+		}
+		return other
+	})
+	return id, nil
+}
+
+func tooOld(members *pb.MembersResponse) (names []string) {
+	for _, m := range members.GetMembers() {
+		if m.GetReplica().GetMaxProtocol() < catalog.NetworkProtocol {
+			names = append(names, m.GetReplica().GetName())
+		}
+	}
+	return names
+}
+
+// checkCertificate fails if the directory holds the certificate of another identity. The certificate
+// may be missing or unreadable, because Envoy can run on another machine or as another user.
+func (a *app) checkCertificate(dir string, id identity.ID) error {
+	issue := fmt.Sprintf("federator svid issue %s/%s --renew --out %s", id.Namespace, id.Name, output.ShellQuote(dir))
+	switch leaf, err := svid.Load(dir, id); {
+	case err != nil && !errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w; give the gateway a directory of its own, and run: federator svid issue %s/%s --renew --out DIR", err, id.Namespace, id.Name)
+	case leaf == nil:
+		a.Progress("The gateway needs its certificate where it runs:\n  " + issue)
+	}
+	return nil
+}
+
+func writeSecretFiles(b *xds.Bootstrap, dir string) error {
+	_ = files.MakePublicDir(b.SVID) // Envoy watches it, and exits with a clear error if it is missing
+	if err := files.MakePublicDir(dir); err != nil {
+		return err
+	}
+	for name, text := range b.EnvoySecrets() {
+		if err := files.WriteIfChanged(filepath.Join(dir, name), text, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
