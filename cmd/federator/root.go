@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cluster"
 	"github.com/federator/federator/cmd/federator/internal/connect"
 	"github.com/federator/federator/cmd/federator/internal/drill"
+	"github.com/federator/federator/cmd/federator/internal/gateway"
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/objects"
 	"github.com/federator/federator/cmd/federator/internal/output"
@@ -85,7 +86,7 @@ Exit codes:
 	flags.StringVarP(&a.Format, "output", "o", output.Text, "output format: text, json or yaml")
 	flags.DurationVar(&a.Timeout, "timeout", 30*time.Second, "how long to wait for an agent")
 	a.Connection.Register(flags, a.Env)
-	for _, commands := range []func(*cli.App) []*cobra.Command{replica.Commands, cluster.Commands, service.Commands, drill.Commands, rollout.Commands, identity.Commands, objects.Commands} {
+	for _, commands := range []func(*cli.App) []*cobra.Command{replica.Commands, cluster.Commands, service.Commands, gateway.Commands, drill.Commands, rollout.Commands, identity.Commands, objects.Commands} {
 		root.AddCommand(commands(a.App)...)
 	}
 	root.AddCommand(completionCmd())

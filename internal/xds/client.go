@@ -68,6 +68,7 @@ func (c *client) handle(r request) (routine bool, err error) {
 	if err := r.withinBounds(); err != nil {
 		return false, err
 	}
+	defer c.noteGatewayProgress()
 	s := &c.subscriptions[k]
 	expected := s.reply(r.nonce, r.reason)
 	if expected && r.reason != "" {
@@ -98,7 +99,11 @@ func (c *client) readNode(node *corev3.Node) (err error) {
 	c.nodeJS, c.rust = strings.HasPrefix(c.userAgent, "gRPC Node"), strings.Contains(c.userAgent, "tonic-xds")
 	c.declaredLocality = catalog.Locality{Region: clip(node.GetLocality().GetRegion(), 64), Zone: clip(node.GetLocality().GetZone(), 64)}
 	said := node.GetMetadata().GetFields()[metadataKey]
-	if c.generatedBootstrap = said != nil; c.generatedBootstrap || node.GetUserAgentName() == "envoy" {
+	if gateway := node.GetMetadata().GetFields()[gatewayMetadataKey]; gateway != nil {
+		if err := c.becomeGateway(gateway); err != nil {
+			return err
+		}
+	} else if c.generatedBootstrap = said != nil; c.generatedBootstrap || node.GetUserAgentName() == "envoy" {
 		if c.proxy, err = readProxy(said); err != nil {
 			return status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator xds bootstrap --envoy\" writes it", metadataKey, err)
 		}
