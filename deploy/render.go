@@ -129,7 +129,7 @@ func read(file string) ([]object, error) {
 // apply merges a patch into the object that it names.
 func apply(objects []object, patch object) error {
 	of := find(objects, kindOf(patch), nameOf(patch))
-	types := map[string]any{"StatefulSet": appsv1.StatefulSet{}, "ConfigMap": corev1.ConfigMap{}, "Namespace": corev1.Namespace{}, "Service": corev1.Service{}}
+	types := map[string]any{"StatefulSet": appsv1.StatefulSet{}, "Deployment": appsv1.Deployment{}, "ConfigMap": corev1.ConfigMap{}, "Namespace": corev1.Namespace{}, "Service": corev1.Service{}}
 	schema, known := types[kindOf(patch)]
 	if of == nil || !known {
 		return fmt.Errorf("cannot patch %s %s: the object does not exist, or its kind does not support patches", kindOf(patch), nameOf(patch))
@@ -184,6 +184,7 @@ func (v Values) fill(objects []object) ([]object, error) {
 			at(c.(object), "spec")["storageClassName"] = v.StorageClass
 		}
 	}
+	v.fillNetwork(objects)
 	objects, err := v.services(objects)
 	if err != nil {
 		return nil, err

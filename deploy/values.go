@@ -32,6 +32,15 @@ type Values struct {
 	// TrustDomain and RecoveryRecipient must be set together. They make the first pod create
 	// the trust domain.
 	TrustDomain, RecoveryRecipient string
+	// Network names the cluster's network and adds gateways. It also makes "shared-loadbalancer"
+	// the default of Expose. Empty means the default network, without gateways.
+	Network string
+	// NoGateway omits the gateways, for a cluster that uses those of another cluster in its network.
+	NoGateway bool
+	// GatewayReplicas is the number of gateways. Default 2.
+	GatewayReplicas int
+	// GatewayImage is the image of Envoy. Empty means the official image.
+	GatewayImage string
 }
 
 // The bounds of [Values.Replicas].
@@ -46,6 +55,9 @@ func (v Values) withDefaults() Values {
 	v.Image = cmp.Or(v.Image, "federator.dev/federator:dev")
 	if v.Replicas = cmp.Or(v.Replicas, 3); v.Paused {
 		v.Replicas = 0
+	}
+	if v.Expose == "" && v.Network != "" {
+		v.Expose = "shared-loadbalancer"
 	}
 	v.Expose = cmp.Or(v.Expose, "pod")
 	return v
@@ -72,7 +84,7 @@ func (v Values) validate() error {
 	if (v.TrustDomain == "") != (v.RecoveryRecipient == "") {
 		errs = append(errs, errors.New("creating a trust domain requires both its name and a recovery recipient; create a recovery key with federator recovery-key FILE"))
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, v.validateNetwork())...)
 }
 
 // components returns the kustomize components that the values require.
@@ -87,5 +99,5 @@ func (v Values) components() []string {
 	if v.ServiceMonitor {
 		out = append(out, "servicemonitor")
 	}
-	return out
+	return append(out, v.networkComponents()...)
 }

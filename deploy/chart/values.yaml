@@ -12,8 +12,14 @@ trustDomain: ""
 # The public key (age1...) that "federator recovery-key FILE" prints. It is not a secret.
 recoveryRecipient: ""
 
+# The cluster's network, such as aws-east (docs/networks.md). It adds gateways, through which
+# workloads call those in other networks. It cannot be changed after the cluster has joined.
+# In a cluster that joined without one, set it to "default" to add the gateways.
+network: ""
+
 # How other clusters reach the replicas: pod, hostport, loadbalancer or shared-loadbalancer.
-expose: pod
+# The default is pod, or shared-loadbalancer if network is set.
+expose: ""
 # Annotations for the Services of "expose: loadbalancer" and "expose: shared-loadbalancer".
 loadBalancerAnnotations: {}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,6 +14,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/federator/federator/federation/catalog"
 )
 
 const (
@@ -47,9 +50,11 @@ func New(core kubernetes.Interface, cluster, trustDomain string) *Reviewer {
 // Review returns the pod that a token belongs to. Results are not cached. An error wraps
 // [ErrRefused] or [ErrUnavailable], and never contains the token.
 func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
-	if _, err := Read(token); err != nil {
+	claims, err := Read(token)
+	if err != nil {
 		return Pod{}, refused("%w", err) // not worth the API server's time
 	}
+	audience := r.audienceFor(claims)
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
 	select {
@@ -61,7 +66,7 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 	if err := r.limiter.Wait(ctx); err != nil {
 		return Pod{}, fmt.Errorf("%w: more than %d reviews per second were requested in cluster %s; try again", ErrUnavailable, reviewsPerSecond, r.cluster)
 	}
-	review := &authentication.TokenReview{Spec: authentication.TokenReviewSpec{Token: token, Audiences: []string{r.audience}}}
+	review := &authentication.TokenReview{Spec: authentication.TokenReviewSpec{Token: token, Audiences: []string{audience}}}
 	answer, err := r.core.AuthenticationV1().TokenReviews().Create(ctx, review, metav1.CreateOptions{})
 	if err != nil {
 		err = r.unavailable(err, token)
@@ -72,7 +77,15 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 	}
 	r.recordResult(nil)
 	answer.Status.Error = scrub(answer.Status.Error, token)
-	return verifyReview(&answer.Status, r.audience)
+	return verifyReview(&answer.Status, audience)
+}
+
+// audienceFor returns the audience that a token must have. The review verifies the claims afterwards.
+func (r *Reviewer) audienceFor(c Claims) string {
+	if c.ServiceAccount == catalog.GatewayAccount && slices.Contains(c.Audiences, GatewayAudience) {
+		return GatewayAudience
+	}
+	return r.audience
 }
 
 // recordResult remembers whether the API server answered the last review.

@@ -23,6 +23,10 @@ var (
 // API server's audience, and from the bare trust domain, which other software may use.
 func Audience(trustDomain string) string { return "federator." + trustDomain }
 
+// GatewayAudience is the token audience of federator's own gateways, whose manifests are applied
+// before the cluster knows its trust domain. It is accepted only for their service account.
+const GatewayAudience = catalog.GatewayAccount
+
 // Pod identifies the pod that a token was issued to, as reported by the API server.
 type Pod struct {
 	Namespace, ServiceAccount string

@@ -58,7 +58,7 @@ func checkOf(code string) string {
 		return "CRDs of federator"
 	case "gateway-crds", "not-accepted":
 		return "routes and policies"
-	case "replicas", "paused", "pod", "agent-silent":
+	case "replicas", "paused", "pod", "gateway-pod", "agent-silent":
 		return "pods"
 	case "no-disruption-budget":
 		return "disruption budget"
@@ -113,6 +113,7 @@ func Examine(f *Facts) []*pb.Problem {
 	f.examineOwnDefinitions(l)
 	f.examinePods(l)
 	f.examineAddresses(l)
+	f.examineGateway(l)
 	f.examineUnusedBalancers(l)
 	f.examineSidecars(l)
 	f.examineRoutes(l)

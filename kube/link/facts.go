@@ -56,6 +56,14 @@ type Facts struct {
 	Monitored    bool
 	// Region, Cluster and Expose are of the ConfigMap federator.
 	Region, Cluster, Expose string
+	// Network is the network in that ConfigMap. It is "" for an installation without one, which is
+	// in the default network and has no gateways.
+	Network string
+	// GatewayReplicas and GatewayImage describe the Deployment of the gateways. NoGateway is true
+	// if the cluster was installed with a network, but without that Deployment.
+	GatewayReplicas int
+	GatewayImage    string
+	NoGateway       bool
 	// Disruptions: the PodDisruptionBudget is there.
 	Disruptions bool
 	// Founding is the trust domain that the first pod is configured to create, and Founded is
@@ -96,6 +104,11 @@ type Facts struct {
 	// withoutSharedPort are the pods for which the shared load balancer has no port.
 	withoutSharedPort []string
 	sidecars          sidecarFacts
+	gateway           gatewayFacts
+	// passesNetwork is true if the StatefulSet passes the network to its replicas. templateNetwork
+	// is the annotation of its pod template.
+	passesNetwork   bool
+	templateNetwork string
 }
 
 // Pod is a pod of federator.
@@ -119,6 +132,8 @@ type Pod struct {
 	balanced bool
 	// sharesBalancer: it was started to be reached through the shared load balancer.
 	sharesBalancer bool
+	// network is the network for which it was started, if its template says so.
+	network string
 }
 
 // JoinSecret describes a Secret with a join token. It does not contain the token.

@@ -160,6 +160,8 @@ func applyObject(ctx context.Context, resource dynamic.ResourceInterface, o *uns
 		unstructured.RemoveNestedField(o.Object, "data", settings)
 	case o.GetKind() == "StatefulSet" && conflictsOnlyOn(err, taken):
 		how.Force = true
+	case o.GetKind() == "Deployment" && conflictsOnlyOn(err, []string{Scale}): // the number was passed, or read from the cluster
+		how.Force = true
 	default:
 		return is, err
 	}
@@ -268,10 +270,12 @@ func (f *Facts) awaited() string {
 		return "the API server: " + f.Unreachable
 	case f.Installed && f.Replicas == 0:
 		return ""
+	case slices.ContainsFunc(f.Pods, f.staleNetwork):
+		return "the pods to restart in the network " + f.networkName()
 	case f.Agent == nil && f.Founding == "" && f.Waits:
 		return ""
 	case f.Agent != nil && f.Agent.GetReady() && f.Ready >= f.Replicas && f.Current >= f.Replicas:
-		return ""
+		return f.awaitedGateway()
 	}
 	return f.unfinished()
 }
@@ -295,7 +299,7 @@ func (f *Facts) stalePods() []Pod {
 	}
 	return slices.DeleteFunc(slices.Clone(f.Pods), func(p Pod) bool {
 		oldBalancer := (p.balanced && f.Expose != string(pod.ByLoadBalancer) || f.awaitsOldSharedBalancer(p)) && f.Ready == 0
-		return p.Ready || p.Trouble == "" && !oldBalancer || p.Trouble == terminating || p.Revision == f.Revision
+		return p.Ready || p.Trouble == "" && !oldBalancer && !f.staleNetwork(p) || p.Trouble == terminating || p.Revision == f.Revision
 	})
 }
 

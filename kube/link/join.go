@@ -32,6 +32,12 @@ type Join struct {
 	Now      func() time.Time
 	// SkipSchedulingCheck installs even where [Unschedulable] objects.
 	SkipSchedulingCheck bool
+	// Report enables the test of whether the pods of two clusters in one network can connect to each
+	// other. The test needs a running pod, so Run performs it if Plan could not, before it creates
+	// a token. Run passes the problems to Report, and stops if one is an error.
+	Report func([]*pb.Problem)
+
+	tested bool
 }
 
 // tokenLife is the lifetime of a join token. It allows time for pulling the image.
@@ -54,8 +60,10 @@ type Result struct {
 // take. It changes nothing.
 func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string) {
 	purposes := []Purpose{ToJoin}
-	if j.Wanted.Install && !Installed(ctx, j.Cluster).Installed {
-		purposes = append(purposes, ToInstall)
+	if is := Installed(ctx, j.Cluster); j.Wanted.Install && !is.Installed || j.Wanted.changesNetwork(&is) {
+		if purposes = append(purposes, ToInstall); j.Wanted.Network != "" {
+			purposes = append(purposes, ToInstallGateway)
+		}
 	}
 	to := Look(ctx, j.To, ToAsk)
 	joining := Look(ctx, j.Cluster, purposes...)
@@ -64,6 +72,9 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 		more, _ := Unschedulable(ctx, j.Cluster, &joining, j.Manifests) // Run reports manifests that cannot be read
 		problems = append(problems, more...)
 	}
+	if len(Severe(problems)) == 0 {
+		problems = append(problems, j.testPodTraffic(ctx, &joining, &to)...)
+	}
 	if len(Severe(problems)) > 0 {
 		return problems, nil
 	}
@@ -71,8 +82,12 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 	if s, _ := next(&joining, &to, j.Wanted, to.now(j.Now())); s == stepDone {
 		return problems, nil
 	}
-	if !joining.Installed {
+	installs := !joining.Installed || j.Wanted.changesNetwork(&joining)
+	if installs {
 		steps = append(steps, fmt.Sprintf("install federator in %s as region %s, cluster %s (image %s, replicas reached by %s)", j.Cluster.Context, is.Region, is.Cluster, is.Image, is.Expose))
+	}
+	if installs && is.Network != "" && !is.NoGateway {
+		steps = append(steps, fmt.Sprintf("install the gateways of the network %s in %s, and wait until they are ready", is.Network, j.Cluster.Context))
 	}
 	if joining.Agent == nil {
 		steps = append(steps,
@@ -132,7 +147,14 @@ func (j *Join) do(ctx context.Context, what step, joining, to *Facts) error {
 	case stepReplace:
 		j.Progress("the token in " + j.Cluster.Context + " is no longer valid; deleting it")
 		return j.withdraw(ctx, joining.Secret)
+	case stepRestart:
+		return replaceStalePods(ctx, j.Cluster, joining, j.Progress)
 	case stepInvite:
+		if problems := j.testPodTraffic(ctx, joining, to); len(problems) > 0 {
+			if j.Report(problems); len(Severe(problems)) > 0 {
+				return fmt.Errorf("the pods of %s and %s cannot connect to each other; federator is installed in %[1]s, but the federation was not changed", j.Cluster.Context, j.To.Context)
+			}
+		}
 		return j.invite(ctx, joining, to)
 	}
 	return nil

@@ -63,6 +63,7 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	f.state(ctx, c)
 	if f.Installed && slices.Contains(purposes, ToAsk) {
 		f.lookAtUnusedBalancers(ctx, c)
+		f.lookAtUnusedGatewayBalancer(ctx, c)
 		f.lookAtSidecars(ctx, c)
 		f.routes = lookAtRoutes(ctx, c)
 	}
@@ -194,6 +195,10 @@ func (f *Facts) installed(ctx context.Context, c *laptop.Cluster) {
 	}
 	if config, err := c.Core.CoreV1().ConfigMaps(c.Namespace).Get(ctx, "federator", metav1.GetOptions{}); f.exists(err) {
 		f.Region, f.Cluster, f.Expose = config.Data["region"], config.Data["cluster"], config.Data["expose"]
+		f.Network = config.Data["network"]
+	}
+	if f.Network != "" {
+		f.lookAtGateway(ctx, c)
 	}
 	if _, err := c.Core.PolicyV1().PodDisruptionBudgets(c.Namespace).Get(ctx, "federator", metav1.GetOptions{}); err == nil || !apierrors.IsNotFound(err) {
 		f.Disruptions = true
@@ -228,8 +233,9 @@ func (f *Facts) set(set *appsv1.StatefulSet) {
 		f.Revision, f.Current = set.Status.UpdateRevision, int(set.Status.UpdatedReplicas)
 	}
 	for _, container := range set.Spec.Template.Spec.Containers {
-		f.Image = container.Image
+		f.Image, f.passesNetwork = container.Image, f.passesNetwork || slices.Contains(container.Args, "--network")
 	}
+	f.templateNetwork = set.Spec.Template.Annotations[networkAnnotation]
 	f.Ephemeral = len(set.Spec.VolumeClaimTemplates) == 0
 	for _, claim := range set.Spec.VolumeClaimTemplates {
 		if class := claim.Spec.StorageClassName; class != nil {
@@ -291,6 +297,7 @@ func (f *Facts) state(ctx context.Context, c *laptop.Cluster) {
 		f.Secret = &JoinSecret{UID: string(s.UID), TrustDomain: s.Annotations[trustDomainAnnotation], Expose: s.Annotations[exposeAnnotation], Expires: expires}
 	}
 	f.ran(ctx, c)
+	f.lookAtGatewayPods(ctx, c)
 	pods, err := c.Pods(ctx)
 	if err != nil {
 		f.Silent = err.Error()
@@ -331,6 +338,7 @@ func podOf(ctx context.Context, c *laptop.Cluster, p *corev1.Pod) Pod {
 
 		sharesBalancer: p.Annotations[exposeAnnotation] == string(pod.BySharedLoadBalancer),
 	}
+	out.network = p.Annotations[networkAnnotation]
 	out.Address, _ = netip.ParseAddr(p.Status.PodIP) // none yet
 	if out.Ready || !out.Running {
 		return out

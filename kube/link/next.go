@@ -3,6 +3,7 @@ package link
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,8 @@ const (
 	stepInvite
 	// stepReplace deletes a token that is no longer valid. stepInvite follows.
 	stepReplace
+	// stepRestart deletes the pods that were started for another network, before they get a token.
+	stepRestart
 )
 
 // minTokenLife is the remaining lifetime below which an existing token is replaced.
@@ -39,8 +42,16 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 		return stepWait, to.Context + ": the API server: " + to.Unreachable
 	case !joining.Installed && w.Install:
 		return stepInstall, "federator is not installed in " + joining.Context
+	case w.changesNetwork(joining):
+		return stepInstall, joining.Context + " is not installed in the network " + w.Network
+	case joining.Agent == nil && !joining.networkApplied():
+		return stepWait, joining.Context + ": the StatefulSet to use the network " + joining.Network + "; " + joining.viaChart("", "run "+joining.federator("install", "")+" again")
+	case slices.ContainsFunc(joining.stalePods(), joining.staleNetwork):
+		return stepRestart, "the pods of " + joining.Context + " were started for another network"
+	case slices.ContainsFunc(joining.Pods, joining.staleNetwork):
+		return stepWait, joining.Context + ": the pods to restart in the network " + joining.networkName()
 	case joining.Agent != nil && joining.trustDomain() == to.trustDomain():
-		if waiting := linkProgress(joining, to); waiting != "" {
+		if waiting := cmp.Or(linkProgress(joining, to), pathProgress(joining, to)); waiting != "" {
 			return stepWait, waiting
 		}
 		return stepDone, ""
@@ -60,6 +71,9 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 		if strings.Contains(said, enroll.ErrUnreachable.Error()) {
 			said += fmt.Sprintf("; the replicas of %s use --expose %s; if %s cannot reach those addresses, %s (or loadbalancer), and use the same mode in both clusters",
 				to.Context, cmp.Or(to.Expose, string(pod.ByPod)), joining.Context, to.viaChart("expose=hostport", "run "+to.federator("install", "--expose hostport")))
+			if joining.networkName() == to.networkName() {
+				said += "; if the pods of the clusters cannot reach each other at all, join with --network"
+			}
 		}
 		return stepWait, fmt.Sprintf("%s: pod %s to join: %s", joining.Context, firstPod, said)
 	}

@@ -22,12 +22,16 @@ type Wanted struct {
 	// Region and Cluster are the names to install. For an existing installation they must be
 	// empty or match.
 	Region, Cluster string
+	// Network is the network to install, and NoGateway omits its gateways. A cluster that has
+	// joined must already be in that network, unless Network is empty.
+	Network   string
+	NoGateway bool
 }
 
 // target returns the installed settings, or the requested ones if nothing is installed.
 func (w Wanted) target(f *Facts) Wanted {
-	if f.Installed {
-		return Wanted{Region: f.Region, Cluster: f.Cluster, Expose: f.Expose, Image: f.Image}
+	if f.Installed && !w.changesNetwork(f) {
+		return Wanted{Region: f.Region, Cluster: f.Cluster, Expose: f.Expose, Image: f.Image, Network: f.Network, NoGateway: f.NoGateway}
 	}
 	return w
 }
@@ -50,7 +54,8 @@ func Preflight(joining, to *Facts, w Wanted) []*pb.Problem {
 	}
 	joining.examineJoiner(l, to, w)
 	examineNames(l, joining, to, w)
-	examineReachability(l, joining, to, w.target(joining))
+	examineNetworks(l, joining, to, w)
+	examineReachability(l, joining, to, w.target(joining), w.networkOf(joining) == to.networkName())
 	if apart := joining.Ahead - to.Ahead; joining.HasClock && to.HasClock && apart.Abs() > clockError {
 		l.note(severe, "clocks-apart", "the clocks of the two clusters to match within "+clockError.String(), ahead(apart)+", compared with "+to.Context, "synchronize the clocks with NTP; until then the join is refused")
 	}
@@ -150,22 +155,28 @@ func examineNames(l *problemList, joining, to *Facts, w Wanted) {
 	}
 }
 
-// routablePods is the remedy for clusters whose pods cannot reach each other.
-const routablePods = "workloads need routable pod networks, so give each cluster its own pod CIDR and route between them; --expose exposes only the replicas, not your workloads"
+// overlapRemedy is the fix for overlapping addresses. sameNetwork says whether the clusters would share a network.
+func overlapRemedy(joining, to *Facts, sameNetwork bool) string {
+	if sameNetwork {
+		return "without gateways, workloads need routable pod networks that do not overlap; " + separateNetworks(joining, to)
+	}
+	return "install both clusters with --expose shared-loadbalancer, so that their replicas can reach each other"
+}
 
 // examineReachability reports overlapping addresses and missing load balancers.
-func examineReachability(l *problemList, joining, to *Facts, is Wanted) {
+func examineReachability(l *problemList, joining, to *Facts, is Wanted, sameNetwork bool) {
+	remedy := overlapRemedy(joining, to, sameNetwork)
 	expose := cmp.Or(is.Expose, string(pod.ByPod))
 	if expose == string(pod.ByPod) || to.Expose == string(pod.ByPod) {
-		podNetworks(l, joining, to)
-	} else if n, ok := overlap(joining.Networks, to.Networks); ok {
+		podNetworks(l, joining, to, expose, remedy)
+	} else if n, ok := overlap(joining.Networks, to.Networks); ok && sameNetwork {
 		l.note(warning, "pods-overlap", "pod networks that do not overlap, since workloads connect to the pods of other clusters directly",
-			n.String()+" is in both clusters: the replicas can be linked, but calls between the clusters' workloads will fail or reach the wrong pod", routablePods)
+			n.String()+" is in both clusters: the replicas can be linked, but calls between the clusters' workloads will fail or reach the wrong pod", remedy)
 	}
 	if expose == string(pod.ByHostPort) && to.Expose == string(pod.ByHostPort) {
 		for _, a := range joining.Nodes {
 			if slices.Contains(to.Nodes, a) {
-				l.note(severe, "nodes-overlap", "node addresses that differ between the clusters", a.String()+" is a node of both clusters", "the clusters are on separate networks: "+routablePods+". To link just the replicas, install both clusters with --expose loadbalancer")
+				l.note(severe, "nodes-overlap", "node addresses that differ between the clusters", a.String()+" is a node of both clusters", "use --expose shared-loadbalancer instead of hostport; "+remedy)
 				return
 			}
 		}
@@ -181,12 +192,12 @@ func examineReachability(l *problemList, joining, to *Facts, is Wanted) {
 // podNetworks reports overlapping pod networks. A replica's actual address in the other
 // cluster's network is an error. Overlapping CIDRs are only a warning, because they may be
 // unused.
-func podNetworks(l *problemList, joining, to *Facts) {
-	const remedy = routablePods + ". To link just the replicas, install both clusters with --expose hostport or loadbalancer"
+func podNetworks(l *problemList, joining, to *Facts, expose, remedy string) {
+	exposed := map[*Facts]string{joining: expose, to: to.Expose}
 	for _, pair := range [][2]*Facts{{joining, to}, {to, joining}} {
 		for _, p := range pair[0].Pods {
 			for _, n := range pair[1].Networks {
-				if n.Contains(p.Address) && pair[0].Expose == string(pod.ByPod) {
+				if n.Contains(p.Address) && exposed[pair[0]] == string(pod.ByPod) {
 					l.note(severe, "pods-overlap", "pod networks that do not overlap, since pods are reached at their own addresses (--expose pod)",
 						fmt.Sprintf("pod %s of %s is at %s, which is in the pod network %s of %s", p.Name, pair[0].Context, p.Address, n, pair[1].Context), remedy)
 					return

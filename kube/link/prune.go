@@ -39,6 +39,18 @@ func optionalKinds() []optionalKind {
 	}
 }
 
+// gatewayKinds are the kinds of the gateways' objects. The Deployment is deleted first, and the Service
+// last, so that the gateways can drain.
+func gatewayKinds() (kinds []optionalKind) {
+	for _, resource := range []schema.GroupVersionResource{
+		{Group: "apps", Version: "v1", Resource: "deployments"}, {Group: "policy", Version: "v1", Resource: "poddisruptionbudgets"},
+		{Group: "networking.k8s.io", Version: "v1", Resource: "networkpolicies"}, {Version: "v1", Resource: "serviceaccounts"}, {Version: "v1", Resource: "services"},
+	} {
+		kinds = append(kinds, optionalKind{resource, regexp.MustCompile("^" + gatewayName + "$")})
+	}
+	return kinds
+}
+
 // Leftover is an object that [Install] once applied, and that the manifests no longer have.
 type Leftover struct {
 	resource schema.GroupVersionResource
@@ -60,8 +72,12 @@ func Leftovers(ctx context.Context, c *laptop.Cluster, manifests []byte) ([]Left
 	}
 	keepsBalancers := target.replicas == 0 && pod.Exposure(target.expose).UsesLoadBalancer()
 	var out []Leftover
-	for _, kind := range optionalKinds() {
-		list, err := c.Dynamic.Resource(kind.resource).Namespace(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})
+	kinds, selector := optionalKinds(), laptop.Selector
+	if target.network != "" {
+		kinds, selector = append(gatewayKinds(), kinds...), "app.kubernetes.io/name in (federator,"+gatewayName+")"
+	}
+	for _, kind := range kinds {
+		list, err := c.Dynamic.Resource(kind.resource).Namespace(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
 		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // check reports the load balancers that stay
 			continue
 		}
@@ -70,7 +86,7 @@ func Leftovers(ctx context.Context, c *laptop.Cluster, manifests []byte) ([]Left
 		}
 		for i := range list.Items {
 			o := &list.Items[i]
-			needed := keepsBalancers && o.GetKind() == "Service" || slices.ContainsFunc(wanted, func(w unstructured.Unstructured) bool {
+			needed := keepsBalancers && o.GetKind() == "Service" && o.GetName() != gatewayName || slices.ContainsFunc(wanted, func(w unstructured.Unstructured) bool {
 				return w.GetKind() == o.GetKind() && w.GetName() == o.GetName()
 			})
 			ours := slices.ContainsFunc(o.GetManagedFields(), func(m metav1.ManagedFieldsEntry) bool { return m.Manager == fieldManager })
@@ -101,6 +117,11 @@ func Prune(ctx context.Context, c *laptop.Cluster, manifests []byte, progress fu
 			return fmt.Errorf("context %s is installed, but an unused object stays: %w", c.Context, err)
 		}
 		progress("deleted " + l.String() + ", which is no longer used")
+		if l.object.GetKind() == "Deployment" {
+			if err := awaitDrained(ctx, c, progress); err != nil {
+				return err
+			}
+		}
 	}
 	if disks := unusedDisks(ctx, c); len(disks) > 0 {
 		progress("note: the disks of replicas that were scaled away are kept; to delete them: " + commandTargetOf(c).kubectlInNamespace("delete pvc "+strings.Join(disks, " ")))

@@ -37,7 +37,11 @@ func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l 
 			}
 		}
 		if len(short) > 0 {
-			l.note(severe, "quota", fmt.Sprintf("ResourceQuota %s to allow %d replicas", q.Name, t.replicas), "too little "+strings.Join(short, ", "),
+			expected := fmt.Sprintf("ResourceQuota %s to allow %d replicas", q.Name, t.replicas)
+			if t.gateways > 0 {
+				expected += fmt.Sprintf(" and %d gateways", t.gateways)
+			}
+			l.note(severe, "quota", expected, "too little "+strings.Join(short, ", "),
 				"raise it: "+f.kubectlInNamespace("edit resourcequota "+q.Name)+orSkip)
 		}
 	}
@@ -61,5 +65,6 @@ func (t *installTarget) quotaUsage(f *Facts) map[corev1.ResourceName]int64 {
 	if t.expose == string(pod.ByLoadBalancer) {
 		needed[corev1.ResourceServicesLoadBalancers] = 1000 * int64(2*t.replicas-len(f.Balancers))
 	}
+	t.addGatewayUsage(needed, f)
 	return needed
 }

@@ -26,6 +26,8 @@ const (
 	ToUnlink
 	// ToUninstall also deletes the installed objects.
 	ToUninstall
+	// ToInstallGateway applies the objects of the gateways, in addition to ToInstall.
+	ToInstallGateway
 )
 
 // Needs returns the permissions that the purposes require, for an installation in namespace.
@@ -90,6 +92,8 @@ func needs(p Purpose, namespace string) []Right {
 			out = append(out, in(kind[0], kind[1], "create", "patch")...)
 		}
 		return concatRights(out, in("", "pods", "delete"), in("coordination.k8s.io", "leases", "get"))
+	case ToInstallGateway:
+		return concatRights(in("apps", "deployments", "get", "create", "patch"), in("", "services", "get"))
 	case ToUnlink:
 		return concatRights(ask, in("apps", "statefulsets", "patch"))
 	case ToUninstall:

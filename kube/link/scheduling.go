@@ -35,8 +35,13 @@ type installTarget struct {
 	set      appsv1.StatefulSet
 	replicas int
 	expose   string
+	network  string
 	// monitor is the API version of its ServiceMonitor; "" without one.
 	monitor string
+	// gateways is the number of pods of the Deployment gateway, or 0. gatewayBalancer is true if they have a Service.
+	gateways        int
+	gateway         appsv1.Deployment
+	gatewayBalancer bool
 }
 
 func targetOf(manifests []byte) (*installTarget, error) {
@@ -46,16 +51,24 @@ func targetOf(manifests []byte) (*installTarget, error) {
 		switch o.GetKind() + " " + o.GetName() {
 		case "StatefulSet federator":
 			err = runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &t.set)
+		case "Deployment " + gatewayName:
+			err = errors.Join(err, runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &t.gateway))
+		case "Service " + gatewayName:
+			t.gatewayBalancer = true
 		case "ServiceMonitor federator":
 			t.monitor = o.GetAPIVersion()
 		case "ConfigMap federator":
 			t.expose, _, _ = unstructured.NestedString(o.Object, "data", "expose")
+			t.network, _, _ = unstructured.NestedString(o.Object, "data", "network")
 		}
 	}
 	if err != nil || t.set.Spec.Replicas == nil {
 		return nil, errors.Join(errors.New("the manifests have no StatefulSet federator"), err)
 	}
 	t.replicas = int(*t.set.Spec.Replicas)
+	if n := t.gateway.Spec.Replicas; n != nil {
+		t.gateways = int(*n)
+	}
 	return t, nil
 }
 
@@ -68,7 +81,7 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 	}
 	l := &problemList{subject: "context " + f.Context}
 	t.examineMonitor(c, l)
-	if t.replicas == 0 || f.Expose == t.expose && f.Ready >= t.replicas {
+	if t.replicas == 0 || f.Expose == t.expose && f.Ready >= t.replicas && !t.addsGateway(f) {
 		return l.problems, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
@@ -84,6 +97,7 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 	}
 	if err == nil {
 		t.examineNodes(ctx, c, l, nodes.Items)
+		t.examineGatewayNodes(ctx, c, l, nodes.Items)
 		if pod.Exposure(t.expose).UsesLoadBalancer() && !mayHaveBalancers(ctx, c, nodes.Items) {
 			l.note(warning, "balancer-pending", "a controller for Services of type LoadBalancer", "no sign of one: no node belongs to a cloud provider, and no such Service has an address",
 				"no action is needed if one is installed; otherwise the replicas never start: install one, such as MetalLB, or use --expose hostport or pod")

@@ -154,6 +154,7 @@ func (u *Unlink) do(ctx context.Context, what unlinkStep, l *unlinkState) error 
 			return err
 		})
 	case unlinkStop:
+		stopGateways(ctx, u.Cluster, u.Progress)
 		u.Progress("stopping the pods of " + u.Cluster.Context)
 		_, err := u.Cluster.Core.AppsV1().StatefulSets(u.Cluster.Namespace).Patch(ctx, "federator", types.MergePatchType,
 			[]byte(`{"spec":{"replicas":0}}`), metav1.PatchOptions{FieldManager: fieldManager})

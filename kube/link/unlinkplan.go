@@ -92,6 +92,10 @@ func (l *unlinkState) problems() []*pb.Problem {
 	if len(l.others) > 0 {
 		f.note(severe, "others", "a region with replicas only in this cluster", "it also has "+brief.List(l.others, maxNamed), "remove those replicas first, with federator leave")
 	}
+	if network, stranded := strandedRegions(l.from.Agent.GetTopology(), l.region); len(stranded) > 0 {
+		f.note(warning, "no-gateway", "another gateway in the network "+network, "the regions "+brief.List(stranded, maxNamed)+" use only the gateways of this region",
+			"add gateways to one of them first, or they lose the other networks: federator install --context CLUSTER --network "+network+" --gateway-replicas 2")
+	}
 	if len(l.only) > 0 {
 		f.note(warning, "only-there", "every service to have healthy endpoints in another region", fmt.Sprintf("%d are served there only: %s", len(l.only), brief.List(l.only, maxNamed)), "export them from another cluster first, or they will have no endpoints")
 	}
@@ -166,6 +170,9 @@ func (l *unlinkState) steps() []string {
 			kept = ""
 		}
 		out = append(out, fmt.Sprintf("scale the StatefulSet %s/federator in %s to zero", c.Namespace, c.Context)+kept)
+		if c.GatewayReplicas > 0 {
+			out = append(out, fmt.Sprintf("scale the Deployment %s/%s in %s to zero", c.Namespace, gatewayName, c.Context))
+		}
 	}
 	if r != nil {
 		out = append(out, fmt.Sprintf("permanently remove region %s (epoch %d) from %s; it can return only by joining again", l.region, r.GetEpoch(), l.from.trustDomain()))

@@ -8,10 +8,16 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{ .Values.cluster | default .Values.region }}
 {{- end }}
 
-{{- define "federator.image" -}}
-{{- with .Values.image -}}
+{{- define "federator.expose" -}}
+{{ .Values.expose | default (ternary "pod" "shared-loadbalancer" (empty .Values.network)) }}
+{{- end }}
+
+{{- define "federator.imageName" -}}
 {{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag }}{{ end }}
 {{- end }}
+
+{{- define "federator.image" -}}
+{{ include "federator.imageName" .Values.image }}
 {{- end }}
 
 {{- define "federator.agentConfig" -}}

@@ -18,9 +18,15 @@
 {{- if and .loadBalancerAnnotations (not (hasSuffix "loadbalancer" .expose)) }}
   {{- fail "loadBalancerAnnotations requires expose=loadbalancer or expose=shared-loadbalancer" }}
 {{- end }}
+{{- if and .network (not .gateway) }}
+  {{- fail "the defaults of gateway are missing, because --reuse-values omits those that an earlier chart lacked: use --reset-then-reuse-values" }}
+{{- end }}
+{{- if and .gateway .gateway.serviceAnnotations (or (not .network) (eq .expose "hostport") (not .gateway.replicas)) }}
+  {{- fail "gateway.serviceAnnotations requires a gateway with a load balancer: set network, and do not use expose=hostport or gateway.replicas=0" }}
+{{- end }}
 {{- range $name, $given := dict
   "podLabels" (pick (.podLabels | default dict) "app.kubernetes.io/name")
-  "podAnnotations" (pick (.podAnnotations | default dict) "checksum/config" "federator.dev/expose")
+  "podAnnotations" (pick (.podAnnotations | default dict) "checksum/config" "federator.dev/expose" "federator.dev/network")
   "loadBalancerAnnotations" (pick (.loadBalancerAnnotations | default dict) "metallb.io/allow-shared-ip" "lbipam.cilium.io/sharing-key")
   "serviceMonitor.labels" (pick (.serviceMonitor.labels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/managed-by" "helm.sh/chart")
   "prometheusRule.labels" (pick (.prometheusRule.labels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/managed-by" "helm.sh/chart")
@@ -35,5 +41,12 @@
 {{- with (lookup "v1" "ConfigMap" .Release.Namespace "federator").data }}
   {{- if or (ne .region $.Values.region) (ne .cluster (include "federator.cluster" $)) }}
     {{- fail (printf "this cluster is installed as region %s, cluster %s, and these names cannot change: restore them, or remove the cluster from the federation and install it again" .region .cluster) }}
+  {{- end }}
+{{- end }}
+
+{{- /* A member has created the Lease. Before that, the network can still be corrected. */}}
+{{- with and (lookup "coordination.k8s.io/v1" "Lease" .Release.Namespace "federator-imports") (lookup "v1" "ConfigMap" .Release.Namespace "federator").data }}
+  {{- if ne (.network | default "default") ($.Values.network | default "default") }}
+    {{- fail (printf "this cluster has joined in the network %[1]s, which cannot change: set network=%[1]s, or remove the cluster from the federation and install it again" (.network | default "default")) }}
   {{- end }}
 {{- end }}

@@ -28,7 +28,7 @@ type field struct {
 	object, path, form, expression string
 }
 
-// Prefixes of paths in the StatefulSet.
+// Prefixes of paths in the StatefulSet and the Deployment.
 const (
 	podSpec   = "spec template spec "
 	container = podSpec + "containers 0 "
@@ -39,7 +39,8 @@ var fields = []field{
 	{".*", "metadata labels z1", entries, `include "federator.labels" $ | fromYaml`},
 	{"ConfigMap federator", "data region", scalar, "$.Values.region | quote"},
 	{"ConfigMap federator", "data cluster", scalar, `include "federator.cluster" $ | quote`},
-	{"ConfigMap federator", "data expose", scalar, "$.Values.expose | quote"},
+	{"ConfigMap federator", "data expose", scalar, `include "federator.expose" $ | quote`},
+	{"ConfigMap federator", "data network", optional, "$.Values.network"},
 	{"ConfigMap federator", "data agent.yaml", text, `include "federator.agentConfig" $`},
 	{"ConfigMap federator-init", "data trustDomain", scalar, "$.Values.trustDomain | quote"},
 	{"ConfigMap federator-init", "data recoveryRecipient", scalar, "$.Values.recoveryRecipient | quote"},
@@ -62,6 +63,23 @@ var fields = []field{
 	{"StatefulSet .*", container + "resources", optional, "$.Values.resources"},
 	{"StatefulSet .*", claim + "storageClassName", optional, "$.Values.storageClass"},
 	{"StatefulSet .*", claim + "resources requests storage", scalar, "$.Values.storageSize | quote"},
+	{"StatefulSet .*", "spec template metadata annotations federator.dev/network", optional, "$.Values.network"},
+	{"Service federator-gateway", "metadata annotations", optional, "$.Values.gateway.serviceAnnotations"},
+	{"Deployment .*", "spec replicas", scalar, "int $.Values.gateway.replicas"},
+	{"Deployment .*", "spec template metadata labels z1", entries, "$.Values.podLabels"},
+	{"Deployment .*", "spec template metadata annotations", optional, "$.Values.gateway.podAnnotations"},
+	{"Deployment .*", podSpec + "affinity", optional, "$.Values.gateway.affinity"},
+	{"Deployment .*", podSpec + "imagePullSecrets", optional, "$.Values.imagePullSecrets"},
+	{"Deployment .*", podSpec + "nodeSelector", optional, "$.Values.nodeSelector"},
+	{"Deployment .*", podSpec + "priorityClassName", optional, "$.Values.priorityClassName"},
+	{"Deployment .*", podSpec + "tolerations", optional, "$.Values.tolerations"},
+	{"Deployment .*", container + "image", scalar, `include "federator.imageName" $.Values.gateway.image | quote`},
+	{"Deployment .*", container + "imagePullPolicy", scalar, "$.Values.gateway.image.pullPolicy | quote"},
+	{"Deployment .*", container + "resources", optional, "$.Values.gateway.resources"},
+	{"Deployment .*", podSpec + "containers 1 image", scalar, `include "federator.image" $ | quote`},
+	{"Deployment .*", podSpec + "containers 1 imagePullPolicy", scalar, "$.Values.image.pullPolicy | quote"},
+	{"Deployment .*", podSpec + "initContainers 0 image", scalar, `include "federator.image" $ | quote`},
+	{"Deployment .*", podSpec + "initContainers 0 imagePullPolicy", scalar, "$.Values.image.pullPolicy | quote"},
 }
 
 // get returns the value at a path, or nil.

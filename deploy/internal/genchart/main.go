@@ -78,7 +78,11 @@ func generate(deployDir fs.FS) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	files["values.yaml"], err = withDefaults(values, base["StatefulSet federator"])
+	networked, err := render(deploy.Values{Network: "example", Expose: "pod"})
+	if err != nil {
+		return nil, err
+	}
+	files["values.yaml"], err = withDefaults(values, base["StatefulSet federator"], networked["Deployment "+gatewayName])
 	return files, err
 }
 
@@ -97,8 +101,9 @@ keywords: [multi-cluster, service-discovery, failover, spiffe, xds]
 // defaultsMarker starts the generated part of values.yaml.
 const defaultsMarker = "# The defaults below come from deploy/clusters, and make chart updates them.\n"
 
-// withDefaults replaces the generated part of values.yaml with the settings of the StatefulSet.
-func withDefaults(values []byte, set object) ([]byte, error) {
+// withDefaults replaces the generated part of values.yaml with the settings of the StatefulSet
+// and of the gateway's Deployment.
+func withDefaults(values []byte, set, gateway object) ([]byte, error) {
 	written, _, found := bytes.Cut(values, []byte(defaultsMarker))
 	if !found {
 		return nil, fmt.Errorf("values.yaml lacks the line %q", defaultsMarker)
@@ -115,6 +120,7 @@ func withDefaults(values []byte, set object) ([]byte, error) {
 		{"The size of each replica's volume. It cannot be changed later.", "storageSize", get(set, claim+"resources requests storage")},
 		{"The resources of each replica.", "resources", get(set, container+"resources")},
 		{"The labels of the nodes that may run federator.", "nodeSelector", get(set, podSpec+"nodeSelector")},
+		{"The gateways, if network is set. With 0 replicas, the cluster uses those of another cluster in its network.", "gateway", gatewayDefaults(gateway)},
 	} {
 		text, err := yaml.Marshal(object{d.key: d.value})
 		if err != nil {

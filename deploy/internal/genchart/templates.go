@@ -20,11 +20,12 @@ type feature struct {
 
 var features = []feature{
 	{"$.Values.ephemeral", deploy.Values{Ephemeral: true}},
-	{`eq $.Values.expose "hostport"`, deploy.Values{Expose: "hostport"}},
-	{`eq $.Values.expose "loadbalancer"`, deploy.Values{Expose: "loadbalancer", Replicas: 1}},
+	{hostPorts, deploy.Values{Expose: "hostport"}},
+	{`eq (include "federator.expose" $) "loadbalancer"`, deploy.Values{Expose: "loadbalancer", Replicas: 1}},
 	{"$.Values.serviceMonitor.enabled", deploy.Values{ServiceMonitor: true}},
 	{`eq $.Values.expose "shared-loadbalancer"`, deploy.Values{Expose: "shared-loadbalancer"}},
 	{"$.Values.trustDomain", deploy.Values{TrustDomain: "example", RecoveryRecipient: "example"}},
+	{"$.Values.network", deploy.Values{Network: "example", NoGateway: true, Expose: "pod"}},
 }
 
 const (
@@ -107,7 +108,11 @@ func templates() (map[string][]byte, error) {
 		}
 		add(id, template)
 	}
-	return files, nil
+	gateway, err := gatewayTemplates()
+	for id, template := range gateway {
+		add(id, template)
+	}
+	return files, err
 }
 
 // perReplica repeats an object of the first pod for every pod.

@@ -19,6 +19,7 @@ func Commands(shared *cli.App) []*cobra.Command {
 		usage.RunsLocally(a.manifestsCmd()),
 		a.installCmd(),
 		a.joinCmd(),
+		a.testConnectionCmd(),
 		a.unlinkCmd(),
 		a.uninstallCmd(),
 		a.exportCmd(),

@@ -40,6 +40,10 @@ CustomResourceDefinitions of the Multi-Cluster Services API.
 With --trust-domain, the cluster creates a new federation. Without it, the replicas wait
 until you run "federator join".
 
+If the pods of your clusters cannot reach each other, give each network a name with
+--network. The command then also installs gateways. A cluster cannot change its network
+after it has joined. To add gateways to a cluster without a name, pass --network default.
+
 Run the command again to change an installation. Omitted flags keep their installed
 values. Load balancers that are no longer needed are deleted.
 
@@ -61,10 +65,12 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 	f.BoolVar(&i.dryRun, "dry-run", false, "run the preflight checks and show the changes, without applying them")
 	f.DurationVar(&i.within, "within", 10*time.Minute, "time limit for the whole command")
 	f.BoolVar(&i.skipScheduling, "skip-scheduling-check", false, skipSchedulingUsage)
+	f.StringVar(&i.values.Network, "network", "", networkUsage)
 	podFlags(f, &i.values)
 	usage.DescribeDefaults(f, map[string]string{
 		"image": "the installed value, else federator.dev/federator:dev", "replicas": "the installed value, else 3",
-		"expose": "the installed value, else pod", "storage-class": "the installed value, else the cluster's default class",
+		"expose": "the installed value, else pod; shared-loadbalancer when --network is added", "storage-class": "the installed value, else the cluster's default class",
+		"network": "the installed value", "gateway-replicas": "the installed value, else 2", "gateway-image": "the installed value, else Envoy's official image",
 	})
 	usage.Exclusive(cmd, "recovery-recipient", "recovery-key-file")
 	usage.Before(cmd, func() error {
@@ -95,7 +101,7 @@ func (a *app) install(ctx context.Context, i installFlags, given func(flag strin
 	if err := i.validate(); err != nil {
 		return usage.Wrap(err)
 	}
-	facts := link.Look(ctx, cluster, link.ToInstall)
+	facts := link.Look(ctx, cluster, installPurposes(ctx, cluster, i.values)...)
 	if err := a.ReportBlockers(link.Obstacles(&facts)); err != nil {
 		return err
 	}
@@ -104,6 +110,9 @@ func (a *app) install(ctx context.Context, i installFlags, given func(flag strin
 		return err
 	}
 	v.Cluster = cmp.Or(v.Cluster, v.Region)
+	if err := link.MayInstallNetwork(&facts, v.Network, v.Image); err != nil {
+		return err
+	}
 	if i.keyFile != "" {
 		if v.RecoveryRecipient, err = replica.RecipientIn(a.App, i.keyFile); err != nil {
 			return err
@@ -115,37 +124,31 @@ func (a *app) install(ctx context.Context, i installFlags, given func(flag strin
 	if i.keyFile != "" && v.RecoveryRecipient == "" {
 		v.RecoveryRecipient = pendingRecipient
 	}
-	if !i.skipScheduling {
-		if err := a.checkScheduling(ctx, cluster, &facts, v); err != nil {
-			return err
-		}
+	if err := a.checkScheduling(ctx, cluster, &facts, v, i.skipScheduling); err != nil {
+		return err
 	}
 	if v.RecoveryRecipient == pendingRecipient && !i.dryRun {
 		if v.RecoveryRecipient, err = replica.SaveRecoveryKey(i.keyFile); err != nil {
 			return err
 		}
 	}
-	a.noteExposure(v.Expose)
+	a.noteExposure(v.Expose, facts.Expose, v.Network)
 	return a.applyTo(ctx, cluster, v, i)
 }
 
 const skipSchedulingUsage = "install even if the nodes, the storage or a quota appear to have no capacity for the replicas"
 
-// checkScheduling refuses an installation whose pods would never start.
-func (a *app) checkScheduling(ctx context.Context, cluster *laptop.Cluster, facts *link.Facts, v deploy.Values) error {
+// checkScheduling refuses an installation whose pods would never start. With skip, it only validates the values.
+func (a *app) checkScheduling(ctx context.Context, cluster *laptop.Cluster, facts *link.Facts, v deploy.Values, skip bool) error {
 	manifests, err := deploy.Render(v)
 	if err != nil {
 		return usage.Wrap(err)
 	}
+	if skip {
+		return nil
+	}
 	problems, err := link.Unschedulable(ctx, cluster, facts, manifests)
 	return cmp.Or(err, a.ReportBlockers(problems))
-}
-
-// noteExposure reminds the user that --expose does not connect workloads.
-func (a *app) noteExposure(expose string) {
-	if expose != "" && expose != "pod" {
-		a.Progress("note: --expose " + expose + " exposes only the replicas; workloads need routable pod networks to call other clusters")
-	}
 }
 
 // pendingRecipient is a placeholder for the public key of a recovery key that has not been created yet.
@@ -155,6 +158,7 @@ const pendingRecipient = "to be made"
 func (i *installFlags) validate() error {
 	v := i.values
 	v.Region, v.Cluster = cmp.Or(v.Region, "region"), cmp.Or(v.Cluster, "cluster")
+	v.Network = cmp.Or(v.Network, "installed") // the gateway's flags may rely on the installed network
 	if i.keyFile != "" {
 		v.RecoveryRecipient = pendingRecipient
 	}
@@ -183,6 +187,9 @@ func validateNewTrustDomain(trustDomain, recipient string) error {
 // withInstalledDefaults returns v with the installed value for every flag that was not passed.
 func withInstalledDefaults(v deploy.Values, f *link.Facts, given func(flag string) bool) deploy.Values {
 	if !f.Installed {
+		if !given("expose") && v.Network != "" {
+			v.Expose = "shared-loadbalancer"
+		}
 		return v
 	}
 	for flag, field := range map[string]struct {
@@ -205,7 +212,7 @@ func withInstalledDefaults(v deploy.Values, f *link.Facts, given func(flag strin
 	if !given("service-monitor") {
 		v.ServiceMonitor = f.Monitored
 	}
-	return v
+	return withInstalledNetwork(v, f, given)
 }
 
 // applyTo applies the manifests. In a dry run it prints the changes instead.
@@ -274,7 +281,11 @@ func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, i install
 	trustDomain, paused := facts.Agent.GetTrustDomain(), facts.Installed && facts.Replicas == 0
 	switch {
 	case a.MachineReadable():
-		return a.PrintData(map[string]any{"context": cluster.Context, "region": v.Region, "cluster": v.Cluster, "trustDomain": trustDomain, "recoveryKeyFile": i.keyFile, "paused": paused})
+		fields := map[string]any{"context": cluster.Context, "region": v.Region, "cluster": v.Cluster, "trustDomain": trustDomain, "recoveryKeyFile": i.keyFile, "paused": paused}
+		if v.Network != "" {
+			fields["network"], fields["gateways"] = v.Network, facts.GatewayReplicas
+		}
+		return a.PrintData(fields)
 	case paused:
 		fmt.Fprintf(a.Out, "%s is installed as region %s, and paused: its StatefulSet is scaled to zero\nto start it: %s\nif the region was removed with unlink, its volumes are outdated; delete them first: %s\n",
 			cluster.Context, v.Region, link.Command(cluster, "install", "--replicas 3"), link.Command(cluster, "unlink", "--from CLUSTER --uninstall"))
@@ -283,10 +294,14 @@ func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, i install
 		fmt.Fprintf(a.Out, "%s is installed as region %s, and is waiting to join a federation\nnext: %s\n", cluster.Context, v.Region, link.Command(cluster, "join", "--to CLUSTER"))
 		return nil
 	}
-	fmt.Fprintf(a.Out, "%s runs as region %s of %s\n", cluster.Context, v.Region, trustDomain)
+	inNetwork, networkFlag := "", ""
+	if v.Network != "" {
+		inNetwork, networkFlag = fmt.Sprintf(", in the network %s with %d gateway(s)", v.Network, facts.GatewayReplicas), " --network NAME"
+	}
+	fmt.Fprintf(a.Out, "%s runs as region %s of %s%s\n", cluster.Context, v.Region, trustDomain, inNetwork)
 	if i.keyFile != "" {
 		fmt.Fprintf(a.Out, "the recovery key is in %s; store it safely, outside the clusters\n", i.keyFile)
 	}
-	fmt.Fprintf(a.Out, "next: federator join --context CLUSTER --to %s --install\n", cluster.Context)
+	fmt.Fprintln(a.Out, "next: federator join --context CLUSTER --to "+cluster.Context+" --install"+networkFlag)
 	return nil
 }

@@ -26,12 +26,17 @@ the same token and directory.
 With --context and --to, add a Kubernetes cluster to the federation of another cluster.
 The command runs preflight checks, copies a join token between the clusters without
 printing it, and waits until each has the other's data. It is safe to retry, and resumes
-where the last attempt stopped.`,
+where the last attempt stopped.
+
+If both clusters would be in one network, join tests whether their pods can connect to
+each other. If they cannot, pass --install --network NAME, which also installs gateways.
+Without --network, a new installation is in the network of --to.`,
 		Example: `  federator token create | ssh new-host federator join - --region eu-central --cluster central-1
-  federator join --context eu-central --to us-west --install`,
+  federator join --context eu-central --to us-west --install
+  federator join --context eu-central --to us-west --install --network gcp-eu`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if a.Connection.Contexts != nil {
-				clusters.values.Region, clusters.values.Cluster = options.Region, options.Cluster
+				clusters.values.Region, clusters.values.Cluster, clusters.values.Network = options.Region, options.Cluster, options.Network
 				return a.joinClusters(cmd, clusters)
 			}
 			var err error

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/peering/pb"
 )
 
 // joinFlags are the flags of join that apply only to Kubernetes clusters.
@@ -24,7 +26,12 @@ type joinFlags struct {
 	within  time.Duration
 	values  deploy.Values
 
-	skipScheduling bool
+	skipScheduling, skipNetwork bool
+}
+
+// installOnly returns the flags of join that require --install.
+func installOnly() []string {
+	return []string{"replicas", "image", "storage-class", "ephemeral", "expose", "gateway-replicas", "gateway-image", "skip-scheduling-check"}
 }
 
 // flags registers the flags in f and returns their names.
@@ -35,14 +42,15 @@ func (j *joinFlags) flags(f *pflag.FlagSet) []string {
 	set.BoolVar(&j.dryRun, "dry-run", false, "run the preflight checks and show the steps, without changing anything")
 	set.DurationVar(&j.within, "within", 10*time.Minute, "time limit for the whole command")
 	set.BoolVar(&j.skipScheduling, "skip-scheduling-check", false, skipSchedulingUsage)
+	set.BoolVar(&j.skipNetwork, "skip-network-check", false, "do not test whether the pods of two clusters in one network can connect to each other")
 	podFlags(set, &j.values)
 	var names []string
 	set.VisitAll(func(g *pflag.Flag) { names = append(names, g.Name) })
 	f.AddFlagSet(set)
-	for _, name := range []string{"replicas", "image", "storage-class", "ephemeral", "expose", "skip-scheduling-check"} {
+	for _, name := range installOnly() {
 		f.Lookup(name).Usage = "with --install: " + f.Lookup(name).Usage
 	}
-	usage.DescribeDefaults(f, map[string]string{"image": "as in --to", "expose": "as in --to"})
+	usage.DescribeDefaults(f, map[string]string{"image": "as in --to", "expose": "as in --to, or shared-loadbalancer with --network", "gateway-image": "as in --to"})
 	return names
 }
 
@@ -57,14 +65,17 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"replicas", "image", "storage-class", "ephemeral", "expose", "skip-scheduling-check"} {
+	for _, name := range installOnly() {
 		if !j.install && cmd.Flags().Changed(name) {
 			return usage.Errorf("--%s applies only to a new installation: --install is missing", name)
 		}
 	}
 	task := &link.Join{
 		Cluster: joining, To: to, Within: j.within, Now: time.Now, Progress: a.Progress, SkipSchedulingCheck: j.skipScheduling,
-		Wanted: link.Wanted{Install: j.install, Region: j.values.Region, Cluster: j.values.Cluster},
+		Wanted: link.Wanted{Install: j.install, Region: j.values.Region, Cluster: j.values.Cluster, Network: j.values.Network},
+	}
+	if !j.skipNetwork {
+		task.Report = func(problems []*pb.Problem) { _ = a.ReportBlockers(problems) } // Run returns the error
 	}
 	if j.install {
 		if err := j.prepareInstall(ctx, cmd, task); err != nil {
@@ -75,7 +86,7 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 	if err := a.ReportBlockers(problems); err != nil {
 		return err
 	}
-	a.noteExposure(task.Wanted.Expose)
+	a.noteExposure(task.Wanted.Expose, "", task.Wanted.Network)
 	if j.dryRun {
 		for _, s := range steps {
 			a.Say("would " + s)
@@ -93,43 +104,63 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 	return a.printLinked(result)
 }
 
-// prepareInstall adds the manifests to task, unless federator is already installed. The image and
-// the exposure default to those of the other cluster, and the region to the context's name.
-func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task *link.Join) error {
-	is := link.Installed(ctx, task.Cluster)
-	if is.Installed {
-		return j.checkMatchesInstalled(cmd, &is)
-	}
+// prepareInstall adds the manifests to task. An existing installation needs them only to change
+// its network, which is possible until it has joined.
+func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task *link.Join) (err error) {
+	is, like, given := link.Installed(ctx, task.Cluster), link.Installed(ctx, task.To), cmd.Flags().Changed
 	v := j.values
-	v.Namespace = task.Cluster.Namespace
-	name, err := regionOf(v.Region, task.Cluster)
-	if err != nil {
+	if !is.Installed || v.Network != "" && v.Network != is.Network {
+		v = withDefaultsOfMember(v, &like, given)
+	} else if err := j.checkMatchesInstalled(cmd, &is); err != nil || v.Network == "" {
 		return err
 	}
-	v.Region = name
-	if v.Cluster == "" {
-		v.Cluster = v.Region
+	if is.Installed {
+		image := v.GatewayImage
+		if v = withInstalledDefaults(v, &is, given); !v.NoGateway {
+			v.GatewayImage = cmp.Or(v.GatewayImage, image)
+		}
+		v.Region, v.Cluster = is.Region, is.Cluster // the preflight checks compare them with the flags
 	}
-	like := link.Installed(ctx, task.To)
-	if !cmd.Flags().Changed("image") && like.Image != "" {
-		v.Image = like.Image
+	v.Namespace = task.Cluster.Namespace
+	if v.Region, err = regionOf(v.Region, task.Cluster); err != nil {
+		return err
 	}
-	if !cmd.Flags().Changed("expose") && like.Expose != "" {
-		v.Expose = like.Expose
-	}
+	v.Cluster = cmp.Or(v.Cluster, v.Region)
 	if task.Manifests, err = deploy.Render(v); err != nil {
 		return usage.Wrap(err)
 	}
-	task.Wanted.Image, task.Wanted.Expose, task.Wanted.Region, task.Wanted.Cluster = v.Image, v.Expose, v.Region, v.Cluster
+	w := &task.Wanted
+	w.Image, w.Expose, w.Network, w.NoGateway = v.Image, v.Expose, v.Network, v.NoGateway
+	w.Region, w.Cluster = cmp.Or(w.Region, v.Region), cmp.Or(w.Cluster, v.Cluster)
 	task.Definitions, err = deploy.Definitions()
 	return err
 }
 
+// withDefaultsOfMember returns v with the images, the exposure and the network of a cluster in the
+// federation, for every flag that was not passed.
+func withDefaultsOfMember(v deploy.Values, member *link.Facts, given func(flag string) bool) deploy.Values {
+	if !given("image") {
+		v.Image = cmp.Or(member.Image, v.Image)
+	}
+	if !given("expose") && v.Network != "" {
+		v.Expose = "shared-loadbalancer"
+	} else if !given("expose") {
+		v.Expose = cmp.Or(member.Expose, v.Expose)
+	}
+	if v.Network = cmp.Or(v.Network, member.Network); v.Network != "" && !v.NoGateway {
+		v.GatewayImage = cmp.Or(v.GatewayImage, member.GatewayImage)
+	}
+	return v
+}
+
 // checkMatchesInstalled returns an error if a flag conflicts with the existing installation.
 func (j *joinFlags) checkMatchesInstalled(cmd *cobra.Command, is *link.Facts) error {
-	for flag, values := range map[string][2]string{"image": {j.values.Image, is.Image}, "expose": {j.values.Expose, is.Expose}} {
+	for flag, values := range map[string][2]string{
+		"image": {j.values.Image, is.Image}, "expose": {j.values.Expose, is.Expose}, "gateway-image": {j.values.GatewayImage, is.GatewayImage},
+		"gateway-replicas": {fmt.Sprint(j.values.GatewayReplicas), fmt.Sprint(is.GatewayReplicas)},
+	} {
 		if cmd.Flags().Changed(flag) && values[0] != values[1] {
-			return usage.Errorf("%s is installed with --%s %s, and join cannot change that; run federator install --context %[1]s --%[2]s %[4]s", is.Context, flag, values[1], values[0])
+			return usage.Errorf("%s is installed with --%s %s, and join cannot change that; run federator install --context %[1]s --%[2]s %[4]s", is.Context, flag, cmp.Or(values[1], `""`), values[0])
 		}
 	}
 	return nil

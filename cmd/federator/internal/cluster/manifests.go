@@ -16,7 +16,10 @@ func (a *app) manifestsCmd() *cobra.Command {
 secrets. The directory deploy/clusters has the same objects for kustomize.`,
 		Example: `  federator recovery-key recovery.key
   federator manifests --region us-west --cluster west-1 --trust-domain acme.example --recovery-recipient age1... | kubectl apply -f -`,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("expose") {
+				v.Expose = "" // the default depends on the network
+			}
 			text, err := deploy.Render(v)
 			if err == nil {
 				err = validateNewTrustDomain(v.TrustDomain, v.RecoveryRecipient)
@@ -33,15 +36,18 @@ secrets. The directory deploy/clusters has the same objects for kustomize.`,
 	f.StringVar(&v.Cluster, "cluster", "", "the cluster's name, one or two DNS labels")
 	f.StringVar(&v.Namespace, "namespace", "federator-system", "the namespace to install into")
 	f.BoolVar(&v.ServiceMonitor, "service-monitor", false, "also create a ServiceMonitor for the Prometheus operator")
+	f.StringVar(&v.Network, "network", "", networkUsage)
 	podFlags(f, &v)
+	usage.DescribeDefaults(f, map[string]string{"expose": "pod, or shared-loadbalancer with --network"})
 	f.StringVar(&v.TrustDomain, "trust-domain", "", "have the first pod create this trust domain; requires --recovery-recipient")
 	f.StringVar(&v.RecoveryRecipient, "recovery-recipient", "", "the public key that \"federator recovery-key\" printed")
 	usage.Required(cmd, "region", "cluster")
 	return cmd
 }
 
-// podFlags registers the flags that configure the replicas' pods.
+// podFlags registers the flags that configure the pods of the replicas and the gateways.
 func podFlags(f *pflag.FlagSet, v *deploy.Values) {
+	gatewayFlags(f, v)
 	f.IntVar(&v.Replicas, "replicas", 3, "the number of replicas, 1 to 9")
 	f.StringVar(&v.Image, "image", "federator.dev/federator:dev", "the container image")
 	f.StringVar(&v.StorageClass, "storage-class", "", "the storage class of the replicas' volumes (default: the cluster's default class)")

@@ -42,6 +42,8 @@ type podTrust struct {
 	trustDomain, region, cluster string
 	pins, agents                 []string
 	token                        string
+	// audience replaces the token audience of the trust domain, if it is set.
+	audience string
 }
 
 func (p *podTrust) flags(f *pflag.FlagSet, env func(string) string) {
@@ -84,15 +86,16 @@ func (p *podTrust) check() (pins []identity.KeyID, err error) {
 // readToken reads the pod's token, checks that its claims make it safe to send, and returns it
 // with the pod's identity.
 func (p *podTrust) readToken(now time.Time) (string, identity.ID, error) {
+	audience := output.Or(p.audience, attest.Audience(p.trustDomain))
 	b, err := files.Read(p.token, attest.MaxToken+2)
 	if err != nil {
-		return "", identity.ID{}, fmt.Errorf("the pod's token: %w; mount a projected volume with a serviceAccountToken of audience %s, and pass its path with --token-file", err, attest.Audience(p.trustDomain))
+		return "", identity.ID{}, fmt.Errorf("the pod's token: %w; mount a projected volume with a serviceAccountToken of audience %s, and pass its path with --token-file", err, audience)
 	}
 	token := strings.TrimSpace(string(b))
 	claims, err := attest.Read(token)
 	if err == nil {
 		// The kubelet replaces a token that has expired, but not one with the wrong claims.
-		if err = claims.Check(attest.Audience(p.trustDomain), now); err != nil && now.Before(claims.Expires) {
+		if err = claims.Check(audience, now); err != nil && now.Before(claims.Expires) {
 			err = permanentError{err}
 		}
 	}

@@ -75,6 +75,7 @@ NODE_NAME from the downward API. "federator manifests" prints a complete example
 	f := cmd.Flags()
 	f.StringVar(&options.Region, "region", a.Env("FEDERATOR_REGION"), "the replica's region, such as us-west (env FEDERATOR_REGION)")
 	f.StringVar(&options.Cluster, "cluster", a.Env("FEDERATOR_CLUSTER"), "the cluster that the pod is in, one or two DNS labels (env FEDERATOR_CLUSTER)")
+	f.StringVar(&options.Network, "network", "", "the network in which a new replica joins (default: that of the region if it exists, else \"default\")")
 	f.StringVar(&expose, "expose", cmp.Or(a.Env("FEDERATOR_EXPOSE"), string(pod.ByPod)), "how replicas outside the cluster reach it: pod, hostport, loadbalancer or shared-loadbalancer (env FEDERATOR_EXPOSE)")
 	kubeconfigFlags(f, &access)
 	agent.register(f, a.App)

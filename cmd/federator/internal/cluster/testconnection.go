@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/kube/connectiontest"
+)
+
+// testConnectionCmd is what join runs in the pods of two clusters, to test whether they reach each other.
+func (a *app) testConnectionCmd() *cobra.Command {
+	var listen, word, region string
+	var pinTexts []string
+	var pins identity.Pins
+	cmd := &cobra.Command{
+		Use: connectiontest.Command + " [HOST:PORT...]", Short: "Test a connection between two pods (used by join)", Hidden: true, Annotations: usage.WithLocal(nil),
+		RunE: func(cmd *cobra.Command, addresses []string) error {
+			for _, text := range pinTexts {
+				pin, err := identity.ParseKeyID(text)
+				if err != nil {
+					return usage.Errorf("--pin: %w", err)
+				}
+				pins.Roots = append(pins.Roots, pin)
+			}
+			switch {
+			case (word == "") == (len(pins.Roots) == 0) || (listen == "") == (len(addresses) == 0) || listen != "" && word == "":
+				return usage.Wrap(errors.New("expected --listen with --word, or addresses with either --word or --pin"))
+			case listen != "":
+				return a.answerConnections(cmd.Context(), listen, word)
+			case word != "":
+				return a.tryConnection(cmd.Context(), connectiontest.Word(word), addresses)
+			}
+			return a.tryConnection(cmd.Context(), connectiontest.Replica(region, pins), addresses)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&listen, "listen", "", "answer with --word at this HOST:PORT, until standard input ends")
+	f.StringVar(&word, "word", "", "the word by which the other end is recognized")
+	f.StringVar(&pins.TrustDomain, "trust-domain", "", "expect a replica of this trust domain")
+	f.StringVar(&region, "region", "", "expect a replica of this region")
+	f.StringSliceVar(&pinTexts, "pin", nil, "the SHA-256 hash of a root's public key, in hex, repeatable")
+	return cmd
+}
+
+func (a *app) tryConnection(ctx context.Context, dial connectiontest.Dial, addresses []string) error {
+	ctx, cancel := context.WithTimeout(ctx, connectiontest.Timeout)
+	defer cancel()
+	result := connectiontest.Connected
+	if err := connectiontest.Try(ctx, dial, addresses); err != nil {
+		result = connectiontest.Failed + err.Error()
+	}
+	_, err := fmt.Fprintln(a.Out, result)
+	return err
+}
+
+// answerConnections also stops after a time limit, in case a proxy does not pass on the end of the input.
+func (a *app) answerConnections(ctx context.Context, address, word string) error {
+	ctx, cancel := context.WithTimeout(ctx, connectiontest.Timeout+15*time.Second)
+	defer cancel()
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	go func() { // it ends with the process if the input stays open
+		_, _ = io.Copy(io.Discard, a.In)
+		cancel()
+	}()
+	fmt.Fprintln(a.Out, connectiontest.Listening)
+	connectiontest.Serve(ctx, l, word)
+	return nil
+}

@@ -1,0 +1,76 @@
+package identity
+
+import (
+	"context"
+	"crypto"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/kube/attest"
+	"github.com/federator/federator/peering/enroll"
+	"github.com/federator/federator/peering/svid"
+)
+
+// maxPinsFile limits the size of the file with a gateway's pins, in bytes.
+const maxPinsFile = 16 << 10
+
+// GatewayPod gets the certificate of a gateway's pod by its service account token, as "svid fetch" does.
+type GatewayPod struct {
+	trust    podTrust
+	pinsFile string
+}
+
+// Flags registers the settings with which the pod finds and verifies the replicas.
+func (g *GatewayPod) Flags(f *pflag.FlagSet, env func(string) string) {
+	g.trust.flags(f, env)
+	g.trust.audience = attest.GatewayAudience
+	f.StringVar(&g.pinsFile, "pins-file", "/var/run/secrets/federator/pins", "a file with the current pins, which replace --pin; it is read again for each request")
+}
+
+// Locality returns the pod's trust domain and region.
+func (g *GatewayPod) Locality() (trustDomain, region string) {
+	return g.trust.trustDomain, g.trust.region
+}
+
+// Keeper returns the keeper of the certificate in dir. It does not contact a replica.
+func (g *GatewayPod) Keeper(a *cli.App, log *slog.Logger, dir string) (*svid.Keeper, error) {
+	f, id, err := g.trust.fetcher()
+	if err != nil {
+		return nil, err
+	}
+	certify := func(ctx context.Context, key crypto.Signer) (*enroll.SVID, error) {
+		f.reloadPins(g.pinsFile)
+		return f.certify(ctx, key)
+	}
+	client := workloadClient{id, certify, f.replicas, func() { f.failures.Add(1) }, a.Timeout}
+	k := newKeeper(log)
+	k.Dir, k.ID, k.Fetch = dir, id, client.fetch
+	return k, nil
+}
+
+// reloadPins replaces the pins if the file has others. A pod can follow a planned root rotation by
+// itself, but not the replacement of a tainted root. A missing or invalid file changes nothing.
+func (f *fetcher) reloadPins(path string) {
+	text, err := files.Read(path, maxPinsFile)
+	if err != nil {
+		return
+	}
+	var pins []identity.KeyID
+	for _, word := range listOf(strings.TrimSpace(string(text))) {
+		pin, err := identity.ParseKeyID(word)
+		if err != nil {
+			return
+		}
+		pins = append(pins, pin)
+	}
+	if len(pins) > 0 && !slices.Equal(pins, f.pins) {
+		f.pins = pins
+		f.learned.Store(&pins)
+	}
+}

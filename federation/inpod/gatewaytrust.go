@@ -1,0 +1,52 @@
+package inpod
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/peering/pb"
+)
+
+// gatewayTrustEvery is how often the gateways' ConfigMap is compared with the current roots.
+const gatewayTrustEvery = 30 * time.Second
+
+// keepGatewayTrust publishes what the pods of the gateways need in order to get their first
+// certificate, until ctx ends. It does nothing in an installation without a network.
+func (r *runner) keepGatewayTrust(ctx context.Context, agent *agent) error {
+	for r.Network != "" {
+		_ = again(ctx, func() error { return r.publishGatewayTrust(ctx, agent) }, func(err error, pause time.Duration) {
+			r.Log.Warn("could not publish the root pins, which new gateways need; trying again", "error", err, "in", pause.Round(time.Millisecond))
+		}) // it fails only when ctx ends
+		if !wait.For(ctx, gatewayTrustEvery) {
+			break
+		}
+	}
+	return nil
+}
+
+func (r *runner) publishGatewayTrust(ctx context.Context, agent *agent) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	trust, err := pb.NewOperatorClient(agent).GetTrust(ctx, &pb.GetTrustRequest{}, grpc.WaitForReady(true))
+	if err != nil {
+		return err
+	}
+	replicas, xdsPort := "federator-peers."+r.Pod.Self.Namespace+".svc", 7444
+	if p := r.Config.Listen.XDSPort; p != nil && *p != 0 {
+		xdsPort = *p
+	}
+	return r.Pod.PublishGatewayTrust(ctx, map[string]string{
+		"FEDERATOR_TRUST_DOMAIN": trust.GetTrustDomain(),
+		"FEDERATOR_REGION":       trust.GetRegion(),
+		"FEDERATOR_CLUSTER":      trust.GetCluster(),
+		"FEDERATOR_PINS":         strings.Join(trust.GetPins(), ","),
+		"FEDERATOR_AGENTS":       net.JoinHostPort(replicas, r.Ports.Peer),
+		"FEDERATOR_XDS":          net.JoinHostPort(replicas, strconv.Itoa(xdsPort)),
+	})
+}

@@ -1,0 +1,213 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/kube/pod"
+)
+
+const (
+	// gatewayName is the name of every object of the gateways.
+	gatewayName     = "federator-gateway"
+	gatewaySelector = "app.kubernetes.io/name=" + gatewayName
+	envoyContainer  = "envoy"
+)
+
+// gatewayFacts describe the Deployment of the gateways, its pods and its load balancer.
+type gatewayFacts struct {
+	installed bool
+	// available counts the pods that have been ready long enough to carry traffic.
+	available int
+	// rolledOut is true if all pods have the current template.
+	rolledOut bool
+	hostPort  bool
+	// refusal says why the Deployment cannot create pods, such as a quota.
+	refusal string
+	// hasBalancer is true if the Service exists. balancerLacks is "" once it has an address.
+	hasBalancer   bool
+	balancerLacks string
+	// unready are the pods that are neither ready nor terminating.
+	unready []Pod
+}
+
+// lookAtGateway reads the Deployment and the Service of the gateways.
+func (f *Facts) lookAtGateway(ctx context.Context, c *laptop.Cluster) {
+	d, err := c.Core.AppsV1().Deployments(c.Namespace).Get(ctx, gatewayName, metav1.GetOptions{})
+	if f.NoGateway = apierrors.IsNotFound(err) && f.networkApplied(); !f.exists(err) {
+		return
+	}
+	f.readGateway(d)
+	if s, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, gatewayName, metav1.GetOptions{}); err == nil {
+		hosts, lacks := pod.Outside(s, corev1.ProtocolTCP)
+		if f.gateway.hasBalancer = true; len(hosts) == 0 {
+			f.gateway.balancerLacks = lacks
+		}
+	} else if !apierrors.IsNotFound(err) {
+		f.gateway.hasBalancer = true // not readable: assume that it is in order
+	}
+}
+
+func (f *Facts) readGateway(d *appsv1.Deployment) {
+	g, status := &f.gateway, d.Status
+	g.installed, g.available, g.hostPort = true, int(status.AvailableReplicas), len(hostPorts(&d.Spec.Template.Spec)) > 0
+	if f.GatewayReplicas = 1; d.Spec.Replicas != nil {
+		f.GatewayReplicas = int(*d.Spec.Replicas)
+	}
+	g.rolledOut = status.ObservedGeneration >= d.Generation && int(status.UpdatedReplicas) >= f.GatewayReplicas && status.Replicas == status.UpdatedReplicas
+	for _, container := range d.Spec.Template.Spec.Containers {
+		if container.Name == envoyContainer {
+			f.GatewayImage = container.Image
+		}
+	}
+	for _, condition := range status.Conditions {
+		if condition.Type == appsv1.DeploymentReplicaFailure && condition.Status == corev1.ConditionTrue {
+			g.refusal = condition.Message
+		}
+	}
+}
+
+// lookAtGatewayPods finds out why gateways are not ready.
+func (f *Facts) lookAtGatewayPods(ctx context.Context, c *laptop.Cluster) {
+	if !f.gateway.installed {
+		return
+	}
+	list, err := c.Core.CoreV1().Pods(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: gatewaySelector})
+	if err != nil {
+		return
+	}
+	for i := range list.Items {
+		p := &list.Items[i]
+		if laptop.Ready(p) || p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded {
+			continue // the Deployment has replaced an evicted pod
+		}
+		unready := Pod{Name: p.Name, Trouble: gatewayTrouble(commandTargetOf(c), p)}
+		if s := p.Status.InitContainerStatuses; len(s) > 0 && s[0].State.Running != nil {
+			options := &corev1.PodLogOptions{Container: s[0].Name, TailLines: new(int64(10)), LimitBytes: new(int64(64 << 10))}
+			log, _ := c.Core.CoreV1().Pods(c.Namespace).GetLogs(p.Name, options).DoRaw(ctx) // the log is optional
+			unready.Says = lastStatus(log)
+		}
+		f.gateway.unready = append(f.gateway.unready, unready)
+	}
+}
+
+// gatewayTrouble returns the reason that Kubernetes gives for a gateway that is not ready.
+func gatewayTrouble(at commandTarget, p *corev1.Pod) string {
+	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		switch w := c.State.Waiting; {
+		case w == nil || w.Reason == "PodInitializing" || w.Reason == "ContainerCreating":
+		case w.Reason == "CreateContainerConfigError" && strings.Contains(w.Message, gatewayName+"-trust"):
+			return "it waits for the replicas to join and to publish their root pins"
+		default:
+			text := waiting(w, c.LastTerminationState.Terminated, at.kubectlInNamespace("logs "+p.Name+" -c "+c.Name+" --previous"))
+			if c.Name == envoyContainer {
+				text = strings.Replace(text, "with --image", "with --gateway-image", 1)
+			}
+			return "container " + c.Name + ": " + text
+		}
+	}
+	switch s := p.Status.InitContainerStatuses; {
+	case len(s) > 0 && s[0].State.Running != nil:
+		return "it waits for its certificate"
+	case p.Status.Phase == corev1.PodRunning:
+		return "Envoy waits for its configuration from the replicas"
+	case len(s) > 0:
+		return "it is starting"
+	}
+	return podTrouble(at, p)
+}
+
+// awaitedGateway returns what the gateways are waiting for, or "" if they are ready or not installed.
+func (f *Facts) awaitedGateway() string {
+	switch g := &f.gateway; {
+	case !g.installed || f.GatewayReplicas == 0:
+		return ""
+	case g.available < f.GatewayReplicas || !g.rolledOut:
+		cause := g.refusal
+		if len(g.unready) > 0 {
+			cause = "pod " + g.unready[0].Name + ": " + g.unready[0].waitingFor()
+		}
+		if g.available >= f.GatewayReplicas {
+			return "the gateways to be replaced" + parenthesized(cause)
+		}
+		return fmt.Sprintf("all %d gateways to be ready: %d are", f.GatewayReplicas, g.available) + parenthesized(cause)
+	case g.balancerLacks != "" && !g.hostPort:
+		return "the load balancer of Service " + gatewayName + " to " + g.balancerLacks
+	}
+	return ""
+}
+
+// examineGateway reports gateways that do not run, and a load balancer that is missing or has no address.
+func (f *Facts) examineGateway(l *problemList) {
+	g := &f.gateway
+	if !g.installed {
+		return
+	}
+	severity := warning
+	if g.available == 0 {
+		severity = severe
+	}
+	switch {
+	case f.GatewayReplicas == 0:
+		l.note(warning, "gateway-pod", "at least one gateway", "Deployment "+gatewayName+" is scaled to zero", f.viaChart("", f.federator("install", "--gateway-replicas 2")))
+	case g.refusal != "":
+		l.note(severity, "gateway-pod", fmt.Sprintf("%d pods of Deployment %s", f.GatewayReplicas, gatewayName), g.refusal, "see "+f.kubectlInNamespace("describe deployment "+gatewayName))
+	}
+	for _, p := range g.unready {
+		l.note(severity, "gateway-pod", "pod "+p.Name+" ready", cmp.Or(p.waitingFor(), "it is not ready"),
+			"see "+f.kubectlInNamespace("describe pod "+p.Name)+" and "+f.kubectlInNamespace("logs "+p.Name+" --all-containers"))
+	}
+	switch {
+	case g.hostPort:
+	case !g.hasBalancer:
+		l.note(severe, "no-balancer", "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", f.viaChart("", "run "+f.federator("install", "")+" again"))
+	case g.balancerLacks != "":
+		l.note(severe, "balancer-pending", "Service "+gatewayName+" with an external address", "its load balancer has yet to "+g.balancerLacks,
+			"see "+f.kubectlInNamespace("describe service "+gatewayName)+"; a cluster without a load balancer controller needs --expose hostport")
+	}
+}
+
+// lookAtUnusedGatewayBalancer finds a load balancer that the gateways no longer use, whoever applied it.
+func (f *Facts) lookAtUnusedGatewayBalancer(ctx context.Context, c *laptop.Cluster) {
+	if unused := f.NoGateway || f.gateway.hostPort && f.gateway.rolledOut; !unused {
+		return
+	}
+	s, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, gatewayName, metav1.GetOptions{})
+	if err == nil && s.Spec.Type == corev1.ServiceTypeLoadBalancer && s.DeletionTimestamp == nil {
+		f.unusedBalancers = append(f.unusedBalancers, gatewayName)
+	}
+}
+
+// stopGateways scales the gateways of a cluster that leaves to zero. A failure is only reported,
+// because gateways without replicas get no traffic once the region is removed.
+func stopGateways(ctx context.Context, c *laptop.Cluster, progress func(string)) {
+	if Installed(ctx, c).GatewayReplicas == 0 {
+		return
+	}
+	progress("stopping the gateways of " + c.Context)
+	_, err := c.Core.AppsV1().Deployments(c.Namespace).Patch(ctx, gatewayName, types.MergePatchType, []byte(`{"spec":{"replicas":0}}`), metav1.PatchOptions{FieldManager: fieldManager})
+	if err != nil {
+		progress("the gateways keep running: " + err.Error() + "; to stop them: " + commandTargetOf(c).kubectlInNamespace("scale deployment "+gatewayName+" --replicas=0"))
+	}
+}
+
+// awaitDrained waits until the pods of a deleted Deployment of gateways are gone.
+func awaitDrained(ctx context.Context, c *laptop.Cluster, progress func(string)) error {
+	return poll(ctx, func(ctx context.Context) (string, error) {
+		list, err := c.Core.CoreV1().Pods(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: gatewaySelector})
+		if err != nil || len(list.Items) == 0 {
+			return "", err
+		}
+		return "the gateways to drain", nil
+	}, progress)
+}

@@ -1,0 +1,160 @@
+package link
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/kube/pod"
+	"github.com/federator/federator/peering/pb"
+)
+
+// networkAnnotation holds the network in the pod template of the replicas. Manifests that were
+// built with kustomize lack it.
+const networkAnnotation = "federator.dev/network"
+
+// networkName returns the name of the cluster's network. A running replica knows it best.
+func (f *Facts) networkName() string {
+	if f.Agent != nil {
+		return cmp.Or(f.Agent.GetTopology().GetNetwork(), catalog.DefaultNetwork)
+	}
+	return cmp.Or(f.Network, catalog.DefaultNetwork)
+}
+
+// networkApplied reports whether the StatefulSet agrees with the network in the ConfigMap. It does
+// not after an interrupted installation, because the StatefulSet is applied last.
+func (f *Facts) networkApplied() bool {
+	return f.Network == "" || f.passesNetwork && cmp.Or(f.templateNetwork, f.Network) == f.Network
+}
+
+// hasJoined reports whether the cluster's replicas belong to a federation, or may belong to one.
+func (f *Facts) hasJoined() bool { return f.Agent != nil || f.Founded || f.mayBeMember() }
+
+// MayInstallNetwork returns an error if the cluster cannot be installed with the network and the
+// image: it has joined in another network, or its release does not support networks.
+func MayInstallNetwork(f *Facts, network, image string) error {
+	is := f.networkName()
+	switch protocol := int(f.Agent.GetBuild().GetMaxProtocol()); {
+	case !f.Installed || network == "":
+		return nil
+	case network != is && f.hasJoined():
+		return fmt.Errorf("context %s has joined in the network %s, and a region cannot change its network; pass --network %[2]s, or remove the cluster (%s) and join it again with --network %s",
+			f.Context, is, f.federator("unlink", "--from CLUSTER --uninstall"), network)
+	case protocol > 0 && protocol < catalog.NetworkProtocol && image == f.Image:
+		return fmt.Errorf("context %s runs the image %s, which does not support networks; also pass --image with the current release", f.Context, f.Image)
+	}
+	return nil
+}
+
+// changesNetwork reports whether a join has to install the cluster again, to put it into the
+// requested network. That is possible until it has joined.
+func (w Wanted) changesNetwork(f *Facts) bool {
+	return w.Install && w.Network != "" && f.Installed && !f.helm && !f.hasJoined() && (f.Network != w.Network || !f.networkApplied())
+}
+
+// staleNetwork reports whether a pod that has not joined was started for another network.
+func (f *Facts) staleNetwork(p Pod) bool {
+	return f.Agent == nil && f.Ready == 0 && p.network != f.Network && (f.Revision == "" || p.Revision != f.Revision)
+}
+
+// networkOf returns the name of the network in which a cluster is or will be.
+func (w Wanted) networkOf(f *Facts) string {
+	if f.Agent != nil {
+		return f.networkName()
+	}
+	return cmp.Or(w.target(f).Network, catalog.DefaultNetwork)
+}
+
+// examineNetworks reports why the workloads of two clusters could not be connected through gateways.
+func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
+	network := w.networkOf(joining)
+	if w.Network != "" && w.Network != network {
+		action := joining.viaChart("network="+w.Network, "add --install")
+		if joining.hasJoined() {
+			action = "a region cannot change its network: omit --network, or remove the cluster (" + joining.federator("unlink", "--from "+to.Context+" --uninstall") + ") and join it again"
+		}
+		l.note(severe, "network", "network "+w.Network, "it is installed in the network "+network, action)
+		return
+	}
+	if to.Agent == nil || network == to.networkName() {
+		return
+	}
+	is := w.target(joining)
+	gateway := is.Network != "" && !is.NoGateway
+	joining.examineNetworkAccess(l, to.Agent, network, is, gateway)
+	other := problemList{subject: "context " + to.Context}
+	if protocol := int(to.Agent.GetBuild().GetMaxProtocol()); protocol > 0 && protocol < catalog.NetworkProtocol {
+		other.note(severe, "protocol", "a release that supports networks in every cluster", "it runs "+to.Image, "upgrade all clusters first: "+to.viaChart("image.tag=VERSION", to.federator("install", "--image IMAGE")))
+	}
+	to.examineNetworkAccess(&other, to.Agent, to.networkName(), Wanted{}.target(to), to.gateway.installed)
+	to.examineGateway(&other)
+	l.problems = append(l.problems, other.problems...)
+}
+
+// examineNetworkAccess reports that other networks could not reach a cluster's workloads or replicas.
+func (f *Facts) examineNetworkAccess(l *problemList, federation *pb.StatusResponse, network string, is Wanted, gateway bool) {
+	gateway = gateway || slices.ContainsFunc(federation.GetTopology().GetGateways(), func(g *pb.GatewayStatus) bool { return g.GetNetwork() == network })
+	byPod := cmp.Or(is.Expose, string(pod.ByPod)) == string(pod.ByPod)
+	switch {
+	case !gateway && !f.Installed:
+		l.note(severe, "no-gateway", "a gateway in the network "+network, "none, so its workloads could not call or be called from other networks", "pass --network "+network+", and omit --gateway-replicas 0")
+	case !gateway:
+		l.note(severe, "no-gateway", "a gateway in the network "+network, "none, so its workloads could not call or be called from other networks", "add one: "+f.addGateway(network))
+	case byPod:
+		l.note(warning, "pod-addresses", "replicas that other networks can reach", "they are exposed at their pod addresses (--expose pod)",
+			"no action is needed if other networks can reach those; otherwise "+f.viaChart("expose=shared-loadbalancer", "run "+f.federator("install", "--expose shared-loadbalancer")))
+	}
+}
+
+// addGateway returns the command that adds gateways to an installation.
+func (f *Facts) addGateway(network string) string {
+	if f.NoGateway {
+		return f.viaChart("gateway.replicas=2", f.federator("install", "--gateway-replicas 2"))
+	}
+	values := "network=" + network
+	if f.Expose == string(pod.ByPod) {
+		values += " and expose=shared-loadbalancer"
+	}
+	return f.viaChart(values, f.federator("install", "--network "+network))
+}
+
+// pathProgress returns what the gateways of two linked clusters are still waiting for, or "".
+func pathProgress(joining, to *Facts) string {
+	if waiting := joining.awaitedGateway(); waiting != "" {
+		return joining.Context + ": " + waiting
+	}
+	for _, side := range [][2]*Facts{{joining, to}, {to, joining}} {
+		here, region := side[0], side[1].Agent.GetSelf().GetRegion()
+		for _, p := range here.Agent.GetTopology().GetPaths() {
+			if p.GetRegion() != region || p.GetState() == string(catalog.PathUp) {
+				continue
+			}
+			cause := p.GetState()
+			if cause == string(catalog.PathDown) {
+				cause += "; its gateways must be able to connect to " + strings.Join(p.GetRemoteAddresses(), ", ")
+			}
+			return fmt.Sprintf("%s: the path to region %s to be up (%s)", here.Context, region, cause)
+		}
+	}
+	return ""
+}
+
+// strandedRegions returns the network of a region, and its other regions if they have no gateways but that region's.
+func strandedRegions(t *pb.TopologyStatus, region string) (network string, stranded []string) {
+	i := slices.IndexFunc(t.GetGateways(), func(g *pb.GatewayStatus) bool { return g.GetRegion() == region })
+	if i < 0 || len(t.GetNetworks()) < 2 {
+		return "", nil
+	}
+	network = t.GetGateways()[i].GetNetwork()
+	if slices.ContainsFunc(t.GetGateways(), func(g *pb.GatewayStatus) bool { return g.GetNetwork() == network && g.GetRegion() != region }) {
+		return "", nil
+	}
+	for _, n := range t.GetNetworks() {
+		if n.GetName() == network {
+			stranded = slices.DeleteFunc(slices.Clone(n.GetRegions()), func(r string) bool { return r == region })
+		}
+	}
+	return network, stranded
+}
