@@ -91,3 +91,21 @@ resources:
 # The labels of the nodes that may run federator.
 nodeSelector:
   kubernetes.io/os: linux
+
+# The gateways, if network is set. With 0 replicas, the cluster uses those of another cluster in its network.
+gateway:
+  affinity: {}
+  image:
+    digest: ""
+    pullPolicy: IfNotPresent
+    repository: envoyproxy/envoy
+    tag: distroless-v1.40.0
+  podAnnotations: {}
+  replicas: 2
+  resources:
+    limits:
+      memory: 1Gi
+    requests:
+      cpu: 100m
+      memory: 128Mi
+  serviceAnnotations: {}

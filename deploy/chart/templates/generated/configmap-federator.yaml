@@ -4,7 +4,11 @@ data:
   agent.yaml: |
     {{- include "federator.agentConfig" $ | trim | nindent 4 }}
   cluster: {{ include "federator.cluster" $ | quote }}
-  expose: {{ $.Values.expose | quote }}
+  expose: {{ include "federator.expose" $ | quote }}
+  {{- with $.Values.network }}
+  network:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   region: {{ $.Values.region | quote }}
 kind: ConfigMap
 metadata:

@@ -1,5 +1,5 @@
 {{- /* Generated from deploy/clusters by make chart. Do not edit. */}}
-{{- if eq $.Values.expose "loadbalancer" }}
+{{- if eq (include "federator.expose" $) "loadbalancer" }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,5 +1,5 @@
 {{- /* Generated from deploy/clusters by make chart. Do not edit. */}}
-{{- if eq $.Values.expose "loadbalancer" }}
+{{- if eq (include "federator.expose" $) "loadbalancer" }}
 {{- range $n := until (int $.Values.replicas) }}
 ---
 apiVersion: v1

@@ -25,12 +25,13 @@ spec:
     metadata:
       annotations:
         checksum/config: {{ include "federator.agentConfig" $ | sha256sum | quote }}
-{{- if eq $.Values.expose "loadbalancer" }}
+{{- if eq (include "federator.expose" $) "loadbalancer" }}
         federator.dev/expose: loadbalancer
 {{- end }}
-{{- if eq $.Values.expose "shared-loadbalancer" }}
-        federator.dev/expose: shared-loadbalancer
-{{- end }}
+        {{- with $.Values.network }}
+        federator.dev/network:
+          {{- toYaml . | nindent 10 }}
+        {{- end }}
         {{- with $.Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -49,7 +50,18 @@ spec:
         - pod
         - --config
         - /etc/federator/agent.yaml
+{{- if $.Values.network }}
+        - --network
+        - $(FEDERATOR_NETWORK)
+{{- end }}
         env:
+{{- if $.Values.network }}
+        - name: FEDERATOR_NETWORK
+          valueFrom:
+            configMapKeyRef:
+              key: network
+              name: federator
+{{- end }}
         - name: POD_NAME
           valueFrom:
             fieldRef:
@@ -107,13 +119,13 @@ spec:
         name: federator
         ports:
         - containerPort: 7443
-{{- if eq $.Values.expose "hostport" }}
+{{- if eq (include "federator.expose" $) "hostport" }}
           hostPort: 7443
 {{- end }}
           name: peer
           protocol: TCP
         - containerPort: 7946
-{{- if eq $.Values.expose "hostport" }}
+{{- if eq (include "federator.expose" $) "hostport" }}
           hostPort: 7946
 {{- end }}
           name: gossip
