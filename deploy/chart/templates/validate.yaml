@@ -15,7 +15,7 @@
 {{- if and .ephemeral .paused }}
   {{- fail "paused cannot be combined with ephemeral: without volumes, stopping all replicas loses the region" }}
 {{- end }}
-{{- if and .loadBalancerAnnotations (not (hasSuffix "loadbalancer" .expose)) }}
+{{- if and .loadBalancerAnnotations (not (hasSuffix "loadbalancer" (include "federator.expose" $))) }}
   {{- fail "loadBalancerAnnotations requires expose=loadbalancer or expose=shared-loadbalancer" }}
 {{- end }}
 {{- if and .network (not .gateway) }}

@@ -23,7 +23,7 @@ var features = []feature{
 	{hostPorts, deploy.Values{Expose: "hostport"}},
 	{`eq (include "federator.expose" $) "loadbalancer"`, deploy.Values{Expose: "loadbalancer", Replicas: 1}},
 	{"$.Values.serviceMonitor.enabled", deploy.Values{ServiceMonitor: true}},
-	{`eq $.Values.expose "shared-loadbalancer"`, deploy.Values{Expose: "shared-loadbalancer"}},
+	{`eq (include "federator.expose" $) "shared-loadbalancer"`, deploy.Values{Expose: "shared-loadbalancer"}},
 	{"$.Values.trustDomain", deploy.Values{TrustDomain: "example", RecoveryRecipient: "example"}},
 	{"$.Values.network", deploy.Values{Network: "example", NoGateway: true, Expose: "pod"}},
 }

@@ -41,8 +41,9 @@ With --trust-domain, the cluster creates a new federation. Without it, the repli
 until you run "federator join".
 
 If the pods of your clusters cannot reach each other, give each network a name with
---network. The command then also installs gateways. A cluster cannot change its network
-after it has joined. To add gateways to a cluster without a name, pass --network default.
+--network. The command then also installs gateways, and replaces --expose pod with
+shared-loadbalancer. A cluster cannot change its network after it has joined. To add
+gateways to a cluster that joined without a name, pass --network default.
 
 Run the command again to change an installation. Omitted flags keep their installed
 values. Load balancers that are no longer needed are deleted.
@@ -69,7 +70,7 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 	podFlags(f, &i.values)
 	usage.DescribeDefaults(f, map[string]string{
 		"image": "the installed value, else federator.dev/federator:dev", "replicas": "the installed value, else 3",
-		"expose": "the installed value, else pod; shared-loadbalancer when --network is added", "storage-class": "the installed value, else the cluster's default class",
+		"expose": "the installed value, else pod", "storage-class": "the installed value, else the cluster's default class",
 		"network": "the installed value", "gateway-replicas": "the installed value, else 2", "gateway-image": "the installed value, else Envoy's official image",
 	})
 	usage.Exclusive(cmd, "recovery-recipient", "recovery-key-file")

@@ -33,11 +33,6 @@ func (g *GatewayPod) Flags(f *pflag.FlagSet, env func(string) string) {
 	f.StringVar(&g.pinsFile, "pins-file", "/var/run/secrets/federator/pins", "a file with the current pins, which replace --pin; it is read again for each request")
 }
 
-// Locality returns the pod's trust domain and region.
-func (g *GatewayPod) Locality() (trustDomain, region string) {
-	return g.trust.trustDomain, g.trust.region
-}
-
 // Keeper returns the keeper of the certificate in dir. It does not contact a replica.
 func (g *GatewayPod) Keeper(a *cli.App, log *slog.Logger, dir string) (*svid.Keeper, error) {
 	f, id, err := g.trust.fetcher()

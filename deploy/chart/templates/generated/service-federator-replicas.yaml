@@ -1,5 +1,5 @@
 {{- /* Generated from deploy/clusters by make chart. Do not edit. */}}
-{{- if eq $.Values.expose "shared-loadbalancer" }}
+{{- if eq (include "federator.expose" $) "shared-loadbalancer" }}
 apiVersion: v1
 kind: Service
 metadata:

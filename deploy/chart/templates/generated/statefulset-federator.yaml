@@ -28,6 +28,9 @@ spec:
 {{- if eq (include "federator.expose" $) "loadbalancer" }}
         federator.dev/expose: loadbalancer
 {{- end }}
+{{- if eq (include "federator.expose" $) "shared-loadbalancer" }}
+        federator.dev/expose: shared-loadbalancer
+{{- end }}
         {{- with $.Values.network }}
         federator.dev/network:
           {{- toYaml . | nindent 10 }}

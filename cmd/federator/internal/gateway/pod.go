@@ -1,0 +1,131 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/cmd/federator/internal/identity"
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/federation"
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/retry"
+	"github.com/federator/federator/internal/tunnel"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/svid"
+)
+
+const (
+	// The bootstrap and the certificate's directory, in the volume that the pod's containers share.
+	podBootstrap, podSVID = "envoy.json", "svid"
+	// drainAttempts limits how long a terminating pod tries to reach its Envoy, which may never have started.
+	drainAttempts = 5 * time.Second
+)
+
+// podCmd runs next to Envoy in the pods of deploy/clusters/components/gateway.
+func (a *app) podCmd() *cobra.Command {
+	var pod identity.GatewayPod
+	var dir string
+	var initialize bool
+	cmd := &cobra.Command{
+		Use: "pod", Short: "Prepare and drain a gateway in a Kubernetes pod (used by the manifests)", Hidden: true, Args: usage.Args(cobra.NoArgs),
+		Long: `Renew the gateway's certificate, and start draining the gateway on SIGTERM.
+
+With --init, write Envoy's bootstrap, wait for the first certificate, and exit. The gateway
+takes its name and address from POD_NAME and POD_IP, and its xDS server from FEDERATOR_XDS.
+If HOST_IP is set, it advertises that address instead of its load balancer's.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			log := a.Logger(federation.Log{Level: "info", Format: "json"})
+			if initialize {
+				return a.initializePod(cmd.Context(), log, &pod, dir)
+			}
+			return a.runPod(cmd.Context(), log, &pod, dir)
+		},
+	}
+	pod.Flags(cmd.Flags(), a.Env)
+	cmd.Flags().StringVar(&dir, "dir", "/run/gateway", "the directory that Envoy reads")
+	cmd.Flags().BoolVar(&initialize, "init", false, "write the bootstrap and the first certificate, and exit")
+	return usage.RunsLocally(cmd)
+}
+
+func (a *app) initializePod(ctx context.Context, log *slog.Logger, pod *identity.GatewayPod, dir string) error {
+	keeper, err := pod.Keeper(a.App, log, filepath.Join(dir, podSVID))
+	if err != nil {
+		return err
+	}
+	if err := writePodBootstrap(a.Env, keeper.ID.TrustDomain, dir); err != nil {
+		return err
+	}
+	return retry.Do(ctx, log, "get the first certificate", keeper.Retryable, func() error {
+		_, err := keeper.Once(ctx)
+		return err
+	})
+}
+
+// writePodBootstrap writes the files with which Envoy starts.
+func writePodBootstrap(env func(string) string, trustDomain, dir string) error {
+	g, err := podGateway(env)
+	if err != nil {
+		return usage.Wrap(err)
+	}
+	if _, _, err := net.SplitHostPort(env("FEDERATOR_XDS")); err != nil {
+		return usage.Errorf("FEDERATOR_XDS must be the HOST:PORT of the replicas' xDS server: %w", err)
+	}
+	b := &xds.Bootstrap{TrustDomain: trustDomain, Servers: []*pb.XDSServer{{Address: env("FEDERATOR_XDS")}}, SVID: filepath.Join(dir, podSVID)}
+	if err := writeSecretFiles(b, dir); err != nil {
+		return err
+	}
+	text, err := json.Marshal(b.Gateway(g, dir, netip.MustParseAddrPort(tunnel.DefaultAdmin)))
+	if err != nil {
+		return err
+	}
+	return files.WriteIfChanged(filepath.Join(dir, podBootstrap), text, 0o644)
+}
+
+// podGateway describes the gateway from the variables of the downward API.
+func podGateway(env func(string) string) (g xds.Gateway, err error) {
+	g.Name = env("POD_NAME")
+	if g.Address, err = netip.ParseAddr(env("POD_IP")); err != nil {
+		return g, fmt.Errorf("POD_IP must be the pod's address: %w", err)
+	}
+	if text := env("HOST_IP"); text != "" {
+		node, err := netip.ParseAddr(text)
+		if err != nil {
+			return g, fmt.Errorf("HOST_IP must be the node's address: %w", err)
+		}
+		g.Advertise = []string{netip.AddrPortFrom(node, catalog.GatewayTunnelPort).String()}
+	}
+	return g, g.Validate()
+}
+
+// runPod renews the certificate until ctx ends, and then starts draining. It waits instead of
+// failing, because a container that exits takes a working Envoy out of its load balancer.
+func (a *app) runPod(ctx context.Context, log *slog.Logger, pod *identity.GatewayPod, dir string) error {
+	var keeper *svid.Keeper
+	err := retry.Do(ctx, log, "read the pod's token", retry.Always, func() (err error) {
+		keeper, err = pod.Keeper(a.App, log, filepath.Join(dir, podSVID))
+		return err
+	})
+	if err == nil {
+		keeper.Retryable = retry.Always
+		if err := keeper.Run(ctx); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainAttempts)
+	defer cancel()
+	err = retry.Do(ctx, log, "start draining", retry.Always, func() error { return tunnel.Drain(ctx, netip.MustParseAddrPort(tunnel.DefaultAdmin)) })
+	if err == nil {
+		log.Info("the gateway is draining")
+	}
+	return err
+}
