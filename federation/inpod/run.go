@@ -26,6 +26,9 @@ type Options struct {
 	Pod pod.Pod
 	// Region and Cluster are those of the replica; its name is the pod's.
 	Region, Cluster string
+	// Network is the network in which a new replica joins. If it is set, the replica also publishes the
+	// root pins for the pods of the gateways.
+	Network string
 	// Expose says how replicas outside the cluster reach this one. Addresses in Config.Advertise take
 	// precedence.
 	Expose pod.Exposure
@@ -240,7 +243,7 @@ func (r *runner) ensureMember(ctx context.Context) error {
 func (r *runner) place() federation.Place {
 	a := r.Config.Advertise
 	return federation.Place{
-		DataDir: r.Config.DataDir, Region: r.Region, Cluster: r.Cluster, Zone: a.Zone, Name: r.Pod.Self.Name,
+		DataDir: r.Config.DataDir, Region: r.Region, Cluster: r.Cluster, Network: r.Network, Zone: a.Zone, Name: r.Pod.Self.Name,
 		PeerAddress: a.Peer, GossipAddress: a.Gossip, DNSAddress: a.DNS, Build: r.Build,
 	}
 }
@@ -349,6 +352,7 @@ func (r *runner) serve(ctx context.Context) error {
 	})
 	inviter := &pod.Inviter{Core: r.Pod.Core, Self: r.Pod.Self, Membership: agent, Log: r.Log, Now: time.Now, Every: r.Pod.Every, Patience: r.Patience}
 	g.Go(func() error { return inviter.Run(running) })
+	g.Go(func() error { return r.keepGatewayTrust(running, agent) })
 	g.Go(func() error {
 		r.retryCleanup(running)
 		return nil

@@ -44,7 +44,7 @@ kube/exports: kube source
 kube/imports: internal/follow kube locality
 kube/intents: internal/kube/ratelimit kube kube/api/v1alpha1 locality
 kube/laptop: kube/pod
-kube/link: internal/pages internal/kube/objectsync internal/kube/podsigner kube/api/v1alpha1 kube/corefile kube/exports kube/imports kube/laptop kube/pod peering/enroll
+kube/link: internal/kube/connectiontest internal/pages internal/kube/objectsync internal/kube/podsigner kube/api/v1alpha1 kube/corefile kube/exports kube/imports kube/laptop kube/pod peering/enroll
 kube/pod:
 
 federation/catalog/rulefile:
@@ -109,6 +109,7 @@ internal/pages:
 internal/version:
 internal/kube/podsigner: peering/svid
 internal/kube/ratelimit:
+internal/kube/connectiontest: peering/enroll
 internal/kube/api/v1alpha1: internal/traffic/access internal/traffic/canary
 internal/kube/objectsync: internal/kube/api/v1alpha1 internal/kube/ratelimit internal/traffic/access internal/traffic/canary internal/traffic/gatewayapi kube kube/api/v1alpha1
 internal/host/accounts:

@@ -20,7 +20,7 @@ type app struct{ *cli.App }
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
 	cmd := usage.Parent("gateway", "Configure and drain the gateways between networks")
-	cmd.AddCommand(a.bootstrapCmd(), a.drainCmd())
+	cmd.AddCommand(a.bootstrapCmd(), a.drainCmd(), a.podCmd())
 	return []*cobra.Command{cmd}
 }
 
