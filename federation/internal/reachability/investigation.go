@@ -48,6 +48,8 @@ const (
 type investigation struct {
 	*Observer
 	region string
+	// remote is set if the region lies in another network.
+	remote bool
 	// states holds the probe results for each set, which the catalog also has.
 	states map[catalog.SetKey]map[string]probe.State
 	// responders are the endpoints that answered in the last sweep. The next sweep starts at next.
@@ -78,17 +80,22 @@ func (o *Observer) investigate(ctx context.Context, region string) {
 }
 
 // probeSample probes a sample of the region's endpoints to decide whether it is out. Timeouts count only if this
-// process was not paused. It returns [catalog.Silent] if local errors prevent a decision.
+// process was not paused. It returns [catalog.Silent] if local errors or a failing gateway prevent a
+// decision.
 func (q *investigation) probeSample(ctx context.Context) catalog.Reach {
 	for range maxRounds {
+		via, verdict := q.chooseRoute()
+		if via == nil {
+			return verdict
+		}
 		stop := watch(q.clock)
 		q.localError.Store(false)
-		answers := q.anyAnswers(ctx, append(q.responders, q.sample()...))
+		answers := q.anyAnswers(ctx, via, append(q.responders, q.sample()...))
 		still := stop()
 		if answers {
 			return catalog.ControlPlaneLost
 		}
-		if q.localError.Load() {
+		if q.localError.Load() || !via.holds(ctx) {
 			return catalog.Silent
 		}
 		if still <= maxPause {
@@ -130,7 +137,7 @@ func (q *investigation) sample() []probe.Target {
 	var out []probe.Target
 	r := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	for _, cluster := range q.catalog.Exporting(q.region) {
-		backends := q.catalog.Backends(q.region, cluster)
+		backends := q.backends(cluster)
 		r.Shuffle(len(backends), func(i, j int) { backends[i], backends[j] = backends[j], backends[i] })
 		slices.SortStableFunc(backends, func(a, b catalog.Backend) int { return cmp.Compare(isUnchecked(a), isUnchecked(b)) })
 		out = append(out, probe.Sample(backends[:min(len(backends), sampleSets)], sampleSize, r)...)
@@ -149,12 +156,28 @@ func isUnchecked(b catalog.Backend) int {
 // sweep probes the next part of the region's endpoints and tells the catalog
 // which it found dead or alive.
 func (q *investigation) sweep(ctx context.Context) {
-	part := q.part()
-	q.responders = nil
+	via, _ := q.chooseRoute()
+	if via == nil {
+		return
+	}
+	type result struct {
+		target probe.Target
+		ok     bool
+	}
 	var mu sync.Mutex
-	q.ask(ctx, part, func(t probe.Target, ok bool) {
+	var results []result
+	part := q.part()
+	q.ask(ctx, via, part, func(t probe.Target, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
+		results = append(results, result{t, ok})
+	})
+	if ctx.Err() != nil || !via.holds(ctx) {
+		return
+	}
+	q.responders = nil
+	for _, r := range results {
+		t, ok := r.target, r.ok
 		if ok && len(q.responders) < maxResponders {
 			q.responders = append(q.responders, t)
 		}
@@ -162,10 +185,8 @@ func (q *investigation) sweep(ctx context.Context) {
 			q.states[t.Set] = map[string]probe.State{}
 		}
 		q.states[t.Set][t.Endpoint], _ = probe.Fold(q.states[t.Set][t.Endpoint], ok, &t.Check)
-	})
-	if ctx.Err() == nil {
-		q.reportSets(part)
 	}
+	q.reportSets(part)
 }
 
 // part returns the next endpoints that have a health check, or a sample if no endpoint has one.
@@ -200,7 +221,7 @@ func (q *investigation) window(from int) (out []probe.Target, total int) {
 func (q *investigation) checked() []*catalog.EndpointSet {
 	var sets []*catalog.EndpointSet
 	for _, cluster := range q.catalog.Exporting(q.region) {
-		for _, b := range q.catalog.Backends(q.region, cluster) {
+		for _, b := range q.backends(cluster) {
 			if isProbed(b.Set) {
 				sets = append(sets, b.Set)
 			}
@@ -220,11 +241,11 @@ func isProbed(set *catalog.EndpointSet) bool {
 }
 
 // anyAnswers reports whether any target answers. It returns at the first answer.
-func (q *investigation) anyAnswers(ctx context.Context, targets []probe.Target) bool {
+func (q *investigation) anyAnswers(ctx context.Context, via *route, targets []probe.Target) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answered := make(chan struct{}, 1)
-	q.ask(ctx, targets, func(_ probe.Target, ok bool) {
+	q.ask(ctx, via, targets, func(_ probe.Target, ok bool) {
 		if ok {
 			select {
 			case answered <- struct{}{}:
@@ -238,7 +259,7 @@ func (q *investigation) anyAnswers(ctx context.Context, targets []probe.Target) 
 
 // ask probes the targets until ctx ends, and calls tell concurrently with each result. A local error is not a
 // result.
-func (q *investigation) ask(ctx context.Context, targets []probe.Target, tell func(probe.Target, bool)) {
+func (q *investigation) ask(ctx context.Context, via *route, targets []probe.Target, tell func(probe.Target, bool)) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	slots := make(chan struct{}, sweepWidth)
@@ -252,7 +273,7 @@ func (q *investigation) ask(ctx context.Context, targets []probe.Target, tell fu
 		wg.Go(func() {
 			defer func() { <-slots }()
 			t.Check.Timeout = min(t.Check.Timeout, probeTimeout) + way
-			switch err := q.once(ctx, t); {
+			switch err := via.once(ctx, t); {
 			case ctx.Err() != nil:
 			case probe.IsInconclusive(err):
 				q.localError.Store(true)

@@ -57,7 +57,7 @@ func TestAnEndpointFarAwayHasTheTimeOfTheWayToAnswer(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			o := New(c, distant(tt.rtt), far(tt.way).once, slog.New(slog.DiscardHandler))
 			q := investigation{Observer: o, region: "r"}
-			if got := q.anyAnswers(t.Context(), quick(o)); got != tt.answers {
+			if got := q.anyAnswers(t.Context(), &route{o.once, always}, quick(o)); got != tt.answers {
 				t.Errorf("expected that it answers: %v, found %v", tt.answers, got)
 			}
 		})

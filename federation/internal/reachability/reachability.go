@@ -27,6 +27,9 @@ type Gossip interface {
 // Observer decides the state of regions whose replicas are unreachable. Their workloads may still be running,
 // so it probes them.
 type Observer struct {
+	// Tunnels leads to the regions of other networks. Set it before Run.
+	Tunnels Tunnels
+
 	catalog *catalog.Catalog
 	gossip  Gossip
 	once    func(context.Context, probe.Target) error
@@ -116,7 +119,7 @@ func (o *Observer) closeAnswered(silent map[string]bool) {
 func (o *Observer) tell(isolated bool, now time.Time) {
 	o.mu.Lock()
 	// If the workloads of an unreachable region answer, this replica's network works.
-	isolated = isolated && !slices.Contains(slices.Collect(maps.Values(o.verdicts)), catalog.ControlPlaneLost)
+	isolated = isolated && !slices.Contains(slices.Collect(maps.Values(o.verdicts)), catalog.ControlPlaneLost) && !mayBeAlive(o.catalog.Conditions(), o.verdicts)
 	r := catalog.Reachability{Regions: maps.Clone(o.verdicts), RTT: steady(o.told.RTT, o.gossip.RTTs()), Isolated: isolated}
 	same := r.Isolated == o.told.Isolated && maps.Equal(r.Regions, o.told.Regions) && maps.Equal(r.RTT, o.told.RTT)
 	o.told = r
