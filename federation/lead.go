@@ -107,6 +107,7 @@ func (r *Replica) startObjectTasks(ctx context.Context, duties *sync.WaitGroup, 
 	start(dutyEvery, "delete the latencies of removed regions", onChange(inputs, withoutDeadline(shared.ForgetDistances)))
 	start(dutyEvery, "refresh the bundles of other trust domains", onChange(inputs, foreign.Refresh))
 	start(drillrun.RetireEvery, "delete the policies of removed clusters", onChange(inputs, withoutDeadline(shared.RetirePolicies)))
+	r.startGatewayTasks(ctx, duties, inputs)
 }
 
 // every runs a task at an interval. It retries failures, and logs an error when it changes.

@@ -123,6 +123,7 @@ func (r *Replica) openHealth() error {
 	checker.Dial = r.addrs.MarkOffline(checker.Dial)
 	once := r.probeFault.watch(ignoreInterrupted(checker.Once, r.addrs.AddressLost))
 	r.observer = reachability.New(r.catalog, gossipView{r}, r.drills.UnlessCutOff(once), r.log)
+	r.observer.Tunnels = r.tunnelTo
 	c := publisher.Config{
 		Self: r.info.Replica, Catalog: r.catalog, Ledger: publisher.NewRaftLedger(r.info.Replica.Name, r.region.Write), Gossip: r.gossip,
 		Alive:       r.gossip.Alive,
@@ -143,7 +144,7 @@ func (r *Replica) openHealth() error {
 		var err error
 		r.kube, err = kubecluster.Open(kubecluster.Config{
 			Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace, Rights: r.rights,
-			Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
+			Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded, PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		})
 		if err != nil {
 			return err
@@ -189,7 +190,10 @@ func (r *Replica) xdsName() string {
 func (r *Replica) openXDS() error {
 	host, _, err := net.SplitHostPort(r.port.Addr().String())
 	r.xds = &xdsserver.Server{
-		Server:  xds.New(xds.Config{Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics, Reported: r.receiveLoad}),
+		Server: xds.New(xds.Config{
+			Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics, Reported: r.receiveLoad,
+			GatewayNamespace: r.gatewayNamespace(),
+		}),
 		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.xdsPort(), SharedName: r.xdsName(), InPod: r.pod != nil,
 	}
 	if r.kube != nil {

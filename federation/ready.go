@@ -17,8 +17,8 @@ import (
 )
 
 // startupWait limits how long DNS waits at startup for optional data: a leader of the local region, the
-// catalogs of other regions if none is cached, their latency or failure, and the clusterset IPs of the local
-// cluster.
+// catalogs of other regions if none is cached, their latency or failure, the paths to other networks, and the
+// clusterset IPs of the local cluster.
 const startupWait = 3 * time.Second
 
 // answer starts DNS and xDS once the first catalog is loaded. It waits for the local region, and for a
@@ -39,7 +39,7 @@ func (r *Replica) answer(ctx context.Context) error {
 		if since.IsZero() {
 			since = time.Now()
 		}
-		if r.region.IsCurrent() && r.importsKnown() && r.observer.Knows(r.members.Others()) && r.vipsKnown() && r.sourceKnown() || time.Since(since) > startupWait {
+		if r.region.IsCurrent() && r.importsKnown() && r.observer.Knows(r.members.Others()) && r.gateways.Settled() && r.vipsKnown() && r.sourceKnown() || time.Since(since) > startupWait {
 			break
 		}
 	}
@@ -66,6 +66,8 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 	for r.catchUp(patience) != nil && wait.For(patience, time.Second) {
 	}
 	for !r.importsKnown() && wait.For(patience, 20*time.Millisecond) {
+	}
+	for start := time.Now(); !r.gateways.Settled() && time.Since(start) < startupWait && wait.For(ctx, 20*time.Millisecond); {
 	}
 	return r.xds.Run(ctx)
 }

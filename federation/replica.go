@@ -29,6 +29,7 @@ import (
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/internal/drillrun"
+	"github.com/federator/federator/federation/internal/gateways"
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/live"
 	"github.com/federator/federator/federation/internal/loadreport"
@@ -92,6 +93,7 @@ type Replica struct {
 	gossip    *gossip.Gossip
 	clocks    atomic.Pointer[gossip.Gossip] // the same, for handshakes: Raft dials before it is open
 	observer  *reachability.Observer
+	gateways  *gateways.Monitor
 	publisher *publisher.Publisher
 	services  *file.Source         // nil without one
 	kube      *kubecluster.Cluster // nil without one
@@ -175,7 +177,7 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 func (r *Replica) open(ctx context.Context, log *slog.Logger) error {
 	return inOrder(
 		r.openDirectory, func() error { return r.openIdentity(log) }, func() error { return r.openPort(ctx) },
-		r.openStorage, r.openImports, func() error { return r.openGossip(ctx) }, r.openHealth, r.openLoad, r.openXDS, r.openServers, func() error { return r.openListeners(ctx) },
+		r.openStorage, r.openImports, func() error { return r.openGossip(ctx) }, r.openGateways, r.openHealth, r.openLoad, r.openXDS, r.openServers, func() error { return r.openListeners(ctx) },
 	)
 }
 

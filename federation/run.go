@@ -34,6 +34,7 @@ func (r *Replica) run(ctx context.Context) error {
 		r.port.Run, r.serve, r.followState, r.certs.FollowTrust, r.followRemoval, r.revokeTainted, r.drills.Follow, r.rotator.FollowSecrets, r.refusals.Run, r.found,
 		r.cache.Run, r.importer.Run, r.runGossip, r.observer.Run, r.publisher.Run, r.runKubernetes, r.certs.Renewer.Run, r.certs.ApplyLeafLifetime, r.logClock,
 		r.lead, r.announce, r.addrs.TryAddresses, r.addrs.FollowAddress, r.addrs.Rebind, r.tick, r.region.KeepRecord, r.rejoin, r.certs.Recertify, r.answer, r.leave, r.applyReloads, r.reportReadiness, r.watchPanics, r.loadExchange.Run, r.live.Run, limitHeapGrowth,
+		r.gateways.Run, r.registerGateways,
 	} {
 		g.Go(func() error { return loop(ctx) })
 	}
@@ -108,8 +109,8 @@ func (r *Replica) serve(ctx context.Context) error {
 	return g.Wait()
 }
 
-// followState copies the local region's Raft state into the catalog, and notifies the importer when the
-// directory changes.
+// followState copies the local region's Raft state into the catalog, and notifies the importer and the
+// monitor of gateways when their inputs change.
 func (r *Replica) followState(ctx context.Context) error {
 	changed, stop := r.region.Subscribe()
 	defer stop()
@@ -125,6 +126,7 @@ func (r *Replica) followState(ctx context.Context) error {
 		}
 		if members {
 			known = r.followMembers(known)
+			r.gateways.Notify()
 		}
 		select {
 		case <-ctx.Done():

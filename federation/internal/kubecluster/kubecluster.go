@@ -75,6 +75,8 @@ type Config struct {
 	Rollouts  *rolloutrun.Runner
 	Catalog   *catalog.Catalog
 	Loaded    func() bool // whether the own region is in the catalog
+	// PathsKnown reports whether the paths to other networks have been probed.
+	PathsKnown func() bool
 	// FoundationFile records which federation the replica belongs to.
 	FoundationFile string
 	Log            *slog.Logger
@@ -121,7 +123,9 @@ func Open(c Config) (*Cluster, error) {
 		Removed: func(region string) bool { return c.Members.Removed(region, 0) },
 		Zones:   k.countedZones,
 		May:     c.Region.MayWrite,
-		Settled: func() bool { return k.countedZones() != nil && placed(c.Catalog.Conditions(), c.Members.Others()) },
+		Settled: func() bool {
+			return k.countedZones() != nil && placed(c.Catalog.Conditions(), c.Members.Others()) && c.PathsKnown()
+		},
 		Verdict: k.verdict, Notices: k.notices, Logger: log, Metrics: c.Metrics,
 	})
 	if err != nil {
