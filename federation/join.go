@@ -23,7 +23,8 @@ type JoinOptions struct {
 	Place
 	Token token.Token
 	// Try asks the admitting replica to connect to the new replica's addresses, on which this machine listens
-	// during the join. Unreachable addresses are reported as warnings.
+	// during the join. The first replica of a region also connects to a few workloads of the other regions in
+	// its network. Unreachable addresses are reported as warnings.
 	Try bool
 	// Progress, if set, is called with a description of each step.
 	Progress func(step string)
@@ -98,8 +99,12 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 	if err := dir.RemoveFoundingKey(); err != nil {
 		return JoinResult{}, err
 	}
+	warnings := append(admitted.Warnings, addresses.TryUDP(ctx, trial, admitted, o.Token.Region)...)
+	if o.Try {
+		warnings = append(warnings, addresses.TryNetwork(ctx, admitted)...)
+	}
 	return JoinResult{Replica: replica, Addresses: o.addresses(), TrustDomain: admitted.TrustDomain, Epoch: admitted.Epoch,
-		Founding: admitted.Founding, Warnings: append(admitted.Warnings, addresses.TryUDP(ctx, trial, admitted, o.Token.Region)...)}, nil
+		Founding: admitted.Founding, Warnings: warnings}, nil
 }
 
 // joinedAlready detects an earlier join that succeeded, but whose response was lost.

@@ -58,7 +58,8 @@ type Endpoint struct {
 	Health Health `json:"health"`
 	// Slot selects the [Lane] by which other networks reach the endpoint, 1 to [MaxSlots]. It stays
 	// the same while the endpoint exists. Endpoints share a slot only if the set has too many. It
-	// is 0 if the federation has one network, or if the set cannot be tunnelled.
+	// is 0 until the federation has a second network, and if the set cannot be tunnelled. The region's
+	// state machine assigns it, and sources leave it 0.
 	Slot uint8 `json:"slot,omitempty"`
 }
 

@@ -63,6 +63,7 @@ func genEndpoint(i int) *rapid.Generator[catalog.Endpoint] {
 		e := catalog.Endpoint{
 			ID:      fmt.Sprintf("%d-%s", i, genText().Draw(t, "id")),
 			Address: genAddr().Draw(t, "addr"),
+			Slot:    rapid.Uint8Range(0, catalog.MaxSlots).Draw(t, "slot"),
 			Weight:  rapid.Uint32Range(1, 65535).Draw(t, "w"),
 			Health:  genHealth().Draw(t, "health"),
 		}
@@ -124,6 +125,7 @@ func genReplica() *rapid.Generator[*catalog.Replica] {
 	return rapid.Custom(func(t *rapid.T) *catalog.Replica {
 		return &catalog.Replica{Name: genLabel().Draw(t, "name"), Region: genLabel().Draw(t, "region"), Cluster: genLabel().Draw(t, "cluster"),
 			DiskID: "0123abcd", PeerAddress: netip.AddrPortFrom(genAddr().Draw(t, "peer"), 7443).String(), GossipAddress: "host.example:7946",
+			Network:   rapid.SampledFrom([]string{"", "aws-east"}).Draw(t, "network"),
 			Recipient: "age1xyz", PublicKey: []byte{1, 2}, MinProtocol: 1, MaxProtocol: rapid.IntRange(1, 9).Draw(t, "max"),
 			Build: genText().Draw(t, "build"), JoinedAt: genTime().Draw(t, "joined")}
 	})
@@ -259,6 +261,7 @@ func TestAViolationNamesItsField(t *testing.T) {
 		"long id":            {endpoint(func(e *pb.Endpoint) { e.Id = strings.Repeat("x", maxName+1) }), "set.endpoints[0].id"},
 		"weight 0":           {endpoint(func(e *pb.Endpoint) { e.Weight = 0 }), "set.endpoints[0].weight"},
 		"weight 65536":       {endpoint(func(e *pb.Endpoint) { e.Weight = 65536 }), "set.endpoints[0].weight"},
+		"slot 33":            {endpoint(func(e *pb.Endpoint) { e.Slot = 33 }), "set.endpoints[0].slot"},
 		"health 0":           {endpoint(func(e *pb.Endpoint) { e.Health = 0 }), "set.endpoints[0].health"},
 		"health 6":           {endpoint(func(e *pb.Endpoint) { e.Health = 6 }), "set.endpoints[0].health"},
 		"zone":               {endpoint(func(e *pb.Endpoint) { e.Zone = "A" }), "set.endpoints[0].zone"},

@@ -20,7 +20,8 @@ spec:
 `
 
 // routes checks that a route is refused while another region runs the old build, and that neither
-// an old region nor an old replica can join once the route exists.
+// an old region nor an old replica can join once the route exists. It checks the same for a second
+// network.
 func (b builds) routes(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "route.yaml")
@@ -36,23 +37,31 @@ func (b builds) routes(t *testing.T) {
 	f.Until(patience, "east to name the old replica", func() error {
 		return says(east.CLI("apply", "-f", file), "upgrade west/"+west.Name+" first")
 	})
+	refusesSecondNetwork(f, west, east)
 	replace(f, west, b.current)
 	succeedsWithin(f, east, "apply", "-f", file)
 	f.Until(patience, "west to adopt the route", func() error { return succeeds(west.CLI("get", "httproute", checkout, "--consistent")) })
 
 	// West has only adopted the route, and that must have put the protocol in force there too.
 	for region, refusal := range map[string]string{"west": fmt.Sprintf("has %d in force", state.TrafficProtocol), "south": "uses routes or access policies"} {
-		old := f.Place(region, region+"-9")
-		f.Until(patience, old.String()+" to be refused", func() error {
-			token := west.CLI("token", "create")
-			if err := succeeds(token); err != nil {
-				return err
-			}
-			joined := old.Join(strings.TrimSpace(token.Out))
-			if joined.Code == 0 {
-				t.Fatalf("%s joined although it does not support routes", old)
-			}
-			return says(joined, refusal)
-		})
+		refusesOldBuild(f, west, region, refusal)
 	}
+	admitsSecondNetwork(f, east)
+}
+
+// refusesOldBuild checks that a replica of the old build cannot join a region.
+func refusesOldBuild(f *fleet.Fleet, issuer *fleet.Replica, region, refusal string) {
+	f.Helper()
+	old := f.Place(region, region+"-9")
+	f.Until(patience, old.String()+" to be refused", func() error {
+		token := issuer.CLI("token", "create")
+		if err := succeeds(token); err != nil {
+			return err
+		}
+		joined := old.Join(strings.TrimSpace(token.Out))
+		if joined.Code == 0 {
+			f.Fatalf("%s joined, expected the refusal %q", old, refusal)
+		}
+		return says(joined, refusal)
+	})
 }

@@ -44,7 +44,7 @@ func TestUpgrades(t *testing.T) {
 		t.Run("objects of a kind that it does not know are carried by "+r.name, b.newerKinds)
 		if b.protocol >= state.RotationProtocol {
 			if b.protocol < state.TrafficProtocol {
-				t.Run("routes wait for the last replica of "+r.name, b.routes)
+				t.Run("routes and networks wait for the last replica of "+r.name, b.routes)
 			}
 			t.Run("rotations complete together with a region of "+r.name, b.mixedRotation)
 			continue

@@ -77,7 +77,9 @@ func prefixesWith(prefixes []catalog.ClientPrefix, address netip.Addr) (out []st
 func sampleEndpoints(backends []catalog.Backend) (out []string) {
 	seen := map[netip.Addr]bool{}
 	for _, b := range backends {
-		port := slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool { return p.Protocol == catalog.TCP })
+		port := slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool {
+			return p.Protocol == catalog.TCP && (b.Set.Check == nil || b.Set.Check.Port == "" || b.Set.Check.Port == p.Name)
+		})
 		if port < 0 || b.Stale || b.Set.Check == nil && b.Set.Source != "kube" {
 			continue
 		}

@@ -13,18 +13,28 @@ import (
 )
 
 // checkEndpointAddresses reports endpoints that other machines cannot reach, and endpoints or client
-// networks that two clusters claim.
+// prefixes that two clusters claim. Clusters in different networks may use the same addresses.
 func (v *View) checkEndpointAddresses() []problem {
 	out := v.localEndpoints()
-	for _, o := range overlaps(v.Services) {
+	var topology *catalog.Topology
+	if v.Conditions != nil {
+		topology = v.Conditions.Topology
+	}
+	for _, o := range overlaps(v.Services, topology) {
 		out = append(out, o.problems()...)
 	}
-	return append(out, v.sharedNetworks()...)
+	return slices.Concat(out, v.sharedNetworks(topology), v.overlappingClusters(topology))
 }
 
-// sharedNetworks reports client networks that are in the services files of two clusters. Pod networks
-// of Kubernetes clusters are not compared.
-func (v *View) sharedNetworks() []problem {
+// inNetwork is an address or a prefix together with the network in which it is valid.
+type inNetwork[T comparable] struct {
+	network string
+	value   T
+}
+
+// sharedNetworks reports client networks that are in the services files of two clusters. Those of
+// Kubernetes clusters are compared by [View.overlappingClusters].
+func (v *View) sharedNetworks(topology *catalog.Topology) []problem {
 	ofFile := map[string]bool{}
 	for _, s := range v.Services {
 		for _, b := range s.Backends {
@@ -34,19 +44,20 @@ func (v *View) sharedNetworks() []problem {
 		}
 	}
 	var out []problem
-	first := map[netip.Prefix]string{}
+	first := map[inNetwork[netip.Prefix]]string{}
 	for _, c := range v.Clusters {
 		if !ofFile[c.Region+"/"+c.Name] {
 			continue
 		}
 		name := c.Name + " of " + c.Region
 		for _, p := range c.Prefixes {
-			if first[p.Prefix] == "" {
-				first[p.Prefix] = name
+			key := inNetwork[netip.Prefix]{topology.NetworkOf(c.Region), p.Prefix}
+			if first[key] == "" {
+				first[key] = name
 				continue
 			}
 			out = append(out, problem{severity: warning, code: "client-network-claimed-twice", subject: "clients in " + p.Prefix.String(), expected: "each client network is in the services file of only one cluster",
-				found:  "it is in the files of " + first[p.Prefix] + " and " + name + ", so the answers for these clients depend on which region they query",
+				found:  "it is in the files of " + first[key] + " and " + name + ", so the answers for these clients depend on which region they query",
 				action: "keep the network in the file of the cluster where the clients run, and remove it from the other file"})
 		}
 	}
@@ -128,7 +139,7 @@ type commonService struct {
 
 // overlaps finds the endpoints of one service that two clusters export, by the names of
 // the clusters.
-func overlaps(services []*catalog.Service) []*overlap {
+func overlaps(services []*catalog.Service, topology *catalog.Topology) []*overlap {
 	claims := map[string]*claim{}
 	found := map[[2]string]*overlap{}
 	for _, s := range services {
@@ -139,7 +150,7 @@ func overlaps(services []*catalog.Service) []*overlap {
 			}
 			claims[key].endpoints += len(b.Set.Endpoints)
 		}
-		for pair, addresses := range sharedEndpoints(s) {
+		for pair, addresses := range sharedEndpoints(s, topology) {
 			o := found[pair]
 			if o == nil {
 				o = &overlap{a: claims[pair[0]], b: claims[pair[1]]}
@@ -156,18 +167,19 @@ func overlaps(services []*catalog.Service) []*overlap {
 
 // sharedEndpoints returns the addresses of endpoints that two clusters export as one
 // service, by the clusters.
-func sharedEndpoints(s *catalog.Service) map[[2]string][]string {
+func sharedEndpoints(s *catalog.Service, topology *catalog.Topology) map[[2]string][]string {
 	if len(s.Backends) < 2 {
 		return nil
 	}
 	out := map[[2]string][]string{}
-	first := map[socket]string{}
+	first := map[inNetwork[socket]]string{}
 	for _, b := range s.Backends {
 		key := b.Region + "/" + b.Set.Cluster
 		for i := range b.Set.Endpoints {
 			e := &b.Set.Endpoints[i]
 			owner := ""
-			for _, at := range socketsOf(b.Set, e) {
+			for _, own := range socketsOf(b.Set, e) {
+				at := inNetwork[socket]{topology.NetworkOf(b.Region), own}
 				if first[at] == "" {
 					first[at] = key
 				} else if first[at] != key {
@@ -199,7 +211,7 @@ func (o *overlap) problems() []problem {
 	}
 	action := "export these endpoints only from the cluster in which they run"
 	if o.a.source == kubeOrigin && o.b.source == kubeOrigin {
-		action = "if they are pods, the clusters have the same pod network and clients may reach the wrong pod: give the clusters networks that do not overlap. Otherwise export the endpoints from only one cluster"
+		action = "if they are pods, the clusters have the same pod network and clients may reach the wrong pod: give the clusters networks that do not overlap, or join one of their regions again with --network. Otherwise export the endpoints from only one cluster"
 	}
 	var out []problem
 	for _, s := range o.services {

@@ -79,7 +79,7 @@ func TestOneNetworkOfClientsInTwoServicesFilesIsFound(t *testing.T) {
 			Services: []*catalog.Service{{Backends: []catalog.Backend{part("us/a " + one + " 80 10.1.0.1"), part("eu/b " + two + " 80 10.2.0.1")}}},
 			Clusters: []ClusterView{{Cluster: catalog.Cluster{Name: "a", Prefixes: network}, Region: "us"}, {Cluster: catalog.Cluster{Name: "b", Prefixes: network}, Region: "eu"}},
 		}
-		found := v.checkEndpointAddresses()
+		found := v.sharedNetworks(nil)
 		if len(found) != want || want > 0 && (found[0].code != "client-network-claimed-twice" || !strings.Contains(found[0].found, "a of us and b of eu")) {
 			t.Errorf("%s: expected %d, found %+v", sources, want, found)
 		}
@@ -90,7 +90,7 @@ func TestAnEndpointsOwnPortTellsItFromAnother(t *testing.T) {
 	a, b := part("us/a file 80 10.1.0.1"), part("eu/b file 80 10.1.0.1")
 	b.Set.Endpoints[0].Ports = map[string]uint16{"http": 81}
 	s := &catalog.Service{Backends: []catalog.Backend{a, b}}
-	if found := overlaps([]*catalog.Service{s}); len(found) != 0 {
+	if found := overlaps([]*catalog.Service{s}, nil); len(found) != 0 {
 		t.Errorf("found %+v", found[0])
 	}
 }

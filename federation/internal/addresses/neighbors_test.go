@@ -1,0 +1,45 @@
+package addresses
+
+import (
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/enroll"
+)
+
+func TestJoinWarnsIfANewRegionDoesNotSeemToLieInItsNetwork(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	open, closed := netip.MustParseAddrPort(listener.Addr().String()), netip.MustParseAddrPort("127.0.0.1:0")
+	for name, tt := range map[string]struct {
+		network   string
+		endpoints []netip.AddrPort
+		prefixes  []netip.Prefix
+		want      []string
+	}{
+		"one endpoint answers": {endpoints: []netip.AddrPort{closed, open}},
+		"nothing to try":       {},
+		"no endpoint answers":  {endpoints: []netip.AddrPort{closed}, want: []string{"cannot connect", "cluster west-1 of west", "--network NAME"}},
+		"overlapping prefixes": {prefixes: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}, want: []string{"10.1.0.0/16 of cluster west-1", "--network NAME"}},
+		"a new network":        {network: "gcp", want: []string{"network gcp is new", "federator gateway bootstrap"}},
+	} {
+		warnings := JoinTrial{Self: catalog.Replica{Region: "east"}}.TryNetwork(t.Context(), &enroll.Result{
+			Founding: true, Network: tt.network, Directory: []catalog.Replica{{Region: "west"}},
+			Neighbors: []enroll.Neighbor{{Region: "west", Cluster: "west-1", Endpoints: tt.endpoints, Prefixes: tt.prefixes}},
+		})
+		if len(warnings) != min(len(tt.want), 1) {
+			t.Fatalf("%s: found %q", name, warnings)
+		}
+		for _, text := range tt.want {
+			if !strings.Contains(warnings[0], text) {
+				t.Errorf("%s: expected %q in %q", name, text, warnings[0])
+			}
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// clusterPrefix is one client prefix of a cluster.
+type clusterPrefix struct {
+	netip.Prefix
+	network string
+	cluster *ClusterView
+	// kubernetes is false if the cluster exports nothing, so that its kind is unknown.
+	kubernetes bool
+}
+
+// conflictsWith reports whether two overlapping prefixes cannot both be right. A services file may
+// list a wide prefix around those of other clusters, but the pod CIDRs and node addresses of a
+// Kubernetes cluster are its own.
+func (p clusterPrefix) conflictsWith(q clusterPrefix) bool {
+	return p.cluster != q.cluster && (p.kubernetes && q.kubernetes || p.Prefix == q.Prefix && (p.kubernetes || q.kubernetes))
+}
+
+// overlappingClusters reports Kubernetes clusters of one network that use the same addresses.
+func (v *View) overlappingClusters(topology *catalog.Topology) (out []problem) {
+	var enclosing []clusterPrefix
+	reported := map[string]bool{}
+	for _, p := range v.podPrefixes(topology) {
+		enclosing = slices.DeleteFunc(enclosing, func(q clusterPrefix) bool { return q.network != p.network || !q.Overlaps(p.Prefix) })
+		if i := slices.IndexFunc(enclosing, p.conflictsWith); i >= 0 {
+			if found := addressOverlap(enclosing[i], p); !reported[found.subject] {
+				out, reported[found.subject] = append(out, found), true
+			}
+		}
+		enclosing = append(enclosing, p)
+	}
+	return out
+}
+
+// podPrefixes returns the prefixes of the clusters that may be Kubernetes clusters. They are ordered
+// by network and address, and each comes before those that it contains.
+func (v *View) podPrefixes(topology *catalog.Topology) (out []clusterPrefix) {
+	kubernetes := map[string]bool{} // has the clusters that export something
+	for _, s := range v.Services {
+		for _, b := range s.Backends {
+			kubernetes[b.Set.Cluster] = kubernetes[b.Set.Cluster] || b.Set.Source == kubeOrigin
+		}
+	}
+	for i := range v.Clusters {
+		c := &v.Clusters[i]
+		if is, known := kubernetes[c.Name]; is || !known {
+			for _, p := range c.Prefixes {
+				out = append(out, clusterPrefix{p.Prefix.Masked(), topology.NetworkOf(c.Region), c, is})
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b clusterPrefix) int {
+		return cmp.Or(strings.Compare(a.network, b.network), a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
+	})
+	return out
+}
+
+// addressOverlap describes a prefix that lies within one of another cluster.
+func addressOverlap(outer, inner clusterPrefix) problem {
+	a, b := outer.cluster, inner.cluster
+	if a.Name > b.Name {
+		a, b = b, a
+	}
+	return problem{severity: warning, code: "address-overlap", subject: fmt.Sprintf("clusters %s of %s and %s of %s", a.Name, a.Region, b.Name, b.Region),
+		expected: "different pod and node addresses in the clusters of network " + inner.network,
+		found:    inner.String() + " is used in both clusters, so a client may reach a pod of the wrong cluster",
+		action: "give the clusters addresses that do not overlap, or remove one of them and join it again as a new region with --network and a new name; " +
+			"ignore this if the clusters' network plugin does not use the pod CIDRs of the nodes"}
+}

@@ -1,0 +1,77 @@
+package diagnose
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+var _ = provoke(problemCase{"two clusters have the same pod CIDR", func(v *View) {
+	v.Services = append(v.Services, &catalog.Service{
+		Name:     catalog.ServiceName{Namespace: "shop", Name: "cart"},
+		Backends: []catalog.Backend{healthy(part("us/a kube 80 10.42.0.1")), healthy(part("eu/b kube 80 10.42.0.2"))},
+	})
+	v.Clusters = []ClusterView{clusterWith("us/a", "10.42.0.0/24"), clusterWith("eu/b", "10.42.0.0/24")}
+}, "warning address-overlap clusters a of us and b of eu", "--network"})
+
+func healthy(b catalog.Backend) catalog.Backend {
+	for range b.Set.Endpoints {
+		b.Health = append(b.Health, catalog.Healthy)
+	}
+	return b
+}
+
+// clusterWith returns the cluster REGION/NAME with the prefixes in a space-separated list.
+func clusterWith(name, prefixes string) (c ClusterView) {
+	c.Region, c.Name, _ = strings.Cut(name, "/")
+	for p := range strings.FieldsSeq(prefixes) {
+		c.Prefixes = append(c.Prefixes, catalog.ClientPrefix{Prefix: netip.MustParsePrefix(p)})
+	}
+	return c
+}
+
+func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
+	for name, tt := range map[string]struct {
+		source string // of cluster b; empty if it exports nothing
+		a, b   string
+		want   string
+	}{
+		"separate CIDRs":            {"kube", "10.1.0.0/24 10.3.0.0/24", "10.2.0.0/24", ""},
+		"two equal CIDRs":           {"kube", "10.1.0.0/24 10.1.1.0/24", "10.1.0.0/24 10.1.1.0/24", "10.1.0.0/24"},
+		"one within another":        {"kube", "10.1.0.0/16 10.1.0.0/24", "10.1.7.0/24", "10.1.7.0/24"},
+		"the same node address":     {"kube", "10.1.0.0/24 fd00::1/128", "10.2.0.0/24 fd00::1/128", "fd00::1/128"},
+		"a cluster without exports": {"", "10.1.0.0/24", "10.1.0.0/24", "10.1.0.0/24"},
+		"a wide prefix of a cluster that may not be Kubernetes": {"", "10.1.0.0/24", "10.0.0.0/8", ""},
+		"a wide prefix in a services file":                      {"file", "10.1.0.0/24", "10.0.0.0/8", ""},
+	} {
+		s := &catalog.Service{Backends: []catalog.Backend{part("us/a kube 80 10.1.0.1")}}
+		if tt.source != "" {
+			s.Backends = append(s.Backends, part("eu/b "+tt.source+" 80 10.2.0.1"))
+		}
+		v := &View{Services: []*catalog.Service{s}, Clusters: []ClusterView{clusterWith("us/a", tt.a), clusterWith("eu/b", tt.b)}}
+		var got []string
+		for _, p := range v.checkEndpointAddresses() {
+			got = append(got, strings.Fields(p.found)[0])
+		}
+		if strings.Join(got, " ") != tt.want {
+			t.Errorf("%s: found %q, expected %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestClustersInDifferentNetworksMayUseTheSameAddresses(t *testing.T) {
+	for _, source := range []string{"kube", "file"} {
+		for network, want := range map[string]int{"aws": 2, "gcp": 0} {
+			v := &View{
+				Conditions: &catalog.Conditions{Topology: &catalog.Topology{Region: "us", Networks: map[string]string{"us": "aws", "eu": network}}},
+				Services:   []*catalog.Service{{Backends: []catalog.Backend{part("us/a " + source + " 80 10.1.0.1"), part("eu/b " + source + " 80 10.1.0.1")}}},
+				Clusters:   []ClusterView{clusterWith("us/a", "10.1.0.0/24"), clusterWith("eu/b", "10.1.0.0/24")},
+			}
+			if found := v.checkEndpointAddresses(); len(found) != want {
+				t.Errorf("source %s in networks aws and %s: expected %d problems, found %+v", source, network, want, found)
+			}
+		}
+	}
+}

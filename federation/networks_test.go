@@ -1,0 +1,106 @@
+package federation
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/enroll"
+	"github.com/federator/federator/peering/token"
+)
+
+func placeIn(t *testing.T, network, region, name string) Place {
+	p := place(t, region, name)
+	p.Network = network
+	return p
+}
+
+// tryJoin repeats a join while the region cannot decide.
+func tryJoin(t *testing.T, tok token.Token, p Place) (JoinResult, error) {
+	ctx := deadline(t, patience)
+	for {
+		result, err := Join(ctx, JoinOptions{Place: p, Token: tok})
+		if ctx.Err() != nil || !errors.Is(err, enroll.ErrUnavailable) {
+			return result, err
+		}
+	}
+}
+
+// firstSlot returns the slot of the first endpoint of shop/checkout in a region, as an agent sees it.
+func firstSlot(a *agent, region string) uint8 {
+	set := a.catalog.Set(region, catalog.SetKey{Cluster: region + "-1", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}})
+	if set == nil {
+		return 0
+	}
+	return set.Endpoints[0].Slot
+}
+
+func TestASecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
+	t.Parallel()
+	west := initialise(t, "west", "a", writeServices(t, "127.0.0.11"))
+	eventually(t, patience, "west publishes its service", func() bool { return len(backends(west, "shop/checkout")) == 1 })
+	if slot, about := firstSlot(west, "west"), west.region.About(); slot != 0 || about.Protocol >= state.NetworkProtocol {
+		t.Fatalf("a federation with one network has the slot %d and protocol %d", slot, about.Protocol)
+	}
+
+	p := placeIn(t, "gcp", "east", "a")
+	joined := got(tryJoin(t, west.invite(t), p))(t)
+	if warnings := strings.Join(joined.Warnings, "\n"); !strings.Contains(warnings, "federator install --context CONTEXT --network default") {
+		t.Errorf("expected to be told how to add a gateway to the first network, found %q", warnings)
+	}
+	east := start(t, p, writeServices(t, "127.0.0.11"))
+	eventually(t, patience, "each region has the other's slots", func() bool { return firstSlot(east, "west") == 1 && firstSlot(west, "east") == 1 })
+	if protocol := west.region.About().Protocol; protocol != state.NetworkProtocol {
+		t.Errorf("the first region has protocol %d in force, expected %d", protocol, state.NetworkProtocol)
+	}
+
+	eventually(t, patience, "east has its keys", func() bool { _, err := east.keystore.Export(); return err == nil })
+	key := got(identity.NewSealKey())(t)
+	backup := got(os.ReadFile(east.backup(t, key.Recipient())))(t)
+	for name, issuer := range map[string]*agent{"b": east, "c": west} {
+		tok := issuer.invite(t)
+		if _, err := tryJoin(t, tok, placeIn(t, "default", "east", name)); !errors.Is(err, enroll.ErrInvalid) || !strings.Contains(err.Error(), "region east is in network gcp") {
+			t.Errorf("replica %s: expected another network to be refused, found %v", name, err)
+		}
+		if r := got(tryJoin(t, tok, place(t, "east", name)))(t).Replica; r.Network != "gcp" {
+			t.Errorf("replica %s is in network %q, expected that of its region", name, r.Network)
+		}
+	}
+
+	_ = east.stop()
+	if _, err := Restore(RestoreOptions{Place: placeIn(t, "aws", "east", "z"), Archive: bytes.NewReader(backup), Key: key.Secret()}); err == nil || !strings.Contains(err.Error(), "in network gcp") {
+		t.Errorf("expected a restore into another network to be refused, found %v", err)
+	}
+	p = place(t, "east", "z")
+	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}))(t)
+	start(t, p, writeServices(t, "127.0.0.11"))
+	eventually(t, patience, "west has the restored region", func() bool { return west.catalog.Version("east").Epoch == 2 })
+	if network := west.catalog.Conditions().Topology.NetworkOf("east"); network != "gcp" || firstSlot(west, "east") != 1 {
+		t.Errorf("the restored region is in network %s with slot %d, expected gcp and 1", network, firstSlot(west, "east"))
+	}
+}
+
+func TestANewRegionMustNameItsNetworkIfThereIsNoDefault(t *testing.T) {
+	t.Parallel()
+	p := placeIn(t, "aws", "west", "a")
+	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	west := start(t, p, "")
+	eventually(t, patience, "the region is founded", func() bool { return west.keystore.Keyring().Version > 0 })
+	tok := west.invite(t)
+	if _, err := tryJoin(t, tok, place(t, "east", "a")); !errors.Is(err, enroll.ErrInvalid) || !strings.Contains(err.Error(), "--network with an existing network (aws)") {
+		t.Errorf("expected the flag and the networks to be named, found %v", err)
+	}
+	p = placeIn(t, "aws", "east", "a")
+	if joined := got(tryJoin(t, tok, p))(t); joined.Replica.Network != "aws" || len(joined.Warnings) > 0 {
+		t.Errorf("expected network aws and no warning, found %+v", joined)
+	}
+	p.Network = "gcp"
+	if _, err := tryJoin(t, tok, p); err == nil {
+		t.Error("a repeated join ignored another network")
+	}
+}
