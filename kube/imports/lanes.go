@@ -206,12 +206,3 @@ func (l *layout) workingTargets(targets map[netip.AddrPort]bool) {
 		}
 	}
 }
-
-// gatewaysProbed reports whether the replica has a result for every gateway that its region uses.
-// Until then every path seems to be down, and a writer would remove working endpoints.
-func gatewaysProbed(t *catalog.Topology) bool {
-	if !t.Separate() || t.PoolOf(t.Region) == nil {
-		return true
-	}
-	return !slices.ContainsFunc(t.PoolOf(t.Region).Gateways, func(g catalog.Gateway) bool { return t.Health[g.Name].State == "" })
-}

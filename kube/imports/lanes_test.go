@@ -293,17 +293,6 @@ func TestTheImportSaysWhichClustersAreUnusable(t *testing.T) {
 	}
 }
 
-func TestANewWriterWaitsForTheProbesOfItsGateways(t *testing.T) {
-	n := newNetworked(t, remotePods(1))
-	topology := n.in.Conditions.Topology
-	if !gatewaysProbed(topology) || !gatewaysProbed(nil) {
-		t.Error("expected no wait once all gateways are probed, or without networks")
-	}
-	if delete(topology.Health, "192.0.2.2"); gatewaysProbed(topology) {
-		t.Error("expected a wait for the second gateway")
-	}
-}
-
 // settle fails if the plans keep changing, which shared slots could cause.
 func TestPlansWithLanesSettleAndListOnlyWorkingGateways(t *testing.T) {
 	pods := rapid.Custom(func(t *rapid.T) string {

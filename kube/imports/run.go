@@ -161,7 +161,7 @@ func (w *Writer) settled(ctx context.Context) bool {
 	enough := time.Now().Add(startupWait)
 	unread := func(synced cache.InformerSynced) bool { return !synced() }
 	return until(ctx, 20*time.Millisecond, func() bool {
-		return !slices.ContainsFunc(w.others, unread) && w.cfg.Settled() && gatewaysProbed(w.cfg.Catalog.Conditions().Topology) || !time.Now().Before(enough)
+		return !slices.ContainsFunc(w.others, unread) && w.cfg.Settled() || !time.Now().Before(enough)
 	})
 }
 

@@ -51,8 +51,8 @@ type Config struct {
 	Removed func(region string) bool
 	// Zones counts the nodes of every zone of the cluster; nil: not known, no hints.
 	Zones func() map[string]int
-	// Settled reports whether the zones and the latencies to the other regions are known after
-	// a start. nil means true.
+	// Settled reports whether the zones, and the latencies and paths to the other regions, are
+	// known after a start. nil means true.
 	Settled func() bool
 	// May reports whether this replica may write for its cluster. While it may not, it releases
 	// the Lease and does not compete for it. nil means true.
