@@ -31,7 +31,7 @@ func (r *Replica) operatorServer() *operator.Server {
 		BackupHead: r.backupHead, RemoveRegion: r.authority.Remove, Revoke: r.authority.Revoke, Keyring: r.rotator.KeyringStatus, RotateKeyring: r.rotator.RotateKeyring,
 		Diagnostics: &diagnose.Diagnostics{Members: r.members, Peers: r.peers, Alive: r.gossip.Alive, Publisher: r.publisher, Panics: &r.panics},
 
-		Rollouts: r.rollouts,
+		Rollouts: r.rollouts, GatewayProbe: r.gateways.GatewayDetail, PathProbe: r.gateways.PathDetail,
 
 		MarkLeft: r.markLeft, Left: r.left,
 		Now: r.clock.Now, Log: r.log,

@@ -110,6 +110,9 @@ type Config struct {
 	Links func() []replication.LinkStatus
 	// ReachSince returns when the reachability of a region last changed, or zero if it never did.
 	ReachSince func(region string) time.Time
+	// GatewayProbe and PathProbe return since when a gateway, or the path to a region, has been in its
+	// state, and the error of its last probe. Both may be nil.
+	GatewayProbe, PathProbe func(name string) (since time.Time, lastError string)
 	// WaitingFor says what keeps the replica from being ready.
 	WaitingFor func() []string
 	// Unreached lists the replicas of this region, including this one, that are unreachable at their

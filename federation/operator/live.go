@@ -23,7 +23,8 @@ func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 		v.Objects = s.Catalog.Objects()
 	}
 	s.Raft.Read(func(st *state.State) { v.About = st.About() })
-	v.Members, v.Lanes = s.members(v.Stats), s.Catalog.LaneTable()
+	v.Members = s.members(v.Stats)
+	s.addNetworks(v)
 	s.addRegions(v)
 	// The note on an unreachable region depends on its endpoints.
 	if slices.ContainsFunc(v.Regions, func(r *diagnose.RegionView) bool { return r.Reach != catalog.Reachable }) {

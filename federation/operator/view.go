@@ -26,7 +26,7 @@ func (s *Server) snapshot() *diagnose.View {
 	v.Rollouts, v.Usage = s.Catalog.Rollouts(), limits.Measure(s.Catalog, v.KnownRegions)
 	v.RegionTrust, v.UnsignedCopies = s.regionTrust(), s.Catalog.UnsignedCopies()
 	v.TrafficStatuses, v.AccessStatuses = s.Catalog.TrafficStatuses(), s.Catalog.AccessStatuses(s.TrustDomain)
-	v.Lanes = s.Catalog.LaneTable()
+	s.addNetworks(v)
 	s.addOptionalParts(v)
 	foreign := s.Known.ForeignObjects()
 	s.Raft.Read(func(st *state.State) {
@@ -85,6 +85,27 @@ func (s *Server) addOptionalParts(v *diagnose.View) {
 		for _, r := range s.MissingRights() {
 			v.MissingRights = append(v.MissingRights, diagnose.MissingRight(r))
 		}
+	}
+}
+
+// addNetworks adds the lanes, and the details of this replica's probes of gateways and paths.
+func (s *Server) addNetworks(v *diagnose.View) {
+	t := v.Conditions.Topology
+	if t == nil {
+		return
+	}
+	v.Lanes = s.Catalog.LaneTable()
+	if s.GatewayProbe == nil || s.PathProbe == nil {
+		return
+	}
+	v.GatewayProbes, v.PathProbes = map[string]diagnose.Probe{}, map[string]diagnose.Probe{}
+	for name := range t.Health {
+		since, lastError := s.GatewayProbe(name)
+		v.GatewayProbes[name] = diagnose.Probe{Since: since, Error: lastError}
+	}
+	for region := range t.Paths {
+		since, lastError := s.PathProbe(region)
+		v.PathProbes[region] = diagnose.Probe{Since: since, Error: lastError}
 	}
 }
 

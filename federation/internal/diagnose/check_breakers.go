@@ -25,7 +25,7 @@ func (v *View) checkBreakers() (out []problem) {
 		return out
 	}
 	for _, c := range v.XDS.GetClients() {
-		if c.GetLoadReports() == "no" {
+		if c.GetLoadReports() == "no" && !isGateway(c.GetIdentity()) {
 			out = append(out, problem{severity: info, code: "xds-no-load-reports", subject: fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress()),
 				expected: "load reports, which failover on errors depends on", found: fmt.Sprintf("%q sends none, so its errors move no traffic", c.GetUserAgent()),
 				action: "if it is an Envoy, restart it with a new bootstrap from: federator xds bootstrap --envoy"})

@@ -9,6 +9,10 @@ const (
 	checksReach       = "reachability of the regions"
 	checksStreams     = "replication streams from the other regions"
 	checksPeers       = "replicas of the other regions"
+	checksGateways    = "gateways"
+	checksPaths       = "paths to other networks"
+	checksLanes       = "lanes to other networks"
+	checksTunnels     = "services of other networks"
 	checksClocks      = "clocks"
 	checksPods        = "certificates of pods"
 	checksImports     = "imports of the Kubernetes cluster"
@@ -30,6 +34,10 @@ func (v *View) applies(name string) bool {
 		return slices.ContainsFunc(v.Regions, func(r *RegionView) bool { return !r.Own && !r.removed() })
 	case checksPods, checksImports, checksPermissions:
 		return v.Imports != nil
+	case checksGateways:
+		return v.Conditions.Topology != nil
+	case checksPaths, checksLanes, checksTunnels:
+		return v.Conditions.Topology.Separate()
 	case checksBreakers:
 		return v.usesErrorFailover()
 	case checksRoutes:

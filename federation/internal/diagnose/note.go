@@ -73,6 +73,12 @@ func (v *View) unreachableFor(r *RegionView) []string {
 
 // workloads describes the endpoints of an unreachable region.
 func (v *View) workloads(r *RegionView) string {
+	switch path := v.pathState(r.Name); {
+	case path == catalog.PathNoLocalGateway && r.Reach == catalog.Silent:
+		return "its endpoints cannot be probed, because this network has no ready gateway"
+	case (path == catalog.PathDown || path == catalog.PathNoRemoteGateway) && r.Reach == catalog.Out:
+		return "its gateways are unreachable too; it gets no traffic while another region can serve"
+	}
 	switch r.Reach {
 	case catalog.Silent:
 		return "probing its endpoints; serving the last known state"

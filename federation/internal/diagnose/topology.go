@@ -4,10 +4,17 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/peering/pb"
 )
+
+// Probe says since when a gateway or a path has been in its state, and why its last probe failed.
+type Probe struct {
+	Since time.Time
+	Error string
+}
 
 // topologyStatus returns the networks, gateways and paths, or nil if the federation has none.
 func (v *View) topologyStatus() *pb.TopologyStatus {
@@ -49,6 +56,7 @@ func (v *View) gatewayStatus(region string, g catalog.Gateway) *pb.GatewayStatus
 	switch {
 	case t.PoolOf(t.Region) == t.Pools[region]:
 		out.State = cmp.Or(string(t.Health[g.Name].State), "unknown")
+		out.Error, out.Since = v.GatewayProbes[g.Name].Error, timestampProto(v.GatewayProbes[g.Name].Since)
 	case g.Withdrawn:
 		out.State = "withdrawn"
 	}
@@ -60,6 +68,7 @@ func (v *View) pathStatus(region string) *pb.PathStatus {
 	out := &pb.PathStatus{
 		Region: region, Network: t.NetworkOf(region), State: string(t.Paths[region].State),
 		RemoteAddresses: t.PoolOf(region).Advertised(),
+		Error:           v.PathProbes[region].Error, Since: timestampProto(v.PathProbes[region].Since),
 	}
 	if t.Paths[region].State != catalog.PathUp {
 		return out
@@ -79,7 +88,7 @@ func (v *View) laneStatus() *pb.LaneStatus {
 		return nil
 	}
 	out := &pb.LaneStatus{Region: pool.Region}
-	v.eachMissingLane(func(*catalog.Backend, catalog.LaneTarget) { out.Missing++ })
+	v.eachMissingLane(func(catalog.LaneTarget) { out.Missing++ })
 	if pool.Region != t.Region {
 		return out
 	}
@@ -106,7 +115,7 @@ func (v *View) lanes() []catalog.Lane {
 }
 
 // eachMissingLane calls f for each TCP port of a remote endpoint to which no open lane leads.
-func (v *View) eachMissingLane(f func(*catalog.Backend, catalog.LaneTarget)) {
+func (v *View) eachMissingLane(f func(catalog.LaneTarget)) {
 	for _, s := range v.Services {
 		for i := range s.Backends {
 			b := &s.Backends[i]
@@ -116,10 +125,18 @@ func (v *View) eachMissingLane(f func(*catalog.Backend, catalog.LaneTarget)) {
 			for _, p := range b.Set.Ports {
 				for j := range b.Set.Endpoints {
 					if slot := b.Set.Endpoints[j].Slot; p.Protocol == catalog.TCP && b.Lanes.Number(p.Number, slot) == 0 {
-						f(b, catalog.LaneTarget{SetKey: b.Set.SetKey, Port: p.Number, Slot: slot})
+						f(catalog.LaneTarget{SetKey: b.Set.SetKey, Port: p.Number, Slot: slot})
 					}
 				}
 			}
 		}
 	}
+}
+
+// pathState returns the state of the path to a region, or "" if the region is in this network.
+func (v *View) pathState(region string) catalog.PathState {
+	if t := v.Conditions.Topology; t != nil {
+		return t.Paths[region].State
+	}
+	return ""
 }

@@ -57,6 +57,8 @@ type View struct {
 	Usage         limits.Usage
 
 	Lanes *catalog.LaneTable // of this region; nil if it has none
+	// GatewayProbes is by gateway name, and PathProbes by region.
+	GatewayProbes, PathProbes map[string]Probe
 
 	TrafficStatuses []traffic.Status
 	AccessStatuses  []access.Status
