@@ -7,6 +7,7 @@ import {count, decodeJSON, latency, list, nameOf, percent, plural, rate, seconds
 import {changeList, healthyIn, regionName, regionState} from '../health.js';
 import {icon} from '../icons.js';
 import {badge, card, command, empty, heading, meter, note, notice, status, tile} from '../widgets.js';
+import {brokenPaths, networkCards} from './networks.js';
 
 export default {
   section: 'overview',
@@ -18,6 +19,7 @@ export default {
     tiles(page),
     h('div.columns', flows(page), card({title: 'Links', hint: 'Round-trip times between regions', class: 'centred'}, linkChart(page))),
     h('div.regions', page.regions.map(region => regionCard(page, region))),
+    networkCards(page),
     card({title: 'Recent health changes'}, changeList(page, page.overview.changes, 8)),
   ],
 };
@@ -37,6 +39,10 @@ function headline(page) {
     const down = overview.downServices ? ` ${plural(overview.downServices, 'service')} without a healthy endpoint.` : '';
     const where = list(moved.slice(0, 3).map(f => `${f.to} (${percent(f.share)})`));
     return say(tone, title, (moved.length ? `Clients in ${affected[0].name} are sent to ${where}.` : 'Its clients are still sent to its own endpoints.') + down);
+  }
+  const cut = brokenPaths(page).map(p => p.region);
+  if (cut.length) {
+    return say('bad', `No path to ${list(cut)}`, [`Clients in network ${overview.status.topology.network} use other regions where they can. `, h('a', {href: '/problems'}, 'See the problems')]);
   }
   const all = regions.length === 1 ? 'The region is reachable' : `All ${regions.length} regions are reachable`;
   const see = h('a', {href: '/services?unhealthy=1'}, 'See the affected services');
@@ -89,7 +95,7 @@ function flows(page) {
 function regionCard(page, region) {
   const {overview} = page;
   const [tone, word] = regionState(overview, region);
-  const roles = [`${region.replicasAlive} of ${plural(region.replicas, 'replica')} alive`, region.authority && 'authority', region.own && 'connected'];
+  const roles = [`${region.replicasAlive} of ${plural(region.replicas, 'replica')} alive`, region.network && `network ${region.network}`, region.authority && 'authority', region.own && 'connected'];
   return card({title: regionName(page, region.name), hint: roles.filter(Boolean).join(' · '), controls: badge(tone, word), class: 'edge-' + tone, 'data-region': region.name},
     overview.status.clusters.filter(c => c.region === region.name).map(cluster => {
       const healthy = overview.healthyEndpoints[cluster.name] ?? 0;
