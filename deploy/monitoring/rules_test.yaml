@@ -252,3 +252,43 @@ tests:
             exp_annotations:
               summary: Clients in west avoid shop/cart in west, because its requests fail
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorbreakeropen
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="east",state="down"}', values: 0+0x19 1+0x20}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="east",state="no-remote-gateway"}', values: 0+0x40}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="east",state="no-local-gateway"}', values: 0+0x40}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="north",state="down"}', values: 0+0x40}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="north",state="no-remote-gateway"}', values: 0+0x19 1+0x20}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="south",state="up"}', values: 1+0x40}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="south",state="down"}', values: 0+0x40}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorPathDown}
+      - {eval_time: 40m, alertname: FederatorNoReadyGateway}
+      - eval_time: 40m
+        alertname: FederatorPathDown
+        exp_alerts:
+          - exp_labels: {severity: critical, replica_region: west, region: east}
+            exp_annotations:
+              summary: The gateways of west have no path to region east
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorpathdown
+          - exp_labels: {severity: critical, replica_region: west, region: north}
+            exp_annotations:
+              summary: The gateways of west have no path to region north
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorpathdown
+  - interval: 1m
+    input_series:
+      - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="east",state="no-local-gateway"}', values: 0+0x19 1+0x20}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="east",state="down"}', values: 0+0x40}
+      - {series: 'federator_gateway_path_state{job="f",instance="a",region="north",state="no-local-gateway"}', values: 0+0x19 1+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorNoReadyGateway}
+      - {eval_time: 40m, alertname: FederatorPathDown}
+      - eval_time: 40m
+        alertname: FederatorNoReadyGateway
+        exp_alerts:
+          - exp_labels: {severity: critical, replica_region: west}
+            exp_annotations:
+              summary: Region west has no ready gateway to other networks
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatornoreadygateway

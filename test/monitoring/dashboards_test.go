@@ -148,6 +148,9 @@ func TestEveryQueryReturnsDataFromDev(t *testing.T) {
 	// A healthy federation has nine ready replicas, and raises no alert.
 	queries = append(queries, "sum(federator_replica_ready) == 9", `absent(ALERTS{alertstate="firing"})`)
 	for _, query := range queries {
+		if strings.Contains(query, "federator_gateway_") { // dev has one network, and so none of these metrics
+			query = "absent(" + query + ")"
+		}
 		await(t, func() error { return p.returnsNumbers(query) })
 	}
 	t.Logf("%d queries returned data", len(queries))
