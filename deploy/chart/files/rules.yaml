@@ -80,6 +80,24 @@ groups:
         annotations:
           summary: "Region {{ $labels.replica_region }} cannot reach any other region"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionisolated
+      - alert: FederatorPathDown
+        expr: >-
+          avg by (replica_region, region) (sum without (state) (federator_gateway_path_state{state=~"down|no-remote-gateway"})
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info) > 0.5
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The gateways of {{ $labels.replica_region }} have no path to region {{ $labels.region }}"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorpathdown
+      - alert: FederatorNoReadyGateway
+        expr: >-
+          avg by (replica_region) (federator_gateway_path_state{state="no-local-gateway"}
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info) > 0.5
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Region {{ $labels.replica_region }} has no ready gateway to other networks"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatornoreadygateway
       - alert: FederatorDataStale
         expr: >-
           (federator_peering_replication_link_freshness_seconds > 30
