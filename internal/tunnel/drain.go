@@ -16,7 +16,7 @@ const (
 	// DrainingKey is the value in Envoy's runtime that is 100 (percent) while a gateway is draining.
 	DrainingKey = "federator.draining"
 	// AttemptHeader counts the attempts to open the tunnel for one connection, from 1. A draining
-	// gateway refuses all attempts but the last.
+	// gateway refuses the first ones.
 	AttemptHeader = "federator-attempt"
 )
 

@@ -72,7 +72,7 @@ func (a clientContext) gatewayEndpoints(authority string) resourceBuilder {
 		out, e := &endpointv3.ClusterLoadAssignment{ClusterName: authority}, v.export(authority)
 		if e.users > 0 {
 			_, lanes := v.current()
-			out.Endpoints = exportEndpoints(e, func(at netip.AddrPort) bool { return lanes.leadsToGateway(g, at) })
+			out.Endpoints = exportEndpoints(e, func(at netip.AddrPort) bool { return lanes.forbids(g, at) })
 		}
 		r := encode(authority, out)
 		r.obsolete = e.users == 0

@@ -73,13 +73,14 @@ func regexMatcher(pattern string) *matcherv3.StringMatcher {
 // tunnelRoutes lead to the cluster that has the name of the authority. So they do not change when
 // services come and go.
 func tunnelRoutes(peers gatewayPeers, trustDomain string) *routev3.RouteConfiguration {
-	routes := readyRoutes()
+	degraded := directResponse(whileDraining(getMatch(tunnel.ReadyPath)), http.StatusOK, "draining")
+	degraded.ResponseHeadersToAdd = []*corev3.HeaderValueOption{{Header: &corev3.HeaderValue{Key: "x-envoy-degraded", Value: "true"}}}
+	routes := []*routev3.Route{degraded, directResponse(getMatch(tunnel.ReadyPath), http.StatusOK, "ready")}
 	for _, region := range peers.local {
 		probe := connectMatch(hasHeader(":authority", matcher(tunnel.PathAuthority)), hasHeader(tunnel.RegionHeader, matcher(region)))
 		routes = append(routes, &routev3.Route{Match: probe, Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{Status: http.StatusOK}}})
 	}
-	// A draining gateway accepts the last attempt, because the pool then seems to have no other gateway.
-	early := &routev3.HeaderMatcher{Name: tunnel.AttemptHeader, HeaderMatchSpecifier: &routev3.HeaderMatcher_RangeMatch{RangeMatch: &typev3.Int64Range{Start: 1, End: tunnelAttempts}}}
+	early := &routev3.HeaderMatcher{Name: tunnel.AttemptHeader, HeaderMatchSpecifier: &routev3.HeaderMatcher_RangeMatch{RangeMatch: &typev3.Int64Range{Start: 1, End: refusedAttempts + 1}}}
 	toExport := &routev3.RouteAction{
 		ClusterSpecifier: &routev3.RouteAction_ClusterHeader{ClusterHeader: ":authority"}, ClusterNotFoundResponseCode: routev3.RouteAction_NOT_FOUND,
 		UpgradeConfigs: []*routev3.RouteAction_UpgradeConfig{{UpgradeType: http.MethodConnect, ConnectConfig: &routev3.RouteAction_UpgradeConfig_ConnectConfig{}}},
@@ -129,7 +130,7 @@ func exportEndpoints(e export, forbidden func(netip.AddrPort) bool) []*endpointv
 	for i := range e.backend.Set.Endpoints {
 		one := candidate{Endpoint: &e.backend.Set.Endpoints[i], rank: healthRank(&e.backend, i)}
 		one.at = netip.AddrPortFrom(one.Address.Unmap(), one.PortNumber(e.port))
-		if one.Slot != 0 && one.at.Port() != 0 && isHostAddress(one.at.Addr()) && !forbidden(one.at) {
+		if one.Slot != 0 && one.at.Port() != 0 && !forbidden(one.at) {
 			candidates, best[one.Slot] = append(candidates, one), max(best[one.Slot], one.rank)
 		}
 	}

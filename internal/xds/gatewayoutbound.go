@@ -2,12 +2,14 @@ package xds
 
 import (
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
@@ -26,12 +28,17 @@ const (
 	tunnelClusterPrefix = "tunnel_" // followed by a region
 	lanePrefix          = "lane/"   // followed by the first port
 
-	// tunnelAttempts is how often a lane tries to open the tunnel for one connection.
-	tunnelAttempts = 5
-	// The window of a connection covers those of all its tunnels. Tunnels whose receivers have stopped
-	// reading therefore never block the others.
+	// tunnelAttempts is how often a lane tries to open the tunnel for one connection. A draining gateway
+	// refuses the first refusedAttempts. If more arrive, its pool has no other gateway that works.
+	tunnelAttempts, refusedAttempts = 6, 4
+
 	tunnelsPerConnection = 256
-	tunnelWindow         = 4 << 20
+	// uploadWindow and downloadWindow limit what a gateway buffers for one tunnel. When a server closes
+	// its connection, Envoy resets the tunnel and drops what does not fit into the window
+	// (envoyproxy/envoy#47378). So downloadWindow is well above what the socket buffers of a slow link hold.
+	uploadWindow, downloadWindow = 4 << 20, 32 << 20
+	// connectionWindow is so large that a few receivers that have stopped reading do not block the others.
+	connectionWindow = 1 << 30
 	// maxQueuedFrames replaces Envoy's 10,000, which busy tunnels on a slow link can exceed.
 	maxQueuedFrames = 1 << 20
 
@@ -84,17 +91,19 @@ func tunnelCluster(region string, pool remotePool, secrets, trustDomain string) 
 	c.Metadata = &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{
 		metadataKey: {Fields: map[string]*structpb.Value{"generation": structpb.NewStringValue(strconv.FormatUint(pool.generation, 10))}},
 	}}
-	tls := envoyTLS(secrets, sortedOrDenyAll(append([]string(nil), pool.identities...), trustDomain))
+	tls := envoyTLS(secrets, sortedOrDenyAll(slices.Clone(pool.identities), trustDomain))
 	tls.AlpnProtocols = []string{"h2"}
 	c.TransportSocket = overTLS(&tlsv3.UpstreamTlsContext{CommonTlsContext: tls, MaxSessionKeys: wrapperspb.UInt32(0)})
 	c.TypedExtensionProtocolOptions = httpProtocolOptions(&httpv3.HttpProtocolOptions{
 		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{MaxConnectionDuration: durationpb.New(tunnelConnectionAge)},
 		UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{
-			ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: tunnelHTTP2(tunnelPingInterval, tunnelPingTimeout)},
+			ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: tunnelHTTP2(downloadWindow, tunnelPingInterval, tunnelPingTimeout)},
 		}},
 	})
 	c.CircuitBreakers, c.IgnoreHealthOnHostRemoval = noBreakers(), true
-	// Gateways that fail their checks are tried when no other is left.
+	// One healthy gateway is enough for all new tunnels. Without one, Envoy uses those that are draining,
+	// which it sees as degraded, and lastly those that fail their checks.
+	c.LoadAssignment.Policy = &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(100 * catalog.MaxGateways * catalog.MaxGatewayAddresses)}
 	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{Value: 1}, UpdateMergeWindow: durationpb.New(0)}
 	c.HealthChecks = []*corev3.HealthCheck{{
 		HealthChecker: &corev3.HealthCheck_HttpHealthCheck_{HttpHealthCheck: &corev3.HealthCheck_HttpHealthCheck{
@@ -107,10 +116,10 @@ func tunnelCluster(region string, pool remotePool, secrets, trustDomain string) 
 }
 
 // tunnelHTTP2 returns the settings for one end of a connection that carries tunnels.
-func tunnelHTTP2(pingInterval, pingTimeout time.Duration) *corev3.Http2ProtocolOptions {
+func tunnelHTTP2(window uint32, pingInterval, pingTimeout time.Duration) *corev3.Http2ProtocolOptions {
 	return &corev3.Http2ProtocolOptions{
 		MaxConcurrentStreams:    wrapperspb.UInt32(tunnelsPerConnection),
-		InitialStreamWindowSize: wrapperspb.UInt32(tunnelWindow), InitialConnectionWindowSize: wrapperspb.UInt32((tunnelsPerConnection + 1) * tunnelWindow),
+		InitialStreamWindowSize: wrapperspb.UInt32(window), InitialConnectionWindowSize: wrapperspb.UInt32(connectionWindow),
 		MaxOutboundFrames:   wrapperspb.UInt32(maxQueuedFrames),
 		ConnectionKeepalive: &corev3.KeepaliveSettings{Interval: durationpb.New(pingInterval), Timeout: durationpb.New(pingTimeout)},
 	}

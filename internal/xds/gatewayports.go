@@ -30,7 +30,7 @@ const (
 
 // connectListener accepts CONNECT requests over mTLS. Its routes have the same name.
 func connectListener(name string, at netip.AddrPort, tls *tlsv3.CommonTlsContext, filters ...*hcmv3.HttpFilter) *listenerv3.Listener {
-	http2 := tunnelHTTP2(callerPingInterval, deadPeerTimeout)
+	http2 := tunnelHTTP2(uploadWindow, callerPingInterval, deadPeerTimeout)
 	http2.MaxConcurrentStreams.Value *= 2 // a caller may open a stream before this end has closed an old one
 	manager := &hcmv3.HttpConnectionManager{
 		StatPrefix: name, RouteSpecifier: routesByName(name), HttpFilters: append(filters, router()), Http2ProtocolOptions: http2,

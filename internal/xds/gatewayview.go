@@ -51,7 +51,8 @@ type remotePool struct {
 type gatewayLanes struct {
 	table   *catalog.LaneTable // may be nil
 	regions map[string]string  // by cluster
-	pool    []netip.Addr       // the addresses of the region's gateways
+	// gateways has the addresses of this network's gateways. The value is true for those of this region.
+	gateways map[netip.Addr]bool
 }
 
 func newGatewayView(c *catalog.Catalog) *gatewayView {
@@ -91,13 +92,15 @@ func (v *gatewayView) updatePeers(cond *catalog.Conditions, changed map[topic]bo
 	if peers := peersOf(cond.Topology); !reflect.DeepEqual(peers, v.peers) {
 		v.peers, changed[topic{aspect: anyGatewayPeer}] = peers, true
 	}
-	lanes := gatewayLanes{table: v.catalog.LaneTable(), regions: cond.ClusterRegion}
-	if pool := cond.Topology.PoolOf(cond.Region); pool != nil {
-		for _, g := range pool.Gateways {
-			lanes.pool = append(lanes.pool, g.Address)
+	lanes := gatewayLanes{table: v.catalog.LaneTable(), regions: cond.ClusterRegion, gateways: map[netip.Addr]bool{}}
+	for _, region := range v.peers.local {
+		if pool := cond.Topology.Pools[region]; pool != nil {
+			for _, g := range pool.Gateways {
+				lanes.gateways[g.Address] = region == cond.Region
+			}
 		}
 	}
-	if lanes.table != v.lanes.table || !maps.Equal(lanes.regions, v.lanes.regions) || !slices.Equal(lanes.pool, v.lanes.pool) {
+	if lanes.table != v.lanes.table || !maps.Equal(lanes.regions, v.lanes.regions) || !maps.Equal(lanes.gateways, v.lanes.gateways) {
 		v.lanes, changed[topic{aspect: anyLane}] = lanes, true
 	}
 }
@@ -213,16 +216,24 @@ func (l gatewayLanes) listening() (out []laneSpec) {
 	return out
 }
 
-// leadsToGateway reports whether an address is a port of the gateway g or of another one in its pool.
-func (l gatewayLanes) leadsToGateway(g *gatewayNode, at netip.AddrPort) bool {
+// forbids reports whether the gateway g must not connect to an endpoint. An export can name any address,
+// but a tunnel must lead neither to the gateway's own loopback interface nor into a gateway.
+func (l gatewayLanes) forbids(g *gatewayNode, at netip.AddrPort) bool {
 	ip, port := at.Addr(), at.Port()
-	switch {
-	case ip.IsLoopback() && port == g.AdminPort:
-		return true
-	case ip != g.Address && !slices.Contains(l.pool, ip):
-		return false
-	case port == catalog.GatewayTunnelPort || port == catalog.GatewayProbePort || port == catalog.GatewayStatusPort:
-		return true
+	ownRegion, isGateway := l.gateways[ip]
+	if ip == g.Address {
+		ownRegion, isGateway = true, true
 	}
+	switch {
+	case !isHostAddress(ip) || ip.IsLoopback() && (!g.Address.IsLoopback() || port == g.AdminPort):
+		return true
+	case !isGateway:
+		return false
+	case port >= catalog.GatewayTunnelPort && port <= catalog.GatewayStatusPort:
+		return true
+	case !ownRegion: // its lanes are not known here
+		return port >= catalog.FirstLanePort && port <= catalog.LastLanePort
+	}
+	// A service may share the machine of a gateway, and listen on a port that no lane has.
 	return l.table != nil && slices.ContainsFunc(l.table.Lanes, func(lane catalog.Lane) bool { return lane.Number == port&^1 })
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,14 +31,17 @@ func runEnvoy(t testing.TB, config string, listens netip.AddrPort) {
 	runEnvoyWith(t, config, listens, xds.EnvoyFlags()...)
 }
 
-func runEnvoyWith(t testing.TB, config string, listens netip.AddrPort, flags ...string) {
+func runEnvoyWith(t testing.TB, config string, listens netip.AddrPort, flags ...string) *child.Process {
 	t.Helper()
 	if xdsserver.Envoy() == "" {
 		t.Skip(xdsserver.NoEnvoy)
 	}
 	f := fleet.New(t, "")
 	log := filepath.Join(f.Dir, "envoy.log")
-	args := append([]string{"-c", f.Write("envoy.yaml", config), "--concurrency", "1", "-l", "warning"}, flags...)
+	args := append([]string{"-c", f.Write("envoy.yaml", config), "-l", "warning"}, flags...)
+	if !slices.Contains(flags, "--concurrency") {
+		args = append(args, "--concurrency", "1")
+	}
 	p, err := child.Launch(f.Start, log, exec.Command(xdsserver.Envoy(), args...))
 	ok(t, err)
 	t.Cleanup(func() {
@@ -55,6 +59,7 @@ func runEnvoyWith(t testing.TB, config string, listens netip.AddrPort, flags ...
 		}
 		return conn.Close()
 	})
+	return p
 }
 
 // freeAddress is on loopback, and no other test has it.

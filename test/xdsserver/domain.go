@@ -70,6 +70,13 @@ func Showing(dir string) *tls.Config {
 	return c
 }
 
+// ReplicaTLS is like [Showing], with the certificate of a replica.
+func (d *Domain) ReplicaTLS() *tls.Config {
+	key := must(identity.NewKey())
+	chain := must(d.ca.SignReplica(identity.ReplicaRequest{Name: "b", PublicKey: key.Public()}, time.Now()))
+	return &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}}
+}
+
 // Listen opens a port on loopback as a replica has it for workloads, until the test ends.
 func (d *Domain) Listen() net.Listener {
 	name := d.ca.TrustDomain()

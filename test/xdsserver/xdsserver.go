@@ -32,6 +32,8 @@ type Server struct {
 	*Domain
 	Address  string
 	Registry *prometheus.Registry
+	// Stop ends all streams, and accepts no new ones.
+	Stop func()
 
 	records map[string]map[catalog.RecordKey]catalog.Record // by region
 	writes  uint64
@@ -45,15 +47,21 @@ func New(t testing.TB) *Server {
 }
 
 // Over serves a catalog until the test ends.
-func Over(t testing.TB, c *catalog.Catalog) *Server {
-	s := &Server{Domain: NewDomain(t, TrustDomain), Registry: prometheus.NewRegistry(), records: map[string]map[catalog.RecordKey]catalog.Record{}}
+func Over(t testing.TB, c *catalog.Catalog) *Server { return In(t, NewDomain(t, TrustDomain), c) }
+
+// In serves a catalog as a replica of the catalog's region, in an existing trust domain.
+func In(t testing.TB, d *Domain, c *catalog.Catalog) *Server {
+	region := c.Conditions().Region
+	s := &Server{Domain: d, Registry: prometheus.NewRegistry(), records: map[string]map[catalog.RecordKey]catalog.Record{}}
 	s.Server = xds.New(xds.Config{
-		Self: catalog.Replica{Name: "a", Region: Region, Cluster: Region + "-1"}, TrustDomain: TrustDomain, Zone: "clusterset.local",
+		Self: catalog.Replica{Name: "a", Region: region, Cluster: region + "-1"}, TrustDomain: TrustDomain, Zone: "clusterset.local",
 		Catalog: c, Log: slog.New(slog.DiscardHandler), Metrics: s.Registry, GatewayNamespace: "federator-system",
 	})
 	l := s.Listen()
 	s.Address = l.Addr().String()
-	untilTheEnd(t, func(ctx context.Context) error { return s.Serve(ctx, l) })
+	serving, stop := context.WithCancel(t.Context())
+	s.Stop = stop
+	untilTheEnd(t, func(context.Context) error { return s.Serve(serving, l) })
 	return s
 }
 

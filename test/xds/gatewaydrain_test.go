@@ -1,0 +1,103 @@
+package xds
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/tunnel"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/test/xdsserver"
+)
+
+// tunnelsThrough opens some connections, all of which must work, and returns an error unless the
+// gateway g carried them all.
+func tunnelsThrough(t *testing.T, lane netip.AddrPort, g *gateway) error {
+	const connections = 10
+	before := g.exportedConnections(t)
+	for range connections {
+		s, err := openSession(t, lane, "")
+		ok(t, err)
+		ok(t, s.Close())
+	}
+	if n := g.exportedConnections(t) - before; n != connections {
+		return fmt.Errorf("gateway %s carried %d of %d new connections", g.Name, n, connections)
+	}
+	return nil
+}
+
+func TestNewTunnelsMoveBetweenGatewaysBehindALoadBalancer(t *testing.T) {
+	t.Parallel()
+	n := newNetworks(t)
+	west, first, second := newGateway(t, n.west, "w"), newGateway(t, n.east, "first"), newGateway(t, n.east, "second")
+	balancer := startBalancer(t, first)
+	byName := []string{strings.Replace(balancer.Addr().String(), "127.0.0.1", "localhost", 1)}
+	first.Advertise, second.Advertise = byName, byName
+	echo := echoSet(t, "shop/echo", "hello")
+	n.export(echo)
+	lane := west.port(n.openLanes(1, echo)[0])
+	n.start(west, first, second)
+	overFirst := awaitSession(t, lane, "")
+	awaitConnectStatus(t, http.StatusOK, second.port(catalog.GatewayTunnelPort), xdsserver.Showing(west.svid), tunnel.Authority(echo.SetKey, 80), tunnel.SlotHeader, "1")
+
+	t.Log("a new generation makes new tunnels use a new connection")
+	balancer.use(second)
+	n.publish("east", n.object("east", catalog.ObjectKey{Kind: catalog.KindTunnelGeneration, Name: "east"}, catalog.TunnelGeneration{Gateways: 1}))
+	until(t, "new tunnels to move", func() error { return tunnelsThrough(t, lane, second) })
+	overSecond := awaitSession(t, lane, "")
+
+	t.Log("a draining gateway turns new tunnels away, although the balancer still uses it")
+	balancer.use(first, second)
+	ok(t, tunnel.Drain(t.Context(), second.admin))
+	second.answers(t, tunnel.ReadyPath, http.StatusServiceUnavailable)
+	until(t, "new tunnels to move", func() error { return tunnelsThrough(t, lane, first) })
+
+	t.Log("tunnels and probes work while all gateways are draining")
+	balancer.use(first)
+	ok(t, errors.Join(tunnel.Drain(t.Context(), first.admin), tunnel.Drain(t.Context(), west.admin)))
+	first.answers(t, tunnel.ReadyPath, http.StatusServiceUnavailable)
+	ok(t, tunnelsThrough(t, lane, first))
+	awaitConnectStatus(t, http.StatusOK, west.port(catalog.GatewayProbePort), n.west.ReplicaTLS(), tunnel.PathAuthority, tunnel.RegionHeader, "east")
+
+	t.Log("new advertised addresses cut no tunnel, and a dead gateway fails no new one")
+	for i, registered := range n.east.Gateways() {
+		registered.Advertise = []string{[]*gateway{first, second}[i].port(catalog.GatewayTunnelPort).String()}
+		n.register("east", registered)
+	}
+	before := second.exportedConnections(t)
+	until(t, "new tunnels to bypass the balancer", func() error {
+		if _ = tunnelsThrough(t, lane, second); second.exportedConnections(t) == before {
+			return errors.New("none has")
+		}
+		return nil
+	})
+	ok(t, errors.Join(overFirst.roundTrip(), overSecond.roundTrip()))
+	first.Kill()
+	awaitClose(t, overFirst)
+	ok(t, tunnelsThrough(t, lane, second))
+	ok(t, overSecond.roundTrip())
+}
+
+func TestAGatewayIsNotReadyWithAPartOfItsConfiguration(t *testing.T) {
+	t.Parallel()
+	n := newNetworks(t)
+	g := newGateway(t, n.west, "w")
+	lanes := n.openLanes(2, echoSet(t, "shop/echo"))
+	taken, err := net.Listen("tcp", g.port(lanes[1]).String())
+	ok(t, err)
+	defer taken.Close()
+	g.launch(t, xds.EnvoyFlags())
+	awaitConnectStatus(t, http.StatusNotFound, g.port(catalog.GatewayProbePort), n.west.ReplicaTLS(), tunnel.PathAuthority)
+	if conn, err := net.Dial("tcp", g.port(catalog.GatewayStatusPort).String()); err == nil {
+		_ = conn.Close()
+		t.Error("expected the status port to stay closed")
+	}
+	if listed := n.west.Gateways(); len(listed) > 0 || n.west.Metric("federator_xds_refusals_total") == 0 {
+		t.Errorf("expected a rejection and no gateway, found %v and %v", n.west.Clients(), listed)
+	}
+}
