@@ -35,10 +35,13 @@ replicas' machines.`,
 	cmd.Flags().StringVar(&keyFile, "recovery-key-file", "", "use the recovery key in this file instead of printing one; a missing file is created (mode 0600)")
 	cmd.Flags().StringVar(&options.RecoveryRecipient, "recovery-recipient", "", "use this public key, which \"federator recovery-key\" printed, instead of creating a recovery key")
 	LocalityFlags(cmd.Flags(), &options.Place, a.Env)
+	cmd.Flags().Lookup("network").Usage = networkUsage + " (default: the network named default)"
 	usage.Exclusive(cmd, "recovery-recipient", "recovery-key-file")
 	usage.Required(cmd, "trust-domain", "region", "cluster")
 	return cmd
 }
+
+const networkUsage = "the region's network, such as aws-east; workloads in different networks connect through gateways"
 
 // LocalityFlags adds the flags for a new replica's name, locality and addresses.
 func LocalityFlags(flags *pflag.FlagSet, p *federation.Place, env func(string) string) {
@@ -46,7 +49,7 @@ func LocalityFlags(flags *pflag.FlagSet, p *federation.Place, env func(string) s
 	flags.StringVar(&p.Region, "region", "", "the replica's region, such as us-west")
 	flags.StringVar(&p.Cluster, "cluster", "", "the cluster whose services the replica publishes; one or two DNS labels")
 	flags.StringVar(&p.Zone, "zone", "", "the replica's zone, such as a")
-	flags.StringVar(&p.Network, "network", "", "the region's network, such as aws-east; workloads in different networks connect through gateways (default: that of the region if it exists, else \"default\")")
+	flags.StringVar(&p.Network, "network", "", networkUsage+" (default: that of the region if it exists, else default)")
 	flags.StringVar(&p.Name, "name", "", "the replica's name, unique in its region (default: the host's name)")
 	flags.StringVar(&p.PeerAddress, "peer-address", "", "HOST:PORT at which other replicas reach the mTLS port (default: this machine's address where the default route leads, port 7443)")
 	flags.StringVar(&p.GossipAddress, "gossip-address", "", "HOST:PORT at which other replicas reach the gossip port (default: the host of the peer address, port 7946)")

@@ -73,6 +73,7 @@ region gets a new epoch from the authority region.`,
 		},
 	}
 	LocalityFlags(cmd.Flags(), &options.Place, a.Env)
+	cmd.Flags().Lookup("network").Usage = "the region's network; a region cannot change it (default: that of the backup)"
 	cmd.Flags().StringVar(&keyFile, "key-file", "", "file with the private key of one of the backup's recipients, or - for standard input")
 	return cmd
 }
