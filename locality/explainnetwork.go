@@ -15,7 +15,7 @@ func (e *explainer) otherNetwork(region string) string {
 	case !CanTunnel(s):
 		return text + ", and gateways carry only TCP"
 	}
-	return text + ", and a client that takes endpoint addresses from DNS cannot use a gateway"
+	return text + ", and this client cannot use a gateway: gateways carry only TCP, on ports that DNS address records cannot name"
 }
 
 // noPath explains the cause [NoPath].

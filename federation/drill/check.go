@@ -95,8 +95,12 @@ func (j *evaluator) rules(s *catalog.Service) ruleResult {
 	}
 	of := locality.Safety(locality.Input{Service: s, Conditions: j.forced})
 	if why, aside := of.SetAside(j.d.ID); aside && of.Drill == nil {
-		if !isElsewhere(s, j.d.Scope) {
+		backends := locality.AllBackends(s)
+		if !isElsewhere(backends, j.d.Scope) {
 			return ruleResult{NowhereElse, "it has no endpoints outside the scope, so the drill would skip it"}
+		}
+		if !locality.CanTunnel(s) && !isElsewhere(locality.InOwnNetwork(backends, j.forced.Topology), j.d.Scope) {
+			return ruleResult{NowhereElse, "its other endpoints are in other networks, and gateways cannot carry its traffic, so the drill would skip it"}
 		}
 		return ruleResult{NothingLeft, "it " + why + ", so the drill would skip it"}
 	}
@@ -109,10 +113,10 @@ func (j *evaluator) rules(s *catalog.Service) ruleResult {
 	return ruleResult{UnderMinEndpoints, "it would leave " + of.Broken}
 }
 
-// isElsewhere reports whether the service has endpoints outside the scope, healthy or not. A service
+// isElsewhere reports whether the clusters have endpoints outside the scope, healthy or not. A service
 // without any cannot fail over at all. The plan mentions that, but it does not abort a drill.
-func isElsewhere(s *catalog.Service, scope catalog.Scope) bool {
-	for _, b := range locality.AllBackends(s) {
+func isElsewhere(backends []catalog.Backend, scope catalog.Scope) bool {
+	for _, b := range backends {
 		if b.Set == nil {
 			continue
 		}

@@ -157,6 +157,17 @@ func signature(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.
 		}
 		b = append(b, bit(scope.Cluster == backend.Set.Cluster), bit(backend.Stale))
 		b = appendEndpoints(b, backend)
+		if c.Topology.Remote(backend.Region) {
+			b = appendLanes(append(b, bit(locality.CanTunnel(s))), backend)
+		}
+	}
+	return b
+}
+
+// appendLanes appends for each endpoint whether a lane to it is open.
+func appendLanes(b []byte, backend *catalog.Backend) []byte {
+	for _, e := range backend.Set.Endpoints {
+		b = append(b, bit(slices.ContainsFunc(backend.Set.Ports, func(p catalog.Port) bool { return backend.Lanes.Number(p.Number, e.Slot) != 0 })))
 	}
 	return b
 }

@@ -96,6 +96,9 @@ func MakePlan(w World, d catalog.Drill) Plan {
 	p.Load = j.forecast(p.Groups)
 	p.Measured, p.RequestsPerSecond = j.measuredServices(p.Groups)
 	p.Assumptions = p.assumptions()
+	if w.Conditions.Topology.Separate() && d.Kind != catalog.DrillFault {
+		p.Assumptions = append(p.Assumptions, "the gateways of other networks work, and clients can use gateways; a client that uses only DNS never leaves its network")
+	}
 	p.bound()
 	p.Findings = j.findings()
 	return p

@@ -284,6 +284,7 @@ func (e *explanation) addPolicy() error {
 func (e *explanation) addWarnings() {
 	warn := func(format string, args ...any) { e.warn(fmt.Sprintf(format, args...)) }
 	e.addBackendWarnings()
+	e.addNetworkWarnings()
 	limitations := (&traffic.Policy{Settings: e.policy().Settings}).Limitations()
 	if e.rule != nil {
 		action := traffic.Action{Filters: e.rule.Filters, Backends: e.rule.Backends}

@@ -138,7 +138,7 @@ func (e *explanation) addConnections() {
 		return out
 	}
 	addresses := e.in
-	addresses.Service, addresses.Port = e.service, 0
+	addresses.Service, addresses.Port, addresses.DirectOnly = e.service, 0, true
 	e.out.Tcp, e.out.Dns = split(e.in), split(addresses)
 }
 

@@ -33,8 +33,11 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 	if s.Ramp != nil {
 		in.Ramp = s.Ramp(service.Name)
 	}
-	res := locality.Resolve(in)
-	shown, mtls := res, cond.MTLS[service.Name.String()]
+	shown, mtls := locality.Resolve(in), cond.MTLS[service.Name.String()]
+	res := shown // for address records
+	if cond.Topology.Separate() {
+		res = locality.Resolve(directOnly(in))
+	}
 	if r.GetPort() != "" {
 		port, err := dialledPort(service, mtls, r.GetPort())
 		if err != nil {
@@ -47,6 +50,7 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 		shown = locality.Resolve(in)
 	}
 	out := resolution(shown, cond)
+	addLanes(out, &shown, service)
 	out.Headless, out.From, out.FromReason = service.Headless, from.String(), from.reason
 	addSplitSources(out.Split, in)
 	out.DnsAnswers = dns.Answers(res, service.Headless, from.known)
@@ -55,7 +59,7 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 		why := fmt.Sprintf("DNS answers clients in cluster %s with its clusterset IP %s, which forwards to these endpoints", s.Self.Cluster, strings.Join(vips, ", "))
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
-	for _, why := range slices.Concat(splitRemarks(res, shown), xdsRemarks(service, mtls, s.TrustDomain), s.routeRemarks(service)) {
+	for _, why := range slices.Concat(s.networkRemarks(in, res, shown), splitRemarks(res, shown), xdsRemarks(service, mtls, s.TrustDomain), s.routeRemarks(service)) {
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
 	for _, refusal := range s.Catalog.RefusalsOf(service.Name) {
@@ -254,6 +258,10 @@ func resolvedLocality(p *locality.Priority, l *locality.Locality, distances map[
 		Region: l.Region, Zone: l.Zone, Weight: l.Configured, ShareBp: l.Weight / (locality.Unit / 10_000),
 		Rtt: durationProto(distances[l.Region]), Reason: reason, Version: versionOf(l),
 	}
+	if remote := l.Remote(); remote != nil {
+		out.Network, out.Path = new(remote.Network), new(string(remote.State))
+		out.Reason += fmt.Sprintf(", through gateways to network %s (path %s)", remote.Network, remote.State)
+	}
 	for i := range l.Endpoints {
 		out.Endpoints = append(out.Endpoints, resolvedEndpoint(p, l, &l.Endpoints[i]))
 	}
@@ -262,7 +270,7 @@ func resolvedLocality(p *locality.Priority, l *locality.Locality, distances map[
 
 func resolvedEndpoint(p *locality.Priority, l *locality.Locality, e *locality.Endpoint) *pb.ResolvedEndpoint {
 	out := &pb.ResolvedEndpoint{
-		Id: e.ID, Address: e.Address.String(), Cluster: e.Cluster, Health: e.Health.String(),
+		Id: e.ID, Address: e.AddressInOwnNetwork().Addr().String(), Cluster: e.Cluster, Health: e.Health.String(),
 		Weight: e.Endpoint.Weight, Serves: e.Weight > 0 && l.Weight > 0, Stale: l.Stale,
 	}
 	switch {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -47,7 +48,9 @@ func (s *Server) activeBackend(service *catalog.Service) string {
 }
 
 func summary(s *catalog.Service, cond *catalog.Conditions, zone string) *pb.ServiceSummary {
-	out := &pb.ServiceSummary{Name: s.Name.String(), Headless: s.Headless, DnsNames: dns.Names(s, zone)}
+	inDNS := *s
+	inDNS.Backends = locality.InOwnNetwork(s.Backends, cond.Topology)
+	out := &pb.ServiceSummary{Name: s.Name.String(), Headless: s.Headless, DnsNames: dns.Names(&inDNS, zone)}
 	_, out.Policy = cond.Policy(s.Name)
 	for _, c := range s.Conflicts {
 		out.Conflicts = append(out.Conflicts, c.Message)

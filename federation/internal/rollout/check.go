@@ -111,7 +111,27 @@ func (w World) Disruption(r *canary.Rollout, without []string) string {
 			return "region " + region + " is evacuated"
 		}
 	}
-	return ""
+	return w.missingPath(without)
+}
+
+// missingPath names a path that this region's clients need in order to try the new version, and that is
+// not up. It returns "" if there is none.
+func (w World) missingPath(without []string) string {
+	t := w.Conditions.Topology
+	if w.Next == nil || !t.Separate() {
+		return ""
+	}
+	missing := ""
+	for _, b := range w.Next.Backends {
+		switch path, remote := t.Paths[b.Region]; {
+		case len(b.Health) == 0 || slices.Contains(without, b.Region):
+		case !remote || path.State == catalog.PathUp:
+			return ""
+		default:
+			missing = fmt.Sprintf("region %s has no path to the new version in %s (%s); to find the cause, run \"federator check\"", t.Region, b.Region, path.State)
+		}
+	}
+	return missing
 }
 
 // ClosedGate describes a gate of the rollout that is not open, or returns "".

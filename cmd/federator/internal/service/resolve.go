@@ -96,10 +96,27 @@ func showAddresses(p *output.Printer, priorities []*pb.ResolvedPriority) {
 	for _, priority := range priorities {
 		for _, l := range priority.GetLocalities() {
 			for _, e := range l.GetEndpoints() {
-				p.Row(e.GetAddress(), localityName(l), e.GetCluster(), e.GetWeight(), e.GetHealth(), output.Or(output.Yes(e.GetServes()), "no"), e.GetReason())
+				p.Row(reachedAt(e, l), localityName(l), e.GetCluster(), e.GetWeight(), e.GetHealth(), output.Or(output.Yes(e.GetServes()), "no"), e.GetReason())
 			}
 		}
 	}
+}
+
+// reachedAt returns the address of an endpoint. For one in another network it adds the network, and the
+// first lanes.
+func reachedAt(e *pb.ResolvedEndpoint, l *pb.ResolvedLocality) string {
+	const shown = 2
+	text, lanes := e.GetAddress(), e.GetLanes().GetAddresses()
+	if l.GetNetwork() != "" {
+		text += " in " + l.GetNetwork()
+	}
+	if len(lanes) > 0 {
+		text += ", via " + strings.Join(lanes[:min(len(lanes), shown)], " ")
+	}
+	if len(lanes) > shown {
+		text += fmt.Sprintf(" and %d more", len(lanes)-shown)
+	}
+	return text
 }
 
 func localityName(l *pb.ResolvedLocality) string {

@@ -1,0 +1,24 @@
+package service
+
+import (
+	"testing"
+
+	"github.com/federator/federator/peering/pb"
+)
+
+func TestAnEndpointInAnotherNetworkIsShownWithItsLanes(t *testing.T) {
+	remote := &pb.ResolvedLocality{Network: new("gcp")}
+	for _, tt := range []struct {
+		locality *pb.ResolvedLocality
+		lanes    []string
+		want     string
+	}{
+		{&pb.ResolvedLocality{}, nil, "10.0.0.1"},
+		{remote, nil, "10.0.0.1 in gcp"},
+		{remote, []string{"10.9.0.1:10240", "10.9.0.2:10240", "10.9.0.3:10240"}, "10.0.0.1 in gcp, via 10.9.0.1:10240 10.9.0.2:10240 and 1 more"},
+	} {
+		if got := reachedAt(&pb.ResolvedEndpoint{Address: "10.0.0.1", Lanes: &pb.ResolvedLanes{Addresses: tt.lanes}}, tt.locality); got != tt.want {
+			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package operator
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/peering/pb"
+)
+
+// behindGateways returns a server in us-west whose catalog has shop/checkout there and in eu-central. The
+// regions are in different networks, and their endpoints have the same address.
+func behindGateways(t *testing.T) *Server {
+	w := newWorld(t)
+	object := func(region string, key catalog.ObjectKey, spec any) catalog.Record {
+		text, err := json.Marshal(spec)
+		w.must(err)
+		return catalog.Record{Object: &catalog.Object{ObjectKey: key, Spec: text, Version: catalog.ObjectVersion{Generation: 1, Region: region}}}
+	}
+	c := catalog.New("us-west", "elsewhere")
+	for region, network := range map[string]string{"us-west": "aws", "eu-central": "gcp"} {
+		replica, checkout := replicaOf(region, region+"-0", region+"-1"), set(region+"-1", "file", "checkout", "10.1.0.1")
+		replica.Network, checkout.Endpoints[0].Slot = network, 1
+		checkout.Ports = append(checkout.Ports, catalog.Port{Name: "stats", Protocol: catalog.UDP, Number: 8125})
+		gateway := catalog.Gateway{Address: netip.MustParseAddr("10.1.0.9"), Advertise: []string{region + ".example:7445"}}
+		records := []catalog.Record{{Replica: &replica}, {Set: &checkout}, object(region, catalog.GatewayKey(region, "g"), gateway)}
+		if region == "us-west" {
+			target := catalog.LaneTarget{SetKey: catalog.SetKey{Cluster: "eu-central-1", Service: checkout.Service}, Port: 80, Slot: 1}
+			page := catalog.LanePage{Lanes: []catalog.Lane{{Number: catalog.FirstLanePort, LaneTarget: target, State: catalog.LaneOpen}}}
+			records = append(records, object(region, catalog.LanePageKey(region, 0), page))
+		}
+		w.must(c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
+	}
+	c.SetGatewayHealth(map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayReady, Reaches: map[string]bool{"eu-central": true}}})
+	w.server.Catalog = c
+	return w.server
+}
+
+func TestResolveShowsHowOtherNetworksAreReached(t *testing.T) {
+	s := behindGateways(t)
+	expect := func(request *pb.ResolveRequest, localities string, says ...string) {
+		t.Helper()
+		request.Service = "shop/checkout"
+		r, err := s.Resolve(t.Context(), request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var found []string
+		for _, p := range r.GetPriorities() {
+			for _, l := range p.GetLocalities() {
+				e := l.GetEndpoints()[0]
+				found = append(found, strings.Join(strings.Fields(fmt.Sprintln(l.GetRegion(), e.GetAddress(), l.GetNetwork(), l.GetPath(), e.GetLanes().GetAddresses())), " "))
+			}
+		}
+		if got := strings.Join(found, ", "); got != localities || fmt.Sprint(r.GetDnsAnswers()) != "[10.1.0.1]" {
+			t.Errorf("%v: got %s and the DNS answers %v, want %s and one address", request, got, r.GetDnsAnswers(), localities)
+		}
+		for _, want := range says {
+			if text := strings.Join(r.GetExplanation(), "\n"); !strings.Contains(text, want) {
+				t.Errorf("%v: the explanation lacks %q:\n%s", request, want, text)
+			}
+		}
+	}
+	const local, both = "us-west 10.1.0.1 []", "us-west 10.1.0.1 [], eu-central 10.1.0.1 gcp up [10.1.0.9:10240]"
+	expect(&pb.ResolveRequest{}, both, "clients that use only DNS cannot use a gateway", "they get only us-west/a (100 %)", "port 8125/UDP gets no endpoints")
+	expect(&pb.ResolveRequest{Port: "http"}, both)
+	expect(&pb.ResolveRequest{From: "eu-central"}, "eu-central 10.1.0.1 [], us-west 10.1.0.1 aws up []", "assumed to work")
+	s.VIPs = func(catalog.ServiceName) []netip.Addr { return nil }
+	expect(&pb.ResolveRequest{}, both, "DNS answers with the clusterset IP")
+	s.Catalog.SetGatewayHealth(map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayReady}})
+	expect(&pb.ResolveRequest{}, local, "the gateways of network aws cannot reach those of network gcp")
+}
+
+func TestServicesListsNoPinnedNameOfAnotherNetwork(t *testing.T) {
+	r, err := behindGateways(t).Services(t.Context(), &pb.ServicesRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if names := fmt.Sprint(r.GetServices()[0].GetDnsNames()); strings.Contains(names, "eu-central") || !strings.Contains(names, "us-west.region") {
+		t.Errorf("got the names %s", names)
+	}
+}
+
+func TestServersAtOneAddressAreSharedOnlyWithinANetwork(t *testing.T) {
+	serviceIn := func(region, name string) *catalog.Service {
+		exported := set(region+"-1", "file", name, "10.1.0.1")
+		return &catalog.Service{Name: exported.Service, Ports: exported.Ports, Backends: []catalog.Backend{{Region: region, Set: &exported}}}
+	}
+	services := []*catalog.Service{serviceIn("us-west", "pay"), serviceIn("eu-central", "cart")}
+	policies := map[string]*catalog.MTLS{"shop/pay": {}}
+	for network, want := range map[string]int{"aws": 1, "gcp": 0} {
+		topology := &catalog.Topology{Region: "us-west", Networks: map[string]string{"us-west": "aws", "eu-central": network}}
+		if got := diagnose.FindSharedServers(policies, policies, services, topology, domain); len(got) != want {
+			t.Errorf("eu-central in %s: got %v, want %d conflicts", network, got, want)
+		}
+	}
+}
