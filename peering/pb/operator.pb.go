@@ -2670,7 +2670,11 @@ type ResolvedLocality struct {
 	Rtt       *durationpb.Duration `protobuf:"bytes,6,opt,name=rtt,proto3" json:"rtt,omitempty"`
 	Reason    string               `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The backend of a route that the endpoints belong to, unless it is the service itself.
-	Version       *string `protobuf:"bytes,8,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	Version *string `protobuf:"bytes,8,opt,name=version,proto3,oneof" json:"version,omitempty"`
+	// Set if the locality is in another network than the client, and is reached through gateways.
+	Network *string `protobuf:"bytes,9,opt,name=network,proto3,oneof" json:"network,omitempty"`
+	// The state of the path to that network: up, down, no-local-gateway or no-remote-gateway.
+	Path          *string `protobuf:"bytes,10,opt,name=path,proto3,oneof" json:"path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2761,24 +2765,85 @@ func (x *ResolvedLocality) GetVersion() string {
 	return ""
 }
 
+func (x *ResolvedLocality) GetNetwork() string {
+	if x != nil && x.Network != nil {
+		return *x.Network
+	}
+	return ""
+}
+
+func (x *ResolvedLocality) GetPath() string {
+	if x != nil && x.Path != nil {
+		return *x.Path
+	}
+	return ""
+}
+
+// ResolvedLanes lists the IP:PORT on local gateways that lead to an endpoint in another network.
+type ResolvedLanes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Addresses     []string               `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolvedLanes) Reset() {
+	*x = ResolvedLanes{}
+	mi := &file_federator_v1_operator_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolvedLanes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolvedLanes) ProtoMessage() {}
+
+func (x *ResolvedLanes) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolvedLanes.ProtoReflect.Descriptor instead.
+func (*ResolvedLanes) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *ResolvedLanes) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
 // ResolvedEndpoint is an endpoint and whether it serves.
 type ResolvedEndpoint struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	Cluster       string                 `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Health        string                 `protobuf:"bytes,4,opt,name=health,proto3" json:"health,omitempty"`
-	Weight        uint32                 `protobuf:"varint,5,opt,name=weight,proto3" json:"weight,omitempty"`
-	Serves        bool                   `protobuf:"varint,6,opt,name=serves,proto3" json:"serves,omitempty"`
-	Stale         bool                   `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
-	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Address string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Cluster string                 `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Health  string                 `protobuf:"bytes,4,opt,name=health,proto3" json:"health,omitempty"`
+	Weight  uint32                 `protobuf:"varint,5,opt,name=weight,proto3" json:"weight,omitempty"`
+	Serves  bool                   `protobuf:"varint,6,opt,name=serves,proto3" json:"serves,omitempty"`
+	Stale   bool                   `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
+	Reason  string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Set if clients connect to these instead of the address, which is valid only in another network.
+	Lanes         *ResolvedLanes `protobuf:"bytes,9,opt,name=lanes,proto3,oneof" json:"lanes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResolvedEndpoint) Reset() {
 	*x = ResolvedEndpoint{}
-	mi := &file_federator_v1_operator_proto_msgTypes[30]
+	mi := &file_federator_v1_operator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +2855,7 @@ func (x *ResolvedEndpoint) String() string {
 func (*ResolvedEndpoint) ProtoMessage() {}
 
 func (x *ResolvedEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[30]
+	mi := &file_federator_v1_operator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +2868,7 @@ func (x *ResolvedEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedEndpoint.ProtoReflect.Descriptor instead.
 func (*ResolvedEndpoint) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{30}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ResolvedEndpoint) GetId() string {
@@ -2862,6 +2927,13 @@ func (x *ResolvedEndpoint) GetReason() string {
 	return ""
 }
 
+func (x *ResolvedEndpoint) GetLanes() *ResolvedLanes {
+	if x != nil {
+		return x.Lanes
+	}
+	return nil
+}
+
 // Omission is something left out of a resolution.
 type Omission struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2873,7 +2945,7 @@ type Omission struct {
 
 func (x *Omission) Reset() {
 	*x = Omission{}
-	mi := &file_federator_v1_operator_proto_msgTypes[31]
+	mi := &file_federator_v1_operator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2885,7 +2957,7 @@ func (x *Omission) String() string {
 func (*Omission) ProtoMessage() {}
 
 func (x *Omission) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[31]
+	mi := &file_federator_v1_operator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2898,7 +2970,7 @@ func (x *Omission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Omission.ProtoReflect.Descriptor instead.
 func (*Omission) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{31}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Omission) GetSubject() string {
@@ -2933,7 +3005,7 @@ type ListAuditRequest struct {
 
 func (x *ListAuditRequest) Reset() {
 	*x = ListAuditRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[32]
+	mi := &file_federator_v1_operator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3017,7 @@ func (x *ListAuditRequest) String() string {
 func (*ListAuditRequest) ProtoMessage() {}
 
 func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[32]
+	mi := &file_federator_v1_operator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3030,7 @@ func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{32}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListAuditRequest) GetSince() *timestamppb.Timestamp {
@@ -3008,7 +3080,7 @@ type ListAuditResponse struct {
 
 func (x *ListAuditResponse) Reset() {
 	*x = ListAuditResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[33]
+	mi := &file_federator_v1_operator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3020,7 +3092,7 @@ func (x *ListAuditResponse) String() string {
 func (*ListAuditResponse) ProtoMessage() {}
 
 func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[33]
+	mi := &file_federator_v1_operator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3033,7 +3105,7 @@ func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{33}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListAuditResponse) GetEntries() []*AuditEntry {
@@ -3070,7 +3142,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_federator_v1_operator_proto_msgTypes[34]
+	mi := &file_federator_v1_operator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3082,7 +3154,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[34]
+	mi := &file_federator_v1_operator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3095,7 +3167,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{34}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AuditEntry) GetTime() *timestamppb.Timestamp {
@@ -3174,7 +3246,7 @@ type ObjectMeta struct {
 
 func (x *ObjectMeta) Reset() {
 	*x = ObjectMeta{}
-	mi := &file_federator_v1_operator_proto_msgTypes[35]
+	mi := &file_federator_v1_operator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3186,7 +3258,7 @@ func (x *ObjectMeta) String() string {
 func (*ObjectMeta) ProtoMessage() {}
 
 func (x *ObjectMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[35]
+	mi := &file_federator_v1_operator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3199,7 +3271,7 @@ func (x *ObjectMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectMeta.ProtoReflect.Descriptor instead.
 func (*ObjectMeta) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{35}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ObjectMeta) GetGeneration() uint64 {
@@ -3245,7 +3317,7 @@ type PolicyInfo struct {
 
 func (x *PolicyInfo) Reset() {
 	*x = PolicyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[36]
+	mi := &file_federator_v1_operator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3329,7 @@ func (x *PolicyInfo) String() string {
 func (*PolicyInfo) ProtoMessage() {}
 
 func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[36]
+	mi := &file_federator_v1_operator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3342,7 @@ func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyInfo.ProtoReflect.Descriptor instead.
 func (*PolicyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{36}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PolicyInfo) GetName() string {
@@ -3315,7 +3387,7 @@ type ListPoliciesRequest struct {
 
 func (x *ListPoliciesRequest) Reset() {
 	*x = ListPoliciesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[37]
+	mi := &file_federator_v1_operator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3399,7 @@ func (x *ListPoliciesRequest) String() string {
 func (*ListPoliciesRequest) ProtoMessage() {}
 
 func (x *ListPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[37]
+	mi := &file_federator_v1_operator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3412,7 @@ func (x *ListPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*ListPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{37}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListPoliciesRequest) GetConsistent() bool {
@@ -3375,7 +3447,7 @@ type ListPoliciesResponse struct {
 
 func (x *ListPoliciesResponse) Reset() {
 	*x = ListPoliciesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[38]
+	mi := &file_federator_v1_operator_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3387,7 +3459,7 @@ func (x *ListPoliciesResponse) String() string {
 func (*ListPoliciesResponse) ProtoMessage() {}
 
 func (x *ListPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[38]
+	mi := &file_federator_v1_operator_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3400,7 +3472,7 @@ func (x *ListPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*ListPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{38}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListPoliciesResponse) GetPolicies() []*PolicyInfo {
@@ -3457,7 +3529,7 @@ type ClusterPolicyInfo struct {
 
 func (x *ClusterPolicyInfo) Reset() {
 	*x = ClusterPolicyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[39]
+	mi := &file_federator_v1_operator_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3469,7 +3541,7 @@ func (x *ClusterPolicyInfo) String() string {
 func (*ClusterPolicyInfo) ProtoMessage() {}
 
 func (x *ClusterPolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[39]
+	mi := &file_federator_v1_operator_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3482,7 +3554,7 @@ func (x *ClusterPolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterPolicyInfo.ProtoReflect.Descriptor instead.
 func (*ClusterPolicyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{39}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ClusterPolicyInfo) GetCluster() string {
@@ -3574,7 +3646,7 @@ type GetPolicyRequest struct {
 
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[40]
+	mi := &file_federator_v1_operator_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3586,7 +3658,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[40]
+	mi := &file_federator_v1_operator_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +3671,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{40}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetPolicyRequest) GetName() string {
@@ -3628,7 +3700,7 @@ type ApplyPolicyRequest struct {
 
 func (x *ApplyPolicyRequest) Reset() {
 	*x = ApplyPolicyRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[41]
+	mi := &file_federator_v1_operator_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3640,7 +3712,7 @@ func (x *ApplyPolicyRequest) String() string {
 func (*ApplyPolicyRequest) ProtoMessage() {}
 
 func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[41]
+	mi := &file_federator_v1_operator_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3653,7 +3725,7 @@ func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{41}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ApplyPolicyRequest) GetName() string {
@@ -3690,7 +3762,7 @@ type ApplyPolicyResponse struct {
 
 func (x *ApplyPolicyResponse) Reset() {
 	*x = ApplyPolicyResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[42]
+	mi := &file_federator_v1_operator_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3702,7 +3774,7 @@ func (x *ApplyPolicyResponse) String() string {
 func (*ApplyPolicyResponse) ProtoMessage() {}
 
 func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[42]
+	mi := &file_federator_v1_operator_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3715,7 +3787,7 @@ func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{42}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ApplyPolicyResponse) GetPolicy() *PolicyInfo {
@@ -3749,7 +3821,7 @@ type DeletePolicyRequest struct {
 
 func (x *DeletePolicyRequest) Reset() {
 	*x = DeletePolicyRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[43]
+	mi := &file_federator_v1_operator_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3761,7 +3833,7 @@ func (x *DeletePolicyRequest) String() string {
 func (*DeletePolicyRequest) ProtoMessage() {}
 
 func (x *DeletePolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[43]
+	mi := &file_federator_v1_operator_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3774,7 +3846,7 @@ func (x *DeletePolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicyRequest.ProtoReflect.Descriptor instead.
 func (*DeletePolicyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{43}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DeletePolicyRequest) GetName() string {
@@ -3793,7 +3865,7 @@ type DeletePolicyResponse struct {
 
 func (x *DeletePolicyResponse) Reset() {
 	*x = DeletePolicyResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[44]
+	mi := &file_federator_v1_operator_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3805,7 +3877,7 @@ func (x *DeletePolicyResponse) String() string {
 func (*DeletePolicyResponse) ProtoMessage() {}
 
 func (x *DeletePolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[44]
+	mi := &file_federator_v1_operator_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3818,7 +3890,7 @@ func (x *DeletePolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicyResponse.ProtoReflect.Descriptor instead.
 func (*DeletePolicyResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{44}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{45}
 }
 
 // ExportRuleInfo is an export rule. Spec is the JSON of catalog.ExportRule.
@@ -3837,7 +3909,7 @@ type ExportRuleInfo struct {
 
 func (x *ExportRuleInfo) Reset() {
 	*x = ExportRuleInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[45]
+	mi := &file_federator_v1_operator_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3849,7 +3921,7 @@ func (x *ExportRuleInfo) String() string {
 func (*ExportRuleInfo) ProtoMessage() {}
 
 func (x *ExportRuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[45]
+	mi := &file_federator_v1_operator_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3862,7 +3934,7 @@ func (x *ExportRuleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRuleInfo.ProtoReflect.Descriptor instead.
 func (*ExportRuleInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{45}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExportRuleInfo) GetName() string {
@@ -3913,7 +3985,7 @@ type ListExportRulesRequest struct {
 
 func (x *ListExportRulesRequest) Reset() {
 	*x = ListExportRulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[46]
+	mi := &file_federator_v1_operator_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3925,7 +3997,7 @@ func (x *ListExportRulesRequest) String() string {
 func (*ListExportRulesRequest) ProtoMessage() {}
 
 func (x *ListExportRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[46]
+	mi := &file_federator_v1_operator_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3938,7 +4010,7 @@ func (x *ListExportRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExportRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListExportRulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{46}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListExportRulesRequest) GetConsistent() bool {
@@ -3967,7 +4039,7 @@ type ListExportRulesResponse struct {
 
 func (x *ListExportRulesResponse) Reset() {
 	*x = ListExportRulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[47]
+	mi := &file_federator_v1_operator_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3979,7 +4051,7 @@ func (x *ListExportRulesResponse) String() string {
 func (*ListExportRulesResponse) ProtoMessage() {}
 
 func (x *ListExportRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[47]
+	mi := &file_federator_v1_operator_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3992,7 +4064,7 @@ func (x *ListExportRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExportRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListExportRulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{47}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListExportRulesResponse) GetRules() []*ExportRuleInfo {
@@ -4021,7 +4093,7 @@ type GetExportRuleRequest struct {
 
 func (x *GetExportRuleRequest) Reset() {
 	*x = GetExportRuleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[48]
+	mi := &file_federator_v1_operator_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4033,7 +4105,7 @@ func (x *GetExportRuleRequest) String() string {
 func (*GetExportRuleRequest) ProtoMessage() {}
 
 func (x *GetExportRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[48]
+	mi := &file_federator_v1_operator_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4046,7 +4118,7 @@ func (x *GetExportRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExportRuleRequest.ProtoReflect.Descriptor instead.
 func (*GetExportRuleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{48}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GetExportRuleRequest) GetName() string {
@@ -4077,7 +4149,7 @@ type ApplyExportRulesRequest struct {
 
 func (x *ApplyExportRulesRequest) Reset() {
 	*x = ApplyExportRulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[49]
+	mi := &file_federator_v1_operator_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4089,7 +4161,7 @@ func (x *ApplyExportRulesRequest) String() string {
 func (*ApplyExportRulesRequest) ProtoMessage() {}
 
 func (x *ApplyExportRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[49]
+	mi := &file_federator_v1_operator_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4102,7 +4174,7 @@ func (x *ApplyExportRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyExportRulesRequest.ProtoReflect.Descriptor instead.
 func (*ApplyExportRulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{49}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ApplyExportRulesRequest) GetRules() []*ExportRuleInfo {
@@ -4141,7 +4213,7 @@ type ApplyExportRulesResponse struct {
 
 func (x *ApplyExportRulesResponse) Reset() {
 	*x = ApplyExportRulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[50]
+	mi := &file_federator_v1_operator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4153,7 +4225,7 @@ func (x *ApplyExportRulesResponse) String() string {
 func (*ApplyExportRulesResponse) ProtoMessage() {}
 
 func (x *ApplyExportRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[50]
+	mi := &file_federator_v1_operator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4166,7 +4238,7 @@ func (x *ApplyExportRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyExportRulesResponse.ProtoReflect.Descriptor instead.
 func (*ApplyExportRulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{50}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ApplyExportRulesResponse) GetRules() []*ExportRuleChange {
@@ -4203,7 +4275,7 @@ type ExportRuleChange struct {
 
 func (x *ExportRuleChange) Reset() {
 	*x = ExportRuleChange{}
-	mi := &file_federator_v1_operator_proto_msgTypes[51]
+	mi := &file_federator_v1_operator_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4215,7 +4287,7 @@ func (x *ExportRuleChange) String() string {
 func (*ExportRuleChange) ProtoMessage() {}
 
 func (x *ExportRuleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[51]
+	mi := &file_federator_v1_operator_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4228,7 +4300,7 @@ func (x *ExportRuleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRuleChange.ProtoReflect.Descriptor instead.
 func (*ExportRuleChange) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{51}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ExportRuleChange) GetName() string {
@@ -4267,7 +4339,7 @@ type RefusedExport struct {
 
 func (x *RefusedExport) Reset() {
 	*x = RefusedExport{}
-	mi := &file_federator_v1_operator_proto_msgTypes[52]
+	mi := &file_federator_v1_operator_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4279,7 +4351,7 @@ func (x *RefusedExport) String() string {
 func (*RefusedExport) ProtoMessage() {}
 
 func (x *RefusedExport) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[52]
+	mi := &file_federator_v1_operator_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4292,7 +4364,7 @@ func (x *RefusedExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedExport.ProtoReflect.Descriptor instead.
 func (*RefusedExport) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{52}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RefusedExport) GetService() string {
@@ -4343,7 +4415,7 @@ type DeleteExportRuleRequest struct {
 
 func (x *DeleteExportRuleRequest) Reset() {
 	*x = DeleteExportRuleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[53]
+	mi := &file_federator_v1_operator_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4355,7 +4427,7 @@ func (x *DeleteExportRuleRequest) String() string {
 func (*DeleteExportRuleRequest) ProtoMessage() {}
 
 func (x *DeleteExportRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[53]
+	mi := &file_federator_v1_operator_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4368,7 +4440,7 @@ func (x *DeleteExportRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExportRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExportRuleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{53}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeleteExportRuleRequest) GetName() string {
@@ -4404,7 +4476,7 @@ type DeleteExportRuleResponse struct {
 
 func (x *DeleteExportRuleResponse) Reset() {
 	*x = DeleteExportRuleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[54]
+	mi := &file_federator_v1_operator_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4416,7 +4488,7 @@ func (x *DeleteExportRuleResponse) String() string {
 func (*DeleteExportRuleResponse) ProtoMessage() {}
 
 func (x *DeleteExportRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[54]
+	mi := &file_federator_v1_operator_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4429,7 +4501,7 @@ func (x *DeleteExportRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExportRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExportRuleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{54}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeleteExportRuleResponse) GetTakesAway() []*RefusedExport {
@@ -4457,7 +4529,7 @@ type CheckExportRequest struct {
 
 func (x *CheckExportRequest) Reset() {
 	*x = CheckExportRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[55]
+	mi := &file_federator_v1_operator_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4469,7 +4541,7 @@ func (x *CheckExportRequest) String() string {
 func (*CheckExportRequest) ProtoMessage() {}
 
 func (x *CheckExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[55]
+	mi := &file_federator_v1_operator_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4482,7 +4554,7 @@ func (x *CheckExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckExportRequest.ProtoReflect.Descriptor instead.
 func (*CheckExportRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{55}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CheckExportRequest) GetService() string {
@@ -4519,7 +4591,7 @@ type CheckExportResponse struct {
 
 func (x *CheckExportResponse) Reset() {
 	*x = CheckExportResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[56]
+	mi := &file_federator_v1_operator_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4531,7 +4603,7 @@ func (x *CheckExportResponse) String() string {
 func (*CheckExportResponse) ProtoMessage() {}
 
 func (x *CheckExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[56]
+	mi := &file_federator_v1_operator_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4544,7 +4616,7 @@ func (x *CheckExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckExportResponse.ProtoReflect.Descriptor instead.
 func (*CheckExportResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{56}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CheckExportResponse) GetService() string {
@@ -4616,7 +4688,7 @@ type EvacuationInfo struct {
 
 func (x *EvacuationInfo) Reset() {
 	*x = EvacuationInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[57]
+	mi := &file_federator_v1_operator_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4628,7 +4700,7 @@ func (x *EvacuationInfo) String() string {
 func (*EvacuationInfo) ProtoMessage() {}
 
 func (x *EvacuationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[57]
+	mi := &file_federator_v1_operator_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4641,7 +4713,7 @@ func (x *EvacuationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuationInfo.ProtoReflect.Descriptor instead.
 func (*EvacuationInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{57}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *EvacuationInfo) GetRegion() string {
@@ -4718,7 +4790,7 @@ type ListEvacuationsRequest struct {
 
 func (x *ListEvacuationsRequest) Reset() {
 	*x = ListEvacuationsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[58]
+	mi := &file_federator_v1_operator_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4730,7 +4802,7 @@ func (x *ListEvacuationsRequest) String() string {
 func (*ListEvacuationsRequest) ProtoMessage() {}
 
 func (x *ListEvacuationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[58]
+	mi := &file_federator_v1_operator_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4743,7 +4815,7 @@ func (x *ListEvacuationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEvacuationsRequest.ProtoReflect.Descriptor instead.
 func (*ListEvacuationsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{58}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListEvacuationsRequest) GetPage() *Page {
@@ -4765,7 +4837,7 @@ type ListEvacuationsResponse struct {
 
 func (x *ListEvacuationsResponse) Reset() {
 	*x = ListEvacuationsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	mi := &file_federator_v1_operator_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4777,7 +4849,7 @@ func (x *ListEvacuationsResponse) String() string {
 func (*ListEvacuationsResponse) ProtoMessage() {}
 
 func (x *ListEvacuationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	mi := &file_federator_v1_operator_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4790,7 +4862,7 @@ func (x *ListEvacuationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEvacuationsResponse.ProtoReflect.Descriptor instead.
 func (*ListEvacuationsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{59}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListEvacuationsResponse) GetEvacuations() []*EvacuationInfo {
@@ -4821,7 +4893,7 @@ type EvacuateRequest struct {
 
 func (x *EvacuateRequest) Reset() {
 	*x = EvacuateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[60]
+	mi := &file_federator_v1_operator_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4833,7 +4905,7 @@ func (x *EvacuateRequest) String() string {
 func (*EvacuateRequest) ProtoMessage() {}
 
 func (x *EvacuateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[60]
+	mi := &file_federator_v1_operator_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4846,7 +4918,7 @@ func (x *EvacuateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuateRequest.ProtoReflect.Descriptor instead.
 func (*EvacuateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{60}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *EvacuateRequest) GetRegion() string {
@@ -4887,7 +4959,7 @@ type StopEvacuationRequest struct {
 
 func (x *StopEvacuationRequest) Reset() {
 	*x = StopEvacuationRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[61]
+	mi := &file_federator_v1_operator_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4899,7 +4971,7 @@ func (x *StopEvacuationRequest) String() string {
 func (*StopEvacuationRequest) ProtoMessage() {}
 
 func (x *StopEvacuationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[61]
+	mi := &file_federator_v1_operator_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4912,7 +4984,7 @@ func (x *StopEvacuationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopEvacuationRequest.ProtoReflect.Descriptor instead.
 func (*StopEvacuationRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{61}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *StopEvacuationRequest) GetRegion() string {
@@ -4931,7 +5003,7 @@ type StopEvacuationResponse struct {
 
 func (x *StopEvacuationResponse) Reset() {
 	*x = StopEvacuationResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[62]
+	mi := &file_federator_v1_operator_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4943,7 +5015,7 @@ func (x *StopEvacuationResponse) String() string {
 func (*StopEvacuationResponse) ProtoMessage() {}
 
 func (x *StopEvacuationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[62]
+	mi := &file_federator_v1_operator_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4956,7 +5028,7 @@ func (x *StopEvacuationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopEvacuationResponse.ProtoReflect.Descriptor instead.
 func (*StopEvacuationResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{62}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{63}
 }
 
 // PlanDrillRequest describes a drill as StartDrillRequest does.
@@ -4969,7 +5041,7 @@ type PlanDrillRequest struct {
 
 func (x *PlanDrillRequest) Reset() {
 	*x = PlanDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[63]
+	mi := &file_federator_v1_operator_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4981,7 +5053,7 @@ func (x *PlanDrillRequest) String() string {
 func (*PlanDrillRequest) ProtoMessage() {}
 
 func (x *PlanDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[63]
+	mi := &file_federator_v1_operator_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4994,7 +5066,7 @@ func (x *PlanDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDrillRequest.ProtoReflect.Descriptor instead.
 func (*PlanDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{63}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PlanDrillRequest) GetSpec() []byte {
@@ -5016,7 +5088,7 @@ type PlanDrillResponse struct {
 
 func (x *PlanDrillResponse) Reset() {
 	*x = PlanDrillResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[64]
+	mi := &file_federator_v1_operator_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5028,7 +5100,7 @@ func (x *PlanDrillResponse) String() string {
 func (*PlanDrillResponse) ProtoMessage() {}
 
 func (x *PlanDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[64]
+	mi := &file_federator_v1_operator_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5041,7 +5113,7 @@ func (x *PlanDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDrillResponse.ProtoReflect.Descriptor instead.
 func (*PlanDrillResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{64}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PlanDrillResponse) GetPlan() []byte {
@@ -5070,7 +5142,7 @@ type StartDrillRequest struct {
 
 func (x *StartDrillRequest) Reset() {
 	*x = StartDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[65]
+	mi := &file_federator_v1_operator_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5082,7 +5154,7 @@ func (x *StartDrillRequest) String() string {
 func (*StartDrillRequest) ProtoMessage() {}
 
 func (x *StartDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[65]
+	mi := &file_federator_v1_operator_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5095,7 +5167,7 @@ func (x *StartDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartDrillRequest.ProtoReflect.Descriptor instead.
 func (*StartDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{65}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StartDrillRequest) GetSpec() []byte {
@@ -5117,7 +5189,7 @@ type StopDrillRequest struct {
 
 func (x *StopDrillRequest) Reset() {
 	*x = StopDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[66]
+	mi := &file_federator_v1_operator_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5129,7 +5201,7 @@ func (x *StopDrillRequest) String() string {
 func (*StopDrillRequest) ProtoMessage() {}
 
 func (x *StopDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[66]
+	mi := &file_federator_v1_operator_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5142,7 +5214,7 @@ func (x *StopDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopDrillRequest.ProtoReflect.Descriptor instead.
 func (*StopDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{66}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StopDrillRequest) GetId() string {
@@ -5170,7 +5242,7 @@ type ExtendDrillRequest struct {
 
 func (x *ExtendDrillRequest) Reset() {
 	*x = ExtendDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[67]
+	mi := &file_federator_v1_operator_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5182,7 +5254,7 @@ func (x *ExtendDrillRequest) String() string {
 func (*ExtendDrillRequest) ProtoMessage() {}
 
 func (x *ExtendDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[67]
+	mi := &file_federator_v1_operator_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5195,7 +5267,7 @@ func (x *ExtendDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendDrillRequest.ProtoReflect.Descriptor instead.
 func (*ExtendDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{67}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ExtendDrillRequest) GetId() string {
@@ -5223,7 +5295,7 @@ type ListDrillsRequest struct {
 
 func (x *ListDrillsRequest) Reset() {
 	*x = ListDrillsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[68]
+	mi := &file_federator_v1_operator_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5235,7 +5307,7 @@ func (x *ListDrillsRequest) String() string {
 func (*ListDrillsRequest) ProtoMessage() {}
 
 func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[68]
+	mi := &file_federator_v1_operator_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5248,7 +5320,7 @@ func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsRequest.ProtoReflect.Descriptor instead.
 func (*ListDrillsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{68}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListDrillsRequest) GetPage() *Page {
@@ -5270,7 +5342,7 @@ type ListDrillsResponse struct {
 
 func (x *ListDrillsResponse) Reset() {
 	*x = ListDrillsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[69]
+	mi := &file_federator_v1_operator_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5282,7 +5354,7 @@ func (x *ListDrillsResponse) String() string {
 func (*ListDrillsResponse) ProtoMessage() {}
 
 func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[69]
+	mi := &file_federator_v1_operator_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5295,7 +5367,7 @@ func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsResponse.ProtoReflect.Descriptor instead.
 func (*ListDrillsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{69}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListDrillsResponse) GetDrills() []*DrillInfo {
@@ -5322,7 +5394,7 @@ type GetDrillRequest struct {
 
 func (x *GetDrillRequest) Reset() {
 	*x = GetDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[70]
+	mi := &file_federator_v1_operator_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5334,7 +5406,7 @@ func (x *GetDrillRequest) String() string {
 func (*GetDrillRequest) ProtoMessage() {}
 
 func (x *GetDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[70]
+	mi := &file_federator_v1_operator_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5347,7 +5419,7 @@ func (x *GetDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDrillRequest.ProtoReflect.Descriptor instead.
 func (*GetDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{70}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetDrillRequest) GetId() string {
@@ -5398,7 +5470,7 @@ type DrillInfo struct {
 
 func (x *DrillInfo) Reset() {
 	*x = DrillInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[71]
+	mi := &file_federator_v1_operator_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5410,7 +5482,7 @@ func (x *DrillInfo) String() string {
 func (*DrillInfo) ProtoMessage() {}
 
 func (x *DrillInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[71]
+	mi := &file_federator_v1_operator_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5423,7 +5495,7 @@ func (x *DrillInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillInfo.ProtoReflect.Descriptor instead.
 func (*DrillInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{71}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DrillInfo) GetId() string {
@@ -5612,7 +5684,7 @@ type DrillBallot struct {
 
 func (x *DrillBallot) Reset() {
 	*x = DrillBallot{}
-	mi := &file_federator_v1_operator_proto_msgTypes[72]
+	mi := &file_federator_v1_operator_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5624,7 +5696,7 @@ func (x *DrillBallot) String() string {
 func (*DrillBallot) ProtoMessage() {}
 
 func (x *DrillBallot) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[72]
+	mi := &file_federator_v1_operator_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5637,7 +5709,7 @@ func (x *DrillBallot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillBallot.ProtoReflect.Descriptor instead.
 func (*DrillBallot) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{72}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DrillBallot) GetRegion() string {
@@ -5700,7 +5772,7 @@ type DrillAck struct {
 
 func (x *DrillAck) Reset() {
 	*x = DrillAck{}
-	mi := &file_federator_v1_operator_proto_msgTypes[73]
+	mi := &file_federator_v1_operator_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5712,7 +5784,7 @@ func (x *DrillAck) String() string {
 func (*DrillAck) ProtoMessage() {}
 
 func (x *DrillAck) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[73]
+	mi := &file_federator_v1_operator_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5725,7 +5797,7 @@ func (x *DrillAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillAck.ProtoReflect.Descriptor instead.
 func (*DrillAck) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{73}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DrillAck) GetPhase() string {
@@ -5754,7 +5826,7 @@ type ReportDrillRequest struct {
 
 func (x *ReportDrillRequest) Reset() {
 	*x = ReportDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[74]
+	mi := &file_federator_v1_operator_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5766,7 +5838,7 @@ func (x *ReportDrillRequest) String() string {
 func (*ReportDrillRequest) ProtoMessage() {}
 
 func (x *ReportDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[74]
+	mi := &file_federator_v1_operator_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5779,7 +5851,7 @@ func (x *ReportDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportDrillRequest.ProtoReflect.Descriptor instead.
 func (*ReportDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{74}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReportDrillRequest) GetId() string {
@@ -5809,7 +5881,7 @@ type ReportDrillResponse struct {
 
 func (x *ReportDrillResponse) Reset() {
 	*x = ReportDrillResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[75]
+	mi := &file_federator_v1_operator_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5821,7 +5893,7 @@ func (x *ReportDrillResponse) String() string {
 func (*ReportDrillResponse) ProtoMessage() {}
 
 func (x *ReportDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[75]
+	mi := &file_federator_v1_operator_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5834,7 +5906,7 @@ func (x *ReportDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportDrillResponse.ProtoReflect.Descriptor instead.
 func (*ReportDrillResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{75}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReportDrillResponse) GetId() string {
@@ -5869,7 +5941,7 @@ type CreateGateRequest struct {
 
 func (x *CreateGateRequest) Reset() {
 	*x = CreateGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[76]
+	mi := &file_federator_v1_operator_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5881,7 +5953,7 @@ func (x *CreateGateRequest) String() string {
 func (*CreateGateRequest) ProtoMessage() {}
 
 func (x *CreateGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[76]
+	mi := &file_federator_v1_operator_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5894,7 +5966,7 @@ func (x *CreateGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGateRequest.ProtoReflect.Descriptor instead.
 func (*CreateGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{76}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CreateGateRequest) GetName() string {
@@ -5922,7 +5994,7 @@ type OpenGateRequest struct {
 
 func (x *OpenGateRequest) Reset() {
 	*x = OpenGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[77]
+	mi := &file_federator_v1_operator_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5934,7 +6006,7 @@ func (x *OpenGateRequest) String() string {
 func (*OpenGateRequest) ProtoMessage() {}
 
 func (x *OpenGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[77]
+	mi := &file_federator_v1_operator_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5947,7 +6019,7 @@ func (x *OpenGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenGateRequest.ProtoReflect.Descriptor instead.
 func (*OpenGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{77}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *OpenGateRequest) GetName() string {
@@ -5974,7 +6046,7 @@ type CloseGateRequest struct {
 
 func (x *CloseGateRequest) Reset() {
 	*x = CloseGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[78]
+	mi := &file_federator_v1_operator_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5986,7 +6058,7 @@ func (x *CloseGateRequest) String() string {
 func (*CloseGateRequest) ProtoMessage() {}
 
 func (x *CloseGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[78]
+	mi := &file_federator_v1_operator_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5999,7 +6071,7 @@ func (x *CloseGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseGateRequest.ProtoReflect.Descriptor instead.
 func (*CloseGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{78}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CloseGateRequest) GetName() string {
@@ -6020,7 +6092,7 @@ type ListGatesRequest struct {
 
 func (x *ListGatesRequest) Reset() {
 	*x = ListGatesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[79]
+	mi := &file_federator_v1_operator_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6032,7 +6104,7 @@ func (x *ListGatesRequest) String() string {
 func (*ListGatesRequest) ProtoMessage() {}
 
 func (x *ListGatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[79]
+	mi := &file_federator_v1_operator_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6045,7 +6117,7 @@ func (x *ListGatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGatesRequest.ProtoReflect.Descriptor instead.
 func (*ListGatesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{79}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListGatesRequest) GetPage() *Page {
@@ -6068,7 +6140,7 @@ type ListGatesResponse struct {
 
 func (x *ListGatesResponse) Reset() {
 	*x = ListGatesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[80]
+	mi := &file_federator_v1_operator_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6080,7 +6152,7 @@ func (x *ListGatesResponse) String() string {
 func (*ListGatesResponse) ProtoMessage() {}
 
 func (x *ListGatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[80]
+	mi := &file_federator_v1_operator_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6093,7 +6165,7 @@ func (x *ListGatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGatesResponse.ProtoReflect.Descriptor instead.
 func (*ListGatesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{80}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListGatesResponse) GetGates() []*GateInfo {
@@ -6128,7 +6200,7 @@ type GateInfo struct {
 
 func (x *GateInfo) Reset() {
 	*x = GateInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[81]
+	mi := &file_federator_v1_operator_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6140,7 +6212,7 @@ func (x *GateInfo) String() string {
 func (*GateInfo) ProtoMessage() {}
 
 func (x *GateInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[81]
+	mi := &file_federator_v1_operator_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6153,7 +6225,7 @@ func (x *GateInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GateInfo.ProtoReflect.Descriptor instead.
 func (*GateInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{81}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *GateInfo) GetName() string {
@@ -6222,7 +6294,7 @@ type DeleteGateRequest struct {
 
 func (x *DeleteGateRequest) Reset() {
 	*x = DeleteGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[82]
+	mi := &file_federator_v1_operator_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6234,7 +6306,7 @@ func (x *DeleteGateRequest) String() string {
 func (*DeleteGateRequest) ProtoMessage() {}
 
 func (x *DeleteGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[82]
+	mi := &file_federator_v1_operator_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6247,7 +6319,7 @@ func (x *DeleteGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{82}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DeleteGateRequest) GetName() string {
@@ -6266,7 +6338,7 @@ type DeleteGateResponse struct {
 
 func (x *DeleteGateResponse) Reset() {
 	*x = DeleteGateResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[83]
+	mi := &file_federator_v1_operator_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6278,7 +6350,7 @@ func (x *DeleteGateResponse) String() string {
 func (*DeleteGateResponse) ProtoMessage() {}
 
 func (x *DeleteGateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[83]
+	mi := &file_federator_v1_operator_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6291,7 +6363,7 @@ func (x *DeleteGateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGateResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{83}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{84}
 }
 
 // ApplyScheduleRequest writes one. Spec is at most 64 KiB of strict JSON of
@@ -6307,7 +6379,7 @@ type ApplyScheduleRequest struct {
 
 func (x *ApplyScheduleRequest) Reset() {
 	*x = ApplyScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[84]
+	mi := &file_federator_v1_operator_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6319,7 +6391,7 @@ func (x *ApplyScheduleRequest) String() string {
 func (*ApplyScheduleRequest) ProtoMessage() {}
 
 func (x *ApplyScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[84]
+	mi := &file_federator_v1_operator_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6332,7 +6404,7 @@ func (x *ApplyScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ApplyScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{84}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ApplyScheduleRequest) GetName() string {
@@ -6368,7 +6440,7 @@ type ApplyScheduleResponse struct {
 
 func (x *ApplyScheduleResponse) Reset() {
 	*x = ApplyScheduleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[85]
+	mi := &file_federator_v1_operator_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6380,7 +6452,7 @@ func (x *ApplyScheduleResponse) String() string {
 func (*ApplyScheduleResponse) ProtoMessage() {}
 
 func (x *ApplyScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[85]
+	mi := &file_federator_v1_operator_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6393,7 +6465,7 @@ func (x *ApplyScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyScheduleResponse.ProtoReflect.Descriptor instead.
 func (*ApplyScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{85}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ApplyScheduleResponse) GetSchedule() *ScheduleInfo {
@@ -6428,7 +6500,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[86]
+	mi := &file_federator_v1_operator_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6440,7 +6512,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[86]
+	mi := &file_federator_v1_operator_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6453,7 +6525,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{86}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListSchedulesRequest) GetPage() *Page {
@@ -6475,7 +6547,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[87]
+	mi := &file_federator_v1_operator_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6487,7 +6559,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[87]
+	mi := &file_federator_v1_operator_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6500,7 +6572,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{87}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*ScheduleInfo {
@@ -6538,7 +6610,7 @@ type ScheduleInfo struct {
 
 func (x *ScheduleInfo) Reset() {
 	*x = ScheduleInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[88]
+	mi := &file_federator_v1_operator_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6550,7 +6622,7 @@ func (x *ScheduleInfo) String() string {
 func (*ScheduleInfo) ProtoMessage() {}
 
 func (x *ScheduleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[88]
+	mi := &file_federator_v1_operator_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6563,7 +6635,7 @@ func (x *ScheduleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleInfo.ProtoReflect.Descriptor instead.
 func (*ScheduleInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{88}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ScheduleInfo) GetName() string {
@@ -6646,7 +6718,7 @@ type DeleteScheduleRequest struct {
 
 func (x *DeleteScheduleRequest) Reset() {
 	*x = DeleteScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[89]
+	mi := &file_federator_v1_operator_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6658,7 +6730,7 @@ func (x *DeleteScheduleRequest) String() string {
 func (*DeleteScheduleRequest) ProtoMessage() {}
 
 func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[89]
+	mi := &file_federator_v1_operator_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6671,7 +6743,7 @@ func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{89}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DeleteScheduleRequest) GetName() string {
@@ -6690,7 +6762,7 @@ type DeleteScheduleResponse struct {
 
 func (x *DeleteScheduleResponse) Reset() {
 	*x = DeleteScheduleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[90]
+	mi := &file_federator_v1_operator_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6702,7 +6774,7 @@ func (x *DeleteScheduleResponse) String() string {
 func (*DeleteScheduleResponse) ProtoMessage() {}
 
 func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[90]
+	mi := &file_federator_v1_operator_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6715,7 +6787,7 @@ func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{90}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{91}
 }
 
 // RunScheduleRequest names one.
@@ -6729,7 +6801,7 @@ type RunScheduleRequest struct {
 
 func (x *RunScheduleRequest) Reset() {
 	*x = RunScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[91]
+	mi := &file_federator_v1_operator_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6741,7 +6813,7 @@ func (x *RunScheduleRequest) String() string {
 func (*RunScheduleRequest) ProtoMessage() {}
 
 func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[91]
+	mi := &file_federator_v1_operator_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6754,7 +6826,7 @@ func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunScheduleRequest.ProtoReflect.Descriptor instead.
 func (*RunScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{91}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RunScheduleRequest) GetName() string {
@@ -6789,7 +6861,7 @@ type ApplyServicesRequest struct {
 
 func (x *ApplyServicesRequest) Reset() {
 	*x = ApplyServicesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[92]
+	mi := &file_federator_v1_operator_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +6873,7 @@ func (x *ApplyServicesRequest) String() string {
 func (*ApplyServicesRequest) ProtoMessage() {}
 
 func (x *ApplyServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[92]
+	mi := &file_federator_v1_operator_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +6886,7 @@ func (x *ApplyServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyServicesRequest.ProtoReflect.Descriptor instead.
 func (*ApplyServicesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{92}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ApplyServicesRequest) GetCluster() string {
@@ -6863,7 +6935,7 @@ type ApplyServicesResponse struct {
 
 func (x *ApplyServicesResponse) Reset() {
 	*x = ApplyServicesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[93]
+	mi := &file_federator_v1_operator_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6875,7 +6947,7 @@ func (x *ApplyServicesResponse) String() string {
 func (*ApplyServicesResponse) ProtoMessage() {}
 
 func (x *ApplyServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[93]
+	mi := &file_federator_v1_operator_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6888,7 +6960,7 @@ func (x *ApplyServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyServicesResponse.ProtoReflect.Descriptor instead.
 func (*ApplyServicesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{93}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ApplyServicesResponse) GetChanges() []*ServiceChange {
@@ -6916,7 +6988,7 @@ type ServiceChange struct {
 
 func (x *ServiceChange) Reset() {
 	*x = ServiceChange{}
-	mi := &file_federator_v1_operator_proto_msgTypes[94]
+	mi := &file_federator_v1_operator_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6928,7 +7000,7 @@ func (x *ServiceChange) String() string {
 func (*ServiceChange) ProtoMessage() {}
 
 func (x *ServiceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[94]
+	mi := &file_federator_v1_operator_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6941,7 +7013,7 @@ func (x *ServiceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
 func (*ServiceChange) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{94}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ServiceChange) GetService() string {
@@ -6969,7 +7041,7 @@ type DeleteServiceRequest struct {
 
 func (x *DeleteServiceRequest) Reset() {
 	*x = DeleteServiceRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[95]
+	mi := &file_federator_v1_operator_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6981,7 +7053,7 @@ func (x *DeleteServiceRequest) String() string {
 func (*DeleteServiceRequest) ProtoMessage() {}
 
 func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[95]
+	mi := &file_federator_v1_operator_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6994,7 +7066,7 @@ func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteServiceRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{95}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DeleteServiceRequest) GetCluster() string {
@@ -7020,7 +7092,7 @@ type DeleteServiceResponse struct {
 
 func (x *DeleteServiceResponse) Reset() {
 	*x = DeleteServiceResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[96]
+	mi := &file_federator_v1_operator_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7032,7 +7104,7 @@ func (x *DeleteServiceResponse) String() string {
 func (*DeleteServiceResponse) ProtoMessage() {}
 
 func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[96]
+	mi := &file_federator_v1_operator_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7045,7 +7117,7 @@ func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteServiceResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{96}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{97}
 }
 
 // CreateTokenRequest asks for a join token.
@@ -7063,7 +7135,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[97]
+	mi := &file_federator_v1_operator_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7075,7 +7147,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[97]
+	mi := &file_federator_v1_operator_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7088,7 +7160,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{97}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CreateTokenRequest) GetTtl() *durationpb.Duration {
@@ -7130,7 +7202,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[98]
+	mi := &file_federator_v1_operator_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7142,7 +7214,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[98]
+	mi := &file_federator_v1_operator_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7155,7 +7227,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{98}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -7193,7 +7265,7 @@ type TokenInfo struct {
 
 func (x *TokenInfo) Reset() {
 	*x = TokenInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[99]
+	mi := &file_federator_v1_operator_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7205,7 +7277,7 @@ func (x *TokenInfo) String() string {
 func (*TokenInfo) ProtoMessage() {}
 
 func (x *TokenInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[99]
+	mi := &file_federator_v1_operator_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7218,7 +7290,7 @@ func (x *TokenInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenInfo.ProtoReflect.Descriptor instead.
 func (*TokenInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{99}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *TokenInfo) GetId() string {
@@ -7302,7 +7374,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[100]
+	mi := &file_federator_v1_operator_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7314,7 +7386,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[100]
+	mi := &file_federator_v1_operator_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7327,7 +7399,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{100}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListTokensRequest) GetPage() *Page {
@@ -7349,7 +7421,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[101]
+	mi := &file_federator_v1_operator_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7361,7 +7433,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[101]
+	mi := &file_federator_v1_operator_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7374,7 +7446,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{101}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListTokensResponse) GetTokens() []*TokenInfo {
@@ -7401,7 +7473,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[102]
+	mi := &file_federator_v1_operator_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7413,7 +7485,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[102]
+	mi := &file_federator_v1_operator_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7426,7 +7498,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{102}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -7445,7 +7517,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[103]
+	mi := &file_federator_v1_operator_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7457,7 +7529,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[103]
+	mi := &file_federator_v1_operator_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7470,7 +7542,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{103}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{104}
 }
 
 // CreateOperatorRequest grants a role to a name, and signs its key.
@@ -7490,7 +7562,7 @@ type CreateOperatorRequest struct {
 
 func (x *CreateOperatorRequest) Reset() {
 	*x = CreateOperatorRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[104]
+	mi := &file_federator_v1_operator_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7502,7 +7574,7 @@ func (x *CreateOperatorRequest) String() string {
 func (*CreateOperatorRequest) ProtoMessage() {}
 
 func (x *CreateOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[104]
+	mi := &file_federator_v1_operator_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7515,7 +7587,7 @@ func (x *CreateOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateOperatorRequest.ProtoReflect.Descriptor instead.
 func (*CreateOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{104}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *CreateOperatorRequest) GetName() string {
@@ -7569,7 +7641,7 @@ type CreateOperatorResponse struct {
 
 func (x *CreateOperatorResponse) Reset() {
 	*x = CreateOperatorResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[105]
+	mi := &file_federator_v1_operator_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7581,7 +7653,7 @@ func (x *CreateOperatorResponse) String() string {
 func (*CreateOperatorResponse) ProtoMessage() {}
 
 func (x *CreateOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[105]
+	mi := &file_federator_v1_operator_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7594,7 +7666,7 @@ func (x *CreateOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateOperatorResponse.ProtoReflect.Descriptor instead.
 func (*CreateOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{105}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *CreateOperatorResponse) GetChain() [][]byte {
@@ -7651,7 +7723,7 @@ type OperatorInfo struct {
 
 func (x *OperatorInfo) Reset() {
 	*x = OperatorInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[106]
+	mi := &file_federator_v1_operator_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7663,7 +7735,7 @@ func (x *OperatorInfo) String() string {
 func (*OperatorInfo) ProtoMessage() {}
 
 func (x *OperatorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[106]
+	mi := &file_federator_v1_operator_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7676,7 +7748,7 @@ func (x *OperatorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorInfo.ProtoReflect.Descriptor instead.
 func (*OperatorInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{106}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *OperatorInfo) GetName() string {
@@ -7711,7 +7783,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[107]
+	mi := &file_federator_v1_operator_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7723,7 +7795,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[107]
+	mi := &file_federator_v1_operator_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7736,7 +7808,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{107}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListOperatorsRequest) GetPage() *Page {
@@ -7758,7 +7830,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[108]
+	mi := &file_federator_v1_operator_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7770,7 +7842,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[108]
+	mi := &file_federator_v1_operator_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7783,7 +7855,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{108}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*OperatorInfo {
@@ -7810,7 +7882,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[109]
+	mi := &file_federator_v1_operator_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7822,7 +7894,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[109]
+	mi := &file_federator_v1_operator_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7835,7 +7907,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{109}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -7854,7 +7926,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[110]
+	mi := &file_federator_v1_operator_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7866,7 +7938,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[110]
+	mi := &file_federator_v1_operator_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7879,7 +7951,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{110}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{111}
 }
 
 // LeaveRequest names a replica of the called one's region; empty means itself.
@@ -7896,7 +7968,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[111]
+	mi := &file_federator_v1_operator_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7908,7 +7980,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[111]
+	mi := &file_federator_v1_operator_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7921,7 +7993,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{111}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *LeaveRequest) GetName() string {
@@ -7956,7 +8028,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[112]
+	mi := &file_federator_v1_operator_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7968,7 +8040,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[112]
+	mi := &file_federator_v1_operator_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7981,7 +8053,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{112}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *LeaveResponse) GetVoters() []string {
@@ -8010,7 +8082,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[113]
+	mi := &file_federator_v1_operator_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8022,7 +8094,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[113]
+	mi := &file_federator_v1_operator_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8035,7 +8107,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{113}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *BackupRequest) GetRecipients() []string {
@@ -8060,7 +8132,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[114]
+	mi := &file_federator_v1_operator_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8072,7 +8144,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[114]
+	mi := &file_federator_v1_operator_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8085,7 +8157,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{114}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -8118,7 +8190,7 @@ type KeyringStatusRequest struct {
 
 func (x *KeyringStatusRequest) Reset() {
 	*x = KeyringStatusRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[115]
+	mi := &file_federator_v1_operator_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8130,7 +8202,7 @@ func (x *KeyringStatusRequest) String() string {
 func (*KeyringStatusRequest) ProtoMessage() {}
 
 func (x *KeyringStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[115]
+	mi := &file_federator_v1_operator_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8143,7 +8215,7 @@ func (x *KeyringStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringStatusRequest.ProtoReflect.Descriptor instead.
 func (*KeyringStatusRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{115}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{116}
 }
 
 // KeyringStatusResponse never holds a key, only fingerprints.
@@ -8159,7 +8231,7 @@ type KeyringStatusResponse struct {
 
 func (x *KeyringStatusResponse) Reset() {
 	*x = KeyringStatusResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[116]
+	mi := &file_federator_v1_operator_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8171,7 +8243,7 @@ func (x *KeyringStatusResponse) String() string {
 func (*KeyringStatusResponse) ProtoMessage() {}
 
 func (x *KeyringStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[116]
+	mi := &file_federator_v1_operator_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8184,7 +8256,7 @@ func (x *KeyringStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringStatusResponse.ProtoReflect.Descriptor instead.
 func (*KeyringStatusResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{116}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *KeyringStatusResponse) GetVersion() uint64 {
@@ -8221,7 +8293,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[117]
+	mi := &file_federator_v1_operator_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8233,7 +8305,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[117]
+	mi := &file_federator_v1_operator_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8246,7 +8318,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{117}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *KeyInfo) GetFingerprint() string {
@@ -8281,7 +8353,7 @@ type RotateKeyringRequest struct {
 
 func (x *RotateKeyringRequest) Reset() {
 	*x = RotateKeyringRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[118]
+	mi := &file_federator_v1_operator_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8293,7 +8365,7 @@ func (x *RotateKeyringRequest) String() string {
 func (*RotateKeyringRequest) ProtoMessage() {}
 
 func (x *RotateKeyringRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[118]
+	mi := &file_federator_v1_operator_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8306,7 +8378,7 @@ func (x *RotateKeyringRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyringRequest.ProtoReflect.Descriptor instead.
 func (*RotateKeyringRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{118}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *RotateKeyringRequest) GetWithout() []string {
@@ -8325,7 +8397,7 @@ type GetTrustRequest struct {
 
 func (x *GetTrustRequest) Reset() {
 	*x = GetTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	mi := &file_federator_v1_operator_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8337,7 +8409,7 @@ func (x *GetTrustRequest) String() string {
 func (*GetTrustRequest) ProtoMessage() {}
 
 func (x *GetTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	mi := &file_federator_v1_operator_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8350,7 +8422,7 @@ func (x *GetTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrustRequest.ProtoReflect.Descriptor instead.
 func (*GetTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{119}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{120}
 }
 
 // GetTrustResponse is public, but whoever is told it has to get it unaltered.
@@ -8372,7 +8444,7 @@ type GetTrustResponse struct {
 
 func (x *GetTrustResponse) Reset() {
 	*x = GetTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8384,7 +8456,7 @@ func (x *GetTrustResponse) String() string {
 func (*GetTrustResponse) ProtoMessage() {}
 
 func (x *GetTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8397,7 +8469,7 @@ func (x *GetTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrustResponse.ProtoReflect.Descriptor instead.
 func (*GetTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{120}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *GetTrustResponse) GetTrustDomain() string {
@@ -8454,7 +8526,7 @@ type SignSVIDRequest struct {
 
 func (x *SignSVIDRequest) Reset() {
 	*x = SignSVIDRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8466,7 +8538,7 @@ func (x *SignSVIDRequest) String() string {
 func (*SignSVIDRequest) ProtoMessage() {}
 
 func (x *SignSVIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8479,7 +8551,7 @@ func (x *SignSVIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignSVIDRequest.ProtoReflect.Descriptor instead.
 func (*SignSVIDRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SignSVIDRequest) GetCsr() []byte {
@@ -8510,7 +8582,7 @@ type SignSVIDResponse struct {
 
 func (x *SignSVIDResponse) Reset() {
 	*x = SignSVIDResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8522,7 +8594,7 @@ func (x *SignSVIDResponse) String() string {
 func (*SignSVIDResponse) ProtoMessage() {}
 
 func (x *SignSVIDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8535,7 +8607,7 @@ func (x *SignSVIDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignSVIDResponse.ProtoReflect.Descriptor instead.
 func (*SignSVIDResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SignSVIDResponse) GetChain() [][]byte {
@@ -8573,7 +8645,7 @@ type CreateMachineTokenRequest struct {
 
 func (x *CreateMachineTokenRequest) Reset() {
 	*x = CreateMachineTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8585,7 +8657,7 @@ func (x *CreateMachineTokenRequest) String() string {
 func (*CreateMachineTokenRequest) ProtoMessage() {}
 
 func (x *CreateMachineTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8598,7 +8670,7 @@ func (x *CreateMachineTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMachineTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateMachineTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *CreateMachineTokenRequest) GetWorkload() string {
@@ -8633,7 +8705,7 @@ type CreateMachineTokenResponse struct {
 
 func (x *CreateMachineTokenResponse) Reset() {
 	*x = CreateMachineTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8645,7 +8717,7 @@ func (x *CreateMachineTokenResponse) String() string {
 func (*CreateMachineTokenResponse) ProtoMessage() {}
 
 func (x *CreateMachineTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8658,7 +8730,7 @@ func (x *CreateMachineTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMachineTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateMachineTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *CreateMachineTokenResponse) GetToken() string {
@@ -8693,7 +8765,7 @@ type MachineTokenInfo struct {
 
 func (x *MachineTokenInfo) Reset() {
 	*x = MachineTokenInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8705,7 +8777,7 @@ func (x *MachineTokenInfo) String() string {
 func (*MachineTokenInfo) ProtoMessage() {}
 
 func (x *MachineTokenInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8718,7 +8790,7 @@ func (x *MachineTokenInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineTokenInfo.ProtoReflect.Descriptor instead.
 func (*MachineTokenInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *MachineTokenInfo) GetId() string {
@@ -8781,7 +8853,7 @@ type ListMachineTokensRequest struct {
 
 func (x *ListMachineTokensRequest) Reset() {
 	*x = ListMachineTokensRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8793,7 +8865,7 @@ func (x *ListMachineTokensRequest) String() string {
 func (*ListMachineTokensRequest) ProtoMessage() {}
 
 func (x *ListMachineTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8806,7 +8878,7 @@ func (x *ListMachineTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachineTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListMachineTokensRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ListMachineTokensRequest) GetPage() *Page {
@@ -8828,7 +8900,7 @@ type ListMachineTokensResponse struct {
 
 func (x *ListMachineTokensResponse) Reset() {
 	*x = ListMachineTokensResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8840,7 +8912,7 @@ func (x *ListMachineTokensResponse) String() string {
 func (*ListMachineTokensResponse) ProtoMessage() {}
 
 func (x *ListMachineTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8853,7 +8925,7 @@ func (x *ListMachineTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachineTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListMachineTokensResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListMachineTokensResponse) GetTokens() []*MachineTokenInfo {
@@ -8892,7 +8964,7 @@ type PutTrustDomainRequest struct {
 
 func (x *PutTrustDomainRequest) Reset() {
 	*x = PutTrustDomainRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8904,7 +8976,7 @@ func (x *PutTrustDomainRequest) String() string {
 func (*PutTrustDomainRequest) ProtoMessage() {}
 
 func (x *PutTrustDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8917,7 +8989,7 @@ func (x *PutTrustDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTrustDomainRequest.ProtoReflect.Descriptor instead.
 func (*PutTrustDomainRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *PutTrustDomainRequest) GetName() string {
@@ -8994,7 +9066,7 @@ type TrustDomainInfo struct {
 
 func (x *TrustDomainInfo) Reset() {
 	*x = TrustDomainInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9006,7 +9078,7 @@ func (x *TrustDomainInfo) String() string {
 func (*TrustDomainInfo) ProtoMessage() {}
 
 func (x *TrustDomainInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9019,7 +9091,7 @@ func (x *TrustDomainInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomainInfo.ProtoReflect.Descriptor instead.
 func (*TrustDomainInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *TrustDomainInfo) GetName() string {
@@ -9115,7 +9187,7 @@ type ListTrustDomainsRequest struct {
 
 func (x *ListTrustDomainsRequest) Reset() {
 	*x = ListTrustDomainsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9127,7 +9199,7 @@ func (x *ListTrustDomainsRequest) String() string {
 func (*ListTrustDomainsRequest) ProtoMessage() {}
 
 func (x *ListTrustDomainsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9140,7 +9212,7 @@ func (x *ListTrustDomainsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrustDomainsRequest.ProtoReflect.Descriptor instead.
 func (*ListTrustDomainsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{131}
 }
 
 // ListTrustDomainsResponse lists them by name.
@@ -9153,7 +9225,7 @@ type ListTrustDomainsResponse struct {
 
 func (x *ListTrustDomainsResponse) Reset() {
 	*x = ListTrustDomainsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	mi := &file_federator_v1_operator_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9165,7 +9237,7 @@ func (x *ListTrustDomainsResponse) String() string {
 func (*ListTrustDomainsResponse) ProtoMessage() {}
 
 func (x *ListTrustDomainsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	mi := &file_federator_v1_operator_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9178,7 +9250,7 @@ func (x *ListTrustDomainsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrustDomainsResponse.ProtoReflect.Descriptor instead.
 func (*ListTrustDomainsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{131}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListTrustDomainsResponse) GetTrustDomains() []*TrustDomainInfo {
@@ -9198,7 +9270,7 @@ type DeleteTrustDomainRequest struct {
 
 func (x *DeleteTrustDomainRequest) Reset() {
 	*x = DeleteTrustDomainRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[132]
+	mi := &file_federator_v1_operator_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9210,7 +9282,7 @@ func (x *DeleteTrustDomainRequest) String() string {
 func (*DeleteTrustDomainRequest) ProtoMessage() {}
 
 func (x *DeleteTrustDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[132]
+	mi := &file_federator_v1_operator_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9223,7 +9295,7 @@ func (x *DeleteTrustDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTrustDomainRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTrustDomainRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{132}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DeleteTrustDomainRequest) GetName() string {
@@ -9242,7 +9314,7 @@ type DeleteTrustDomainResponse struct {
 
 func (x *DeleteTrustDomainResponse) Reset() {
 	*x = DeleteTrustDomainResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[133]
+	mi := &file_federator_v1_operator_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9254,7 +9326,7 @@ func (x *DeleteTrustDomainResponse) String() string {
 func (*DeleteTrustDomainResponse) ProtoMessage() {}
 
 func (x *DeleteTrustDomainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[133]
+	mi := &file_federator_v1_operator_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9267,7 +9339,7 @@ func (x *DeleteTrustDomainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTrustDomainResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTrustDomainResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{133}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{134}
 }
 
 // RequireMTLSRequest names ports by name or number.
@@ -9290,7 +9362,7 @@ type RequireMTLSRequest struct {
 
 func (x *RequireMTLSRequest) Reset() {
 	*x = RequireMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[134]
+	mi := &file_federator_v1_operator_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9302,7 +9374,7 @@ func (x *RequireMTLSRequest) String() string {
 func (*RequireMTLSRequest) ProtoMessage() {}
 
 func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[134]
+	mi := &file_federator_v1_operator_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9315,7 +9387,7 @@ func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireMTLSRequest.ProtoReflect.Descriptor instead.
 func (*RequireMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{134}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RequireMTLSRequest) GetService() string {
@@ -9379,7 +9451,7 @@ type MTLSInfo struct {
 
 func (x *MTLSInfo) Reset() {
 	*x = MTLSInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[135]
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9391,7 +9463,7 @@ func (x *MTLSInfo) String() string {
 func (*MTLSInfo) ProtoMessage() {}
 
 func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[135]
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9404,7 +9476,7 @@ func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MTLSInfo.ProtoReflect.Descriptor instead.
 func (*MTLSInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{135}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *MTLSInfo) GetService() string {
@@ -9470,7 +9542,7 @@ type MTLSSource struct {
 
 func (x *MTLSSource) Reset() {
 	*x = MTLSSource{}
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9482,7 +9554,7 @@ func (x *MTLSSource) String() string {
 func (*MTLSSource) ProtoMessage() {}
 
 func (x *MTLSSource) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9495,7 +9567,7 @@ func (x *MTLSSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MTLSSource.ProtoReflect.Descriptor instead.
 func (*MTLSSource) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *MTLSSource) GetCluster() string {
@@ -9530,7 +9602,7 @@ type ListMTLSRequest struct {
 
 func (x *ListMTLSRequest) Reset() {
 	*x = ListMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9542,7 +9614,7 @@ func (x *ListMTLSRequest) String() string {
 func (*ListMTLSRequest) ProtoMessage() {}
 
 func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9555,7 +9627,7 @@ func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSRequest.ProtoReflect.Descriptor instead.
 func (*ListMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListMTLSRequest) GetPage() *Page {
@@ -9577,7 +9649,7 @@ type ListMTLSResponse struct {
 
 func (x *ListMTLSResponse) Reset() {
 	*x = ListMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9589,7 +9661,7 @@ func (x *ListMTLSResponse) String() string {
 func (*ListMTLSResponse) ProtoMessage() {}
 
 func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9602,7 +9674,7 @@ func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSResponse.ProtoReflect.Descriptor instead.
 func (*ListMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListMTLSResponse) GetPolicies() []*MTLSInfo {
@@ -9629,7 +9701,7 @@ type DeleteMTLSRequest struct {
 
 func (x *DeleteMTLSRequest) Reset() {
 	*x = DeleteMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9641,7 +9713,7 @@ func (x *DeleteMTLSRequest) String() string {
 func (*DeleteMTLSRequest) ProtoMessage() {}
 
 func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9654,7 +9726,7 @@ func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *DeleteMTLSRequest) GetService() string {
@@ -9675,7 +9747,7 @@ type DeleteMTLSResponse struct {
 
 func (x *DeleteMTLSResponse) Reset() {
 	*x = DeleteMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9687,7 +9759,7 @@ func (x *DeleteMTLSResponse) String() string {
 func (*DeleteMTLSResponse) ProtoMessage() {}
 
 func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9700,7 +9772,7 @@ func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSResponse.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *DeleteMTLSResponse) GetRequiredBy() []string {
@@ -9719,7 +9791,7 @@ type ListXDSServersRequest struct {
 
 func (x *ListXDSServersRequest) Reset() {
 	*x = ListXDSServersRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9731,7 +9803,7 @@ func (x *ListXDSServersRequest) String() string {
 func (*ListXDSServersRequest) ProtoMessage() {}
 
 func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9744,7 +9816,7 @@ func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSServersRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
 }
 
 // ListXDSServersResponse is what a bootstrap is made of.
@@ -9762,7 +9834,7 @@ type ListXDSServersResponse struct {
 
 func (x *ListXDSServersResponse) Reset() {
 	*x = ListXDSServersResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9774,7 +9846,7 @@ func (x *ListXDSServersResponse) String() string {
 func (*ListXDSServersResponse) ProtoMessage() {}
 
 func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9787,7 +9859,7 @@ func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSServersResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListXDSServersResponse) GetTrustDomain() string {
@@ -9829,7 +9901,7 @@ type ListXDSClientsRequest struct {
 
 func (x *ListXDSClientsRequest) Reset() {
 	*x = ListXDSClientsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9841,7 +9913,7 @@ func (x *ListXDSClientsRequest) String() string {
 func (*ListXDSClientsRequest) ProtoMessage() {}
 
 func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9854,7 +9926,7 @@ func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListXDSClientsRequest) GetPage() *Page {
@@ -9878,7 +9950,7 @@ type ListXDSClientsResponse struct {
 
 func (x *ListXDSClientsResponse) Reset() {
 	*x = ListXDSClientsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9890,7 +9962,7 @@ func (x *ListXDSClientsResponse) String() string {
 func (*ListXDSClientsResponse) ProtoMessage() {}
 
 func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9903,7 +9975,7 @@ func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListXDSClientsResponse) GetClients() []*XDSClient {
@@ -9944,7 +10016,7 @@ type RegionTrustInfo struct {
 
 func (x *RegionTrustInfo) Reset() {
 	*x = RegionTrustInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9956,7 +10028,7 @@ func (x *RegionTrustInfo) String() string {
 func (*RegionTrustInfo) ProtoMessage() {}
 
 func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9969,7 +10041,7 @@ func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionTrustInfo.ProtoReflect.Descriptor instead.
 func (*RegionTrustInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RegionTrustInfo) GetRegion() string {
@@ -10020,7 +10092,7 @@ type SetRegionTrustRequest struct {
 
 func (x *SetRegionTrustRequest) Reset() {
 	*x = SetRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10032,7 +10104,7 @@ func (x *SetRegionTrustRequest) String() string {
 func (*SetRegionTrustRequest) ProtoMessage() {}
 
 func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10045,7 +10117,7 @@ func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SetRegionTrustRequest) GetAll() bool {
@@ -10079,7 +10151,7 @@ type SetRegionTrustResponse struct {
 
 func (x *SetRegionTrustResponse) Reset() {
 	*x = SetRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[147]
+	mi := &file_federator_v1_operator_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10091,7 +10163,7 @@ func (x *SetRegionTrustResponse) String() string {
 func (*SetRegionTrustResponse) ProtoMessage() {}
 
 func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[147]
+	mi := &file_federator_v1_operator_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10104,7 +10176,7 @@ func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{147}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SetRegionTrustResponse) GetTrust() *RegionTrustInfo {
@@ -10124,7 +10196,7 @@ type ListRegionTrustRequest struct {
 
 func (x *ListRegionTrustRequest) Reset() {
 	*x = ListRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[148]
+	mi := &file_federator_v1_operator_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10136,7 +10208,7 @@ func (x *ListRegionTrustRequest) String() string {
 func (*ListRegionTrustRequest) ProtoMessage() {}
 
 func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[148]
+	mi := &file_federator_v1_operator_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10149,7 +10221,7 @@ func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{148}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListRegionTrustRequest) GetPage() *Page {
@@ -10170,7 +10242,7 @@ type ListRegionTrustResponse struct {
 
 func (x *ListRegionTrustResponse) Reset() {
 	*x = ListRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[149]
+	mi := &file_federator_v1_operator_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10182,7 +10254,7 @@ func (x *ListRegionTrustResponse) String() string {
 func (*ListRegionTrustResponse) ProtoMessage() {}
 
 func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[149]
+	mi := &file_federator_v1_operator_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10195,7 +10267,7 @@ func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{149}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListRegionTrustResponse) GetRegions() []*RegionTrustInfo {
@@ -10459,7 +10531,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\n" +
 	"localities\x18\x05 \x03(\v2\x1e.federator.v1.ResolvedLocalityR\n" +
 	"localities\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"\x9f\x02\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xec\x02\n" +
 	"\x10ResolvedLocality\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x16\n" +
@@ -10468,9 +10540,17 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\tendpoints\x18\x05 \x03(\v2\x1e.federator.v1.ResolvedEndpointR\tendpoints\x12+\n" +
 	"\x03rtt\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03rtt\x12\x16\n" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x1d\n" +
-	"\aversion\x18\b \x01(\tH\x00R\aversion\x88\x01\x01B\n" +
+	"\aversion\x18\b \x01(\tH\x00R\aversion\x88\x01\x01\x12\x1d\n" +
+	"\anetwork\x18\t \x01(\tH\x01R\anetwork\x88\x01\x01\x12\x17\n" +
+	"\x04path\x18\n" +
+	" \x01(\tH\x02R\x04path\x88\x01\x01B\n" +
 	"\n" +
-	"\b_version\"\xcc\x01\n" +
+	"\b_versionB\n" +
+	"\n" +
+	"\b_networkB\a\n" +
+	"\x05_path\"-\n" +
+	"\rResolvedLanes\x12\x1c\n" +
+	"\taddresses\x18\x01 \x03(\tR\taddresses\"\x8e\x02\n" +
 	"\x10ResolvedEndpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -10479,7 +10559,9 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x06weight\x18\x05 \x01(\rR\x06weight\x12\x16\n" +
 	"\x06serves\x18\x06 \x01(\bR\x06serves\x12\x14\n" +
 	"\x05stale\x18\a \x01(\bR\x05stale\x12\x16\n" +
-	"\x06reason\x18\b \x01(\tR\x06reason\"<\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\x126\n" +
+	"\x05lanes\x18\t \x01(\v2\x1b.federator.v1.ResolvedLanesH\x00R\x05lanes\x88\x01\x01B\b\n" +
+	"\x06_lanes\"<\n" +
 	"\bOmission\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xb2\x01\n" +
@@ -11082,7 +11164,7 @@ func file_federator_v1_operator_proto_rawDescGZIP() []byte {
 	return file_federator_v1_operator_proto_rawDescData
 }
 
-var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 154)
+var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 155)
 var file_federator_v1_operator_proto_goTypes = []any{
 	(*VersionRequest)(nil),             // 0: federator.v1.VersionRequest
 	(*VersionResponse)(nil),            // 1: federator.v1.VersionResponse
@@ -11114,440 +11196,442 @@ var file_federator_v1_operator_proto_goTypes = []any{
 	(*ResolvedVersion)(nil),            // 27: federator.v1.ResolvedVersion
 	(*ResolvedPriority)(nil),           // 28: federator.v1.ResolvedPriority
 	(*ResolvedLocality)(nil),           // 29: federator.v1.ResolvedLocality
-	(*ResolvedEndpoint)(nil),           // 30: federator.v1.ResolvedEndpoint
-	(*Omission)(nil),                   // 31: federator.v1.Omission
-	(*ListAuditRequest)(nil),           // 32: federator.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),          // 33: federator.v1.ListAuditResponse
-	(*AuditEntry)(nil),                 // 34: federator.v1.AuditEntry
-	(*ObjectMeta)(nil),                 // 35: federator.v1.ObjectMeta
-	(*PolicyInfo)(nil),                 // 36: federator.v1.PolicyInfo
-	(*ListPoliciesRequest)(nil),        // 37: federator.v1.ListPoliciesRequest
-	(*ListPoliciesResponse)(nil),       // 38: federator.v1.ListPoliciesResponse
-	(*ClusterPolicyInfo)(nil),          // 39: federator.v1.ClusterPolicyInfo
-	(*GetPolicyRequest)(nil),           // 40: federator.v1.GetPolicyRequest
-	(*ApplyPolicyRequest)(nil),         // 41: federator.v1.ApplyPolicyRequest
-	(*ApplyPolicyResponse)(nil),        // 42: federator.v1.ApplyPolicyResponse
-	(*DeletePolicyRequest)(nil),        // 43: federator.v1.DeletePolicyRequest
-	(*DeletePolicyResponse)(nil),       // 44: federator.v1.DeletePolicyResponse
-	(*ExportRuleInfo)(nil),             // 45: federator.v1.ExportRuleInfo
-	(*ListExportRulesRequest)(nil),     // 46: federator.v1.ListExportRulesRequest
-	(*ListExportRulesResponse)(nil),    // 47: federator.v1.ListExportRulesResponse
-	(*GetExportRuleRequest)(nil),       // 48: federator.v1.GetExportRuleRequest
-	(*ApplyExportRulesRequest)(nil),    // 49: federator.v1.ApplyExportRulesRequest
-	(*ApplyExportRulesResponse)(nil),   // 50: federator.v1.ApplyExportRulesResponse
-	(*ExportRuleChange)(nil),           // 51: federator.v1.ExportRuleChange
-	(*RefusedExport)(nil),              // 52: federator.v1.RefusedExport
-	(*DeleteExportRuleRequest)(nil),    // 53: federator.v1.DeleteExportRuleRequest
-	(*DeleteExportRuleResponse)(nil),   // 54: federator.v1.DeleteExportRuleResponse
-	(*CheckExportRequest)(nil),         // 55: federator.v1.CheckExportRequest
-	(*CheckExportResponse)(nil),        // 56: federator.v1.CheckExportResponse
-	(*EvacuationInfo)(nil),             // 57: federator.v1.EvacuationInfo
-	(*ListEvacuationsRequest)(nil),     // 58: federator.v1.ListEvacuationsRequest
-	(*ListEvacuationsResponse)(nil),    // 59: federator.v1.ListEvacuationsResponse
-	(*EvacuateRequest)(nil),            // 60: federator.v1.EvacuateRequest
-	(*StopEvacuationRequest)(nil),      // 61: federator.v1.StopEvacuationRequest
-	(*StopEvacuationResponse)(nil),     // 62: federator.v1.StopEvacuationResponse
-	(*PlanDrillRequest)(nil),           // 63: federator.v1.PlanDrillRequest
-	(*PlanDrillResponse)(nil),          // 64: federator.v1.PlanDrillResponse
-	(*StartDrillRequest)(nil),          // 65: federator.v1.StartDrillRequest
-	(*StopDrillRequest)(nil),           // 66: federator.v1.StopDrillRequest
-	(*ExtendDrillRequest)(nil),         // 67: federator.v1.ExtendDrillRequest
-	(*ListDrillsRequest)(nil),          // 68: federator.v1.ListDrillsRequest
-	(*ListDrillsResponse)(nil),         // 69: federator.v1.ListDrillsResponse
-	(*GetDrillRequest)(nil),            // 70: federator.v1.GetDrillRequest
-	(*DrillInfo)(nil),                  // 71: federator.v1.DrillInfo
-	(*DrillBallot)(nil),                // 72: federator.v1.DrillBallot
-	(*DrillAck)(nil),                   // 73: federator.v1.DrillAck
-	(*ReportDrillRequest)(nil),         // 74: federator.v1.ReportDrillRequest
-	(*ReportDrillResponse)(nil),        // 75: federator.v1.ReportDrillResponse
-	(*CreateGateRequest)(nil),          // 76: federator.v1.CreateGateRequest
-	(*OpenGateRequest)(nil),            // 77: federator.v1.OpenGateRequest
-	(*CloseGateRequest)(nil),           // 78: federator.v1.CloseGateRequest
-	(*ListGatesRequest)(nil),           // 79: federator.v1.ListGatesRequest
-	(*ListGatesResponse)(nil),          // 80: federator.v1.ListGatesResponse
-	(*GateInfo)(nil),                   // 81: federator.v1.GateInfo
-	(*DeleteGateRequest)(nil),          // 82: federator.v1.DeleteGateRequest
-	(*DeleteGateResponse)(nil),         // 83: federator.v1.DeleteGateResponse
-	(*ApplyScheduleRequest)(nil),       // 84: federator.v1.ApplyScheduleRequest
-	(*ApplyScheduleResponse)(nil),      // 85: federator.v1.ApplyScheduleResponse
-	(*ListSchedulesRequest)(nil),       // 86: federator.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),      // 87: federator.v1.ListSchedulesResponse
-	(*ScheduleInfo)(nil),               // 88: federator.v1.ScheduleInfo
-	(*DeleteScheduleRequest)(nil),      // 89: federator.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),     // 90: federator.v1.DeleteScheduleResponse
-	(*RunScheduleRequest)(nil),         // 91: federator.v1.RunScheduleRequest
-	(*ApplyServicesRequest)(nil),       // 92: federator.v1.ApplyServicesRequest
-	(*ApplyServicesResponse)(nil),      // 93: federator.v1.ApplyServicesResponse
-	(*ServiceChange)(nil),              // 94: federator.v1.ServiceChange
-	(*DeleteServiceRequest)(nil),       // 95: federator.v1.DeleteServiceRequest
-	(*DeleteServiceResponse)(nil),      // 96: federator.v1.DeleteServiceResponse
-	(*CreateTokenRequest)(nil),         // 97: federator.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),        // 98: federator.v1.CreateTokenResponse
-	(*TokenInfo)(nil),                  // 99: federator.v1.TokenInfo
-	(*ListTokensRequest)(nil),          // 100: federator.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),         // 101: federator.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),         // 102: federator.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),        // 103: federator.v1.RevokeTokenResponse
-	(*CreateOperatorRequest)(nil),      // 104: federator.v1.CreateOperatorRequest
-	(*CreateOperatorResponse)(nil),     // 105: federator.v1.CreateOperatorResponse
-	(*OperatorInfo)(nil),               // 106: federator.v1.OperatorInfo
-	(*ListOperatorsRequest)(nil),       // 107: federator.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),      // 108: federator.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),      // 109: federator.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),     // 110: federator.v1.DeleteOperatorResponse
-	(*LeaveRequest)(nil),               // 111: federator.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 112: federator.v1.LeaveResponse
-	(*BackupRequest)(nil),              // 113: federator.v1.BackupRequest
-	(*BackupResponse)(nil),             // 114: federator.v1.BackupResponse
-	(*KeyringStatusRequest)(nil),       // 115: federator.v1.KeyringStatusRequest
-	(*KeyringStatusResponse)(nil),      // 116: federator.v1.KeyringStatusResponse
-	(*KeyInfo)(nil),                    // 117: federator.v1.KeyInfo
-	(*RotateKeyringRequest)(nil),       // 118: federator.v1.RotateKeyringRequest
-	(*GetTrustRequest)(nil),            // 119: federator.v1.GetTrustRequest
-	(*GetTrustResponse)(nil),           // 120: federator.v1.GetTrustResponse
-	(*SignSVIDRequest)(nil),            // 121: federator.v1.SignSVIDRequest
-	(*SignSVIDResponse)(nil),           // 122: federator.v1.SignSVIDResponse
-	(*CreateMachineTokenRequest)(nil),  // 123: federator.v1.CreateMachineTokenRequest
-	(*CreateMachineTokenResponse)(nil), // 124: federator.v1.CreateMachineTokenResponse
-	(*MachineTokenInfo)(nil),           // 125: federator.v1.MachineTokenInfo
-	(*ListMachineTokensRequest)(nil),   // 126: federator.v1.ListMachineTokensRequest
-	(*ListMachineTokensResponse)(nil),  // 127: federator.v1.ListMachineTokensResponse
-	(*PutTrustDomainRequest)(nil),      // 128: federator.v1.PutTrustDomainRequest
-	(*TrustDomainInfo)(nil),            // 129: federator.v1.TrustDomainInfo
-	(*ListTrustDomainsRequest)(nil),    // 130: federator.v1.ListTrustDomainsRequest
-	(*ListTrustDomainsResponse)(nil),   // 131: federator.v1.ListTrustDomainsResponse
-	(*DeleteTrustDomainRequest)(nil),   // 132: federator.v1.DeleteTrustDomainRequest
-	(*DeleteTrustDomainResponse)(nil),  // 133: federator.v1.DeleteTrustDomainResponse
-	(*RequireMTLSRequest)(nil),         // 134: federator.v1.RequireMTLSRequest
-	(*MTLSInfo)(nil),                   // 135: federator.v1.MTLSInfo
-	(*MTLSSource)(nil),                 // 136: federator.v1.MTLSSource
-	(*ListMTLSRequest)(nil),            // 137: federator.v1.ListMTLSRequest
-	(*ListMTLSResponse)(nil),           // 138: federator.v1.ListMTLSResponse
-	(*DeleteMTLSRequest)(nil),          // 139: federator.v1.DeleteMTLSRequest
-	(*DeleteMTLSResponse)(nil),         // 140: federator.v1.DeleteMTLSResponse
-	(*ListXDSServersRequest)(nil),      // 141: federator.v1.ListXDSServersRequest
-	(*ListXDSServersResponse)(nil),     // 142: federator.v1.ListXDSServersResponse
-	(*ListXDSClientsRequest)(nil),      // 143: federator.v1.ListXDSClientsRequest
-	(*ListXDSClientsResponse)(nil),     // 144: federator.v1.ListXDSClientsResponse
-	(*RegionTrustInfo)(nil),            // 145: federator.v1.RegionTrustInfo
-	(*SetRegionTrustRequest)(nil),      // 146: federator.v1.SetRegionTrustRequest
-	(*SetRegionTrustResponse)(nil),     // 147: federator.v1.SetRegionTrustResponse
-	(*ListRegionTrustRequest)(nil),     // 148: federator.v1.ListRegionTrustRequest
-	(*ListRegionTrustResponse)(nil),    // 149: federator.v1.ListRegionTrustResponse
-	nil,                                // 150: federator.v1.EndpointInfo.PortsEntry
-	nil,                                // 151: federator.v1.ApplyServicesRequest.FilesEntry
-	nil,                                // 152: federator.v1.RequireMTLSRequest.RedirectEntry
-	nil,                                // 153: federator.v1.MTLSInfo.RedirectEntry
-	(*Replica)(nil),                    // 154: federator.v1.Replica
-	(*timestamppb.Timestamp)(nil),      // 155: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 156: google.protobuf.Duration
-	(*TopologyStatus)(nil),             // 157: federator.v1.TopologyStatus
-	(*structpb.Value)(nil),             // 158: google.protobuf.Value
-	(*Region)(nil),                     // 159: federator.v1.Region
-	(*XDSServer)(nil),                  // 160: federator.v1.XDSServer
-	(*XDSClient)(nil),                  // 161: federator.v1.XDSClient
-	(*IssueJWTRequest)(nil),            // 162: federator.v1.IssueJWTRequest
-	(*GetBundlesRequest)(nil),          // 163: federator.v1.GetBundlesRequest
-	(*XDSConfigRequest)(nil),           // 164: federator.v1.XDSConfigRequest
-	(*RemoveRegionRequest)(nil),        // 165: federator.v1.RemoveRegionRequest
-	(*CAStatusRequest)(nil),            // 166: federator.v1.CAStatusRequest
-	(*ChangeCARequest)(nil),            // 167: federator.v1.ChangeCARequest
-	(*IssueJWTResponse)(nil),           // 168: federator.v1.IssueJWTResponse
-	(*GetBundlesResponse)(nil),         // 169: federator.v1.GetBundlesResponse
-	(*XDSConfigResponse)(nil),          // 170: federator.v1.XDSConfigResponse
-	(*RemoveRegionResponse)(nil),       // 171: federator.v1.RemoveRegionResponse
-	(*CAStatusResponse)(nil),           // 172: federator.v1.CAStatusResponse
-	(*ChangeCAResponse)(nil),           // 173: federator.v1.ChangeCAResponse
+	(*ResolvedLanes)(nil),              // 30: federator.v1.ResolvedLanes
+	(*ResolvedEndpoint)(nil),           // 31: federator.v1.ResolvedEndpoint
+	(*Omission)(nil),                   // 32: federator.v1.Omission
+	(*ListAuditRequest)(nil),           // 33: federator.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),          // 34: federator.v1.ListAuditResponse
+	(*AuditEntry)(nil),                 // 35: federator.v1.AuditEntry
+	(*ObjectMeta)(nil),                 // 36: federator.v1.ObjectMeta
+	(*PolicyInfo)(nil),                 // 37: federator.v1.PolicyInfo
+	(*ListPoliciesRequest)(nil),        // 38: federator.v1.ListPoliciesRequest
+	(*ListPoliciesResponse)(nil),       // 39: federator.v1.ListPoliciesResponse
+	(*ClusterPolicyInfo)(nil),          // 40: federator.v1.ClusterPolicyInfo
+	(*GetPolicyRequest)(nil),           // 41: federator.v1.GetPolicyRequest
+	(*ApplyPolicyRequest)(nil),         // 42: federator.v1.ApplyPolicyRequest
+	(*ApplyPolicyResponse)(nil),        // 43: federator.v1.ApplyPolicyResponse
+	(*DeletePolicyRequest)(nil),        // 44: federator.v1.DeletePolicyRequest
+	(*DeletePolicyResponse)(nil),       // 45: federator.v1.DeletePolicyResponse
+	(*ExportRuleInfo)(nil),             // 46: federator.v1.ExportRuleInfo
+	(*ListExportRulesRequest)(nil),     // 47: federator.v1.ListExportRulesRequest
+	(*ListExportRulesResponse)(nil),    // 48: federator.v1.ListExportRulesResponse
+	(*GetExportRuleRequest)(nil),       // 49: federator.v1.GetExportRuleRequest
+	(*ApplyExportRulesRequest)(nil),    // 50: federator.v1.ApplyExportRulesRequest
+	(*ApplyExportRulesResponse)(nil),   // 51: federator.v1.ApplyExportRulesResponse
+	(*ExportRuleChange)(nil),           // 52: federator.v1.ExportRuleChange
+	(*RefusedExport)(nil),              // 53: federator.v1.RefusedExport
+	(*DeleteExportRuleRequest)(nil),    // 54: federator.v1.DeleteExportRuleRequest
+	(*DeleteExportRuleResponse)(nil),   // 55: federator.v1.DeleteExportRuleResponse
+	(*CheckExportRequest)(nil),         // 56: federator.v1.CheckExportRequest
+	(*CheckExportResponse)(nil),        // 57: federator.v1.CheckExportResponse
+	(*EvacuationInfo)(nil),             // 58: federator.v1.EvacuationInfo
+	(*ListEvacuationsRequest)(nil),     // 59: federator.v1.ListEvacuationsRequest
+	(*ListEvacuationsResponse)(nil),    // 60: federator.v1.ListEvacuationsResponse
+	(*EvacuateRequest)(nil),            // 61: federator.v1.EvacuateRequest
+	(*StopEvacuationRequest)(nil),      // 62: federator.v1.StopEvacuationRequest
+	(*StopEvacuationResponse)(nil),     // 63: federator.v1.StopEvacuationResponse
+	(*PlanDrillRequest)(nil),           // 64: federator.v1.PlanDrillRequest
+	(*PlanDrillResponse)(nil),          // 65: federator.v1.PlanDrillResponse
+	(*StartDrillRequest)(nil),          // 66: federator.v1.StartDrillRequest
+	(*StopDrillRequest)(nil),           // 67: federator.v1.StopDrillRequest
+	(*ExtendDrillRequest)(nil),         // 68: federator.v1.ExtendDrillRequest
+	(*ListDrillsRequest)(nil),          // 69: federator.v1.ListDrillsRequest
+	(*ListDrillsResponse)(nil),         // 70: federator.v1.ListDrillsResponse
+	(*GetDrillRequest)(nil),            // 71: federator.v1.GetDrillRequest
+	(*DrillInfo)(nil),                  // 72: federator.v1.DrillInfo
+	(*DrillBallot)(nil),                // 73: federator.v1.DrillBallot
+	(*DrillAck)(nil),                   // 74: federator.v1.DrillAck
+	(*ReportDrillRequest)(nil),         // 75: federator.v1.ReportDrillRequest
+	(*ReportDrillResponse)(nil),        // 76: federator.v1.ReportDrillResponse
+	(*CreateGateRequest)(nil),          // 77: federator.v1.CreateGateRequest
+	(*OpenGateRequest)(nil),            // 78: federator.v1.OpenGateRequest
+	(*CloseGateRequest)(nil),           // 79: federator.v1.CloseGateRequest
+	(*ListGatesRequest)(nil),           // 80: federator.v1.ListGatesRequest
+	(*ListGatesResponse)(nil),          // 81: federator.v1.ListGatesResponse
+	(*GateInfo)(nil),                   // 82: federator.v1.GateInfo
+	(*DeleteGateRequest)(nil),          // 83: federator.v1.DeleteGateRequest
+	(*DeleteGateResponse)(nil),         // 84: federator.v1.DeleteGateResponse
+	(*ApplyScheduleRequest)(nil),       // 85: federator.v1.ApplyScheduleRequest
+	(*ApplyScheduleResponse)(nil),      // 86: federator.v1.ApplyScheduleResponse
+	(*ListSchedulesRequest)(nil),       // 87: federator.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),      // 88: federator.v1.ListSchedulesResponse
+	(*ScheduleInfo)(nil),               // 89: federator.v1.ScheduleInfo
+	(*DeleteScheduleRequest)(nil),      // 90: federator.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),     // 91: federator.v1.DeleteScheduleResponse
+	(*RunScheduleRequest)(nil),         // 92: federator.v1.RunScheduleRequest
+	(*ApplyServicesRequest)(nil),       // 93: federator.v1.ApplyServicesRequest
+	(*ApplyServicesResponse)(nil),      // 94: federator.v1.ApplyServicesResponse
+	(*ServiceChange)(nil),              // 95: federator.v1.ServiceChange
+	(*DeleteServiceRequest)(nil),       // 96: federator.v1.DeleteServiceRequest
+	(*DeleteServiceResponse)(nil),      // 97: federator.v1.DeleteServiceResponse
+	(*CreateTokenRequest)(nil),         // 98: federator.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 99: federator.v1.CreateTokenResponse
+	(*TokenInfo)(nil),                  // 100: federator.v1.TokenInfo
+	(*ListTokensRequest)(nil),          // 101: federator.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),         // 102: federator.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),         // 103: federator.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),        // 104: federator.v1.RevokeTokenResponse
+	(*CreateOperatorRequest)(nil),      // 105: federator.v1.CreateOperatorRequest
+	(*CreateOperatorResponse)(nil),     // 106: federator.v1.CreateOperatorResponse
+	(*OperatorInfo)(nil),               // 107: federator.v1.OperatorInfo
+	(*ListOperatorsRequest)(nil),       // 108: federator.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),      // 109: federator.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),      // 110: federator.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),     // 111: federator.v1.DeleteOperatorResponse
+	(*LeaveRequest)(nil),               // 112: federator.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 113: federator.v1.LeaveResponse
+	(*BackupRequest)(nil),              // 114: federator.v1.BackupRequest
+	(*BackupResponse)(nil),             // 115: federator.v1.BackupResponse
+	(*KeyringStatusRequest)(nil),       // 116: federator.v1.KeyringStatusRequest
+	(*KeyringStatusResponse)(nil),      // 117: federator.v1.KeyringStatusResponse
+	(*KeyInfo)(nil),                    // 118: federator.v1.KeyInfo
+	(*RotateKeyringRequest)(nil),       // 119: federator.v1.RotateKeyringRequest
+	(*GetTrustRequest)(nil),            // 120: federator.v1.GetTrustRequest
+	(*GetTrustResponse)(nil),           // 121: federator.v1.GetTrustResponse
+	(*SignSVIDRequest)(nil),            // 122: federator.v1.SignSVIDRequest
+	(*SignSVIDResponse)(nil),           // 123: federator.v1.SignSVIDResponse
+	(*CreateMachineTokenRequest)(nil),  // 124: federator.v1.CreateMachineTokenRequest
+	(*CreateMachineTokenResponse)(nil), // 125: federator.v1.CreateMachineTokenResponse
+	(*MachineTokenInfo)(nil),           // 126: federator.v1.MachineTokenInfo
+	(*ListMachineTokensRequest)(nil),   // 127: federator.v1.ListMachineTokensRequest
+	(*ListMachineTokensResponse)(nil),  // 128: federator.v1.ListMachineTokensResponse
+	(*PutTrustDomainRequest)(nil),      // 129: federator.v1.PutTrustDomainRequest
+	(*TrustDomainInfo)(nil),            // 130: federator.v1.TrustDomainInfo
+	(*ListTrustDomainsRequest)(nil),    // 131: federator.v1.ListTrustDomainsRequest
+	(*ListTrustDomainsResponse)(nil),   // 132: federator.v1.ListTrustDomainsResponse
+	(*DeleteTrustDomainRequest)(nil),   // 133: federator.v1.DeleteTrustDomainRequest
+	(*DeleteTrustDomainResponse)(nil),  // 134: federator.v1.DeleteTrustDomainResponse
+	(*RequireMTLSRequest)(nil),         // 135: federator.v1.RequireMTLSRequest
+	(*MTLSInfo)(nil),                   // 136: federator.v1.MTLSInfo
+	(*MTLSSource)(nil),                 // 137: federator.v1.MTLSSource
+	(*ListMTLSRequest)(nil),            // 138: federator.v1.ListMTLSRequest
+	(*ListMTLSResponse)(nil),           // 139: federator.v1.ListMTLSResponse
+	(*DeleteMTLSRequest)(nil),          // 140: federator.v1.DeleteMTLSRequest
+	(*DeleteMTLSResponse)(nil),         // 141: federator.v1.DeleteMTLSResponse
+	(*ListXDSServersRequest)(nil),      // 142: federator.v1.ListXDSServersRequest
+	(*ListXDSServersResponse)(nil),     // 143: federator.v1.ListXDSServersResponse
+	(*ListXDSClientsRequest)(nil),      // 144: federator.v1.ListXDSClientsRequest
+	(*ListXDSClientsResponse)(nil),     // 145: federator.v1.ListXDSClientsResponse
+	(*RegionTrustInfo)(nil),            // 146: federator.v1.RegionTrustInfo
+	(*SetRegionTrustRequest)(nil),      // 147: federator.v1.SetRegionTrustRequest
+	(*SetRegionTrustResponse)(nil),     // 148: federator.v1.SetRegionTrustResponse
+	(*ListRegionTrustRequest)(nil),     // 149: federator.v1.ListRegionTrustRequest
+	(*ListRegionTrustResponse)(nil),    // 150: federator.v1.ListRegionTrustResponse
+	nil,                                // 151: federator.v1.EndpointInfo.PortsEntry
+	nil,                                // 152: federator.v1.ApplyServicesRequest.FilesEntry
+	nil,                                // 153: federator.v1.RequireMTLSRequest.RedirectEntry
+	nil,                                // 154: federator.v1.MTLSInfo.RedirectEntry
+	(*Replica)(nil),                    // 155: federator.v1.Replica
+	(*timestamppb.Timestamp)(nil),      // 156: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 157: google.protobuf.Duration
+	(*TopologyStatus)(nil),             // 158: federator.v1.TopologyStatus
+	(*structpb.Value)(nil),             // 159: google.protobuf.Value
+	(*Region)(nil),                     // 160: federator.v1.Region
+	(*XDSServer)(nil),                  // 161: federator.v1.XDSServer
+	(*XDSClient)(nil),                  // 162: federator.v1.XDSClient
+	(*IssueJWTRequest)(nil),            // 163: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),          // 164: federator.v1.GetBundlesRequest
+	(*XDSConfigRequest)(nil),           // 165: federator.v1.XDSConfigRequest
+	(*RemoveRegionRequest)(nil),        // 166: federator.v1.RemoveRegionRequest
+	(*CAStatusRequest)(nil),            // 167: federator.v1.CAStatusRequest
+	(*ChangeCARequest)(nil),            // 168: federator.v1.ChangeCARequest
+	(*IssueJWTResponse)(nil),           // 169: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),         // 170: federator.v1.GetBundlesResponse
+	(*XDSConfigResponse)(nil),          // 171: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),       // 172: federator.v1.RemoveRegionResponse
+	(*CAStatusResponse)(nil),           // 173: federator.v1.CAStatusResponse
+	(*ChangeCAResponse)(nil),           // 174: federator.v1.ChangeCAResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
-	154, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
-	155, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	156, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
+	155, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
+	156, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	157, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
 	5,   // 3: federator.v1.StatusResponse.raft:type_name -> federator.v1.RaftStatus
 	6,   // 4: federator.v1.StatusResponse.regions:type_name -> federator.v1.RegionStatus
-	57,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
+	58,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
 	8,   // 6: federator.v1.StatusResponse.certificate:type_name -> federator.v1.CertificateStatus
 	7,   // 7: federator.v1.StatusResponse.clusters:type_name -> federator.v1.ClusterStatus
 	1,   // 8: federator.v1.StatusResponse.build:type_name -> federator.v1.VersionResponse
-	71,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
+	72,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
 	4,   // 10: federator.v1.StatusResponse.imports:type_name -> federator.v1.ImportsStatus
-	157, // 11: federator.v1.StatusResponse.topology:type_name -> federator.v1.TopologyStatus
-	155, // 12: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
-	156, // 13: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
-	155, // 14: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
-	156, // 15: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
-	156, // 16: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
-	156, // 17: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
-	155, // 18: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
-	155, // 19: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
-	155, // 20: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
-	155, // 21: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
-	155, // 22: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
-	155, // 23: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
+	158, // 11: federator.v1.StatusResponse.topology:type_name -> federator.v1.TopologyStatus
+	156, // 12: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
+	157, // 13: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
+	156, // 14: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
+	157, // 15: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
+	157, // 16: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
+	157, // 17: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
+	156, // 18: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
+	156, // 19: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
+	156, // 20: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
+	156, // 21: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
+	156, // 22: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
+	156, // 23: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
 	11,  // 24: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
-	155, // 25: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	156, // 25: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
 	12,  // 26: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
 	15,  // 27: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
-	154, // 28: federator.v1.Member.replica:type_name -> federator.v1.Replica
-	156, // 29: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
-	155, // 30: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
+	155, // 28: federator.v1.Member.replica:type_name -> federator.v1.Replica
+	157, // 29: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
+	156, // 30: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
 	12,  // 31: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
 	18,  // 32: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
 	19,  // 33: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
 	20,  // 34: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
 	12,  // 35: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
 	23,  // 36: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
-	150, // 37: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
-	155, // 38: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
+	151, // 37: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
+	156, // 38: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
 	28,  // 39: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
-	31,  // 40: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
+	32,  // 40: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
 	26,  // 41: federator.v1.ResolveResponse.split:type_name -> federator.v1.ResolvedSplit
 	27,  // 42: federator.v1.ResolvedSplit.versions:type_name -> federator.v1.ResolvedVersion
 	29,  // 43: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
-	30,  // 44: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
-	156, // 45: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
-	155, // 46: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
-	12,  // 47: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
-	34,  // 48: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
-	155, // 49: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	155, // 50: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
-	35,  // 51: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
-	158, // 52: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 53: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
-	36,  // 54: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
-	39,  // 55: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
-	155, // 56: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
-	158, // 57: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
-	36,  // 58: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
-	35,  // 59: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
-	158, // 60: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 61: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
-	45,  // 62: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
-	45,  // 63: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
-	51,  // 64: federator.v1.ApplyExportRulesResponse.rules:type_name -> federator.v1.ExportRuleChange
-	52,  // 65: federator.v1.ApplyExportRulesResponse.takes_away:type_name -> federator.v1.RefusedExport
-	52,  // 66: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
-	52,  // 67: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
-	52,  // 68: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
-	155, // 69: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
-	156, // 70: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
-	155, // 71: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
-	156, // 72: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
-	35,  // 73: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 74: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
-	57,  // 75: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	156, // 76: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
-	156, // 77: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
-	12,  // 78: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
-	71,  // 79: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	155, // 80: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	155, // 81: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	155, // 82: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	156, // 83: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	156, // 84: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	156, // 85: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	156, // 86: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	156, // 87: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	156, // 88: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
-	72,  // 89: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	156, // 90: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	156, // 91: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
-	73,  // 92: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	155, // 93: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	156, // 94: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
-	12,  // 95: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
-	81,  // 96: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	155, // 97: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
-	35,  // 98: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
-	88,  // 99: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
-	12,  // 100: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
-	88,  // 101: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
-	35,  // 102: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	155, // 103: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	158, // 104: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	151, // 105: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
-	94,  // 106: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
-	156, // 107: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	99,  // 108: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	155, // 109: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	155, // 110: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	155, // 111: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
-	12,  // 112: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
-	99,  // 113: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	156, // 114: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	155, // 115: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
-	35,  // 116: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 117: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
-	106, // 118: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	159, // 119: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
-	117, // 120: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	155, // 121: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	156, // 122: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
-	156, // 123: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
-	125, // 124: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
-	155, // 125: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
-	35,  // 126: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 127: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
-	125, // 128: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
-	155, // 129: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
-	155, // 130: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
-	35,  // 131: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
-	129, // 132: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
-	152, // 133: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
-	153, // 134: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
-	35,  // 135: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
-	136, // 136: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
-	12,  // 137: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
-	135, // 138: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
-	160, // 139: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
-	12,  // 140: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
-	161, // 141: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
-	145, // 142: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
-	12,  // 143: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
-	145, // 144: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
-	0,   // 145: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 146: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 147: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 148: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 149: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 150: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 151: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	32,  // 152: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	119, // 153: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	37,  // 154: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
-	40,  // 155: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
-	41,  // 156: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
-	43,  // 157: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
-	46,  // 158: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
-	48,  // 159: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
-	49,  // 160: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
-	53,  // 161: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
-	55,  // 162: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	58,  // 163: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
-	60,  // 164: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
-	61,  // 165: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
-	63,  // 166: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	65,  // 167: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	66,  // 168: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	67,  // 169: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	68,  // 170: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	70,  // 171: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	74,  // 172: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	76,  // 173: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
-	77,  // 174: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	78,  // 175: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	79,  // 176: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	82,  // 177: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
-	84,  // 178: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
-	86,  // 179: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	89,  // 180: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
-	91,  // 181: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	92,  // 182: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
-	95,  // 183: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
-	97,  // 184: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	100, // 185: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	102, // 186: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	104, // 187: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	107, // 188: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	109, // 189: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	121, // 190: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
-	162, // 191: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
-	163, // 192: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
-	123, // 193: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
-	126, // 194: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
-	102, // 195: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
-	128, // 196: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
-	130, // 197: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
-	132, // 198: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
-	134, // 199: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
-	137, // 200: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
-	139, // 201: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
-	141, // 202: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
-	143, // 203: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
-	164, // 204: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
-	111, // 205: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	165, // 206: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	146, // 207: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
-	148, // 208: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
-	113, // 209: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	115, // 210: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	118, // 211: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	166, // 212: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
-	167, // 213: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
-	1,   // 214: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 215: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 216: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 217: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 218: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 219: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 220: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	33,  // 221: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	120, // 222: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	38,  // 223: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	36,  // 224: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	42,  // 225: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	44,  // 226: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	47,  // 227: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	45,  // 228: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	50,  // 229: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	54,  // 230: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	56,  // 231: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	59,  // 232: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	57,  // 233: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	62,  // 234: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	64,  // 235: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	71,  // 236: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	71,  // 237: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	71,  // 238: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	69,  // 239: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	71,  // 240: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	75,  // 241: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	81,  // 242: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	81,  // 243: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	81,  // 244: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	80,  // 245: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	83,  // 246: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	85,  // 247: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	87,  // 248: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	90,  // 249: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	71,  // 250: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	93,  // 251: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	96,  // 252: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	98,  // 253: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	101, // 254: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	103, // 255: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	105, // 256: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	108, // 257: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	110, // 258: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	122, // 259: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	168, // 260: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
-	169, // 261: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
-	124, // 262: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
-	127, // 263: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
-	103, // 264: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
-	129, // 265: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
-	131, // 266: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
-	133, // 267: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
-	135, // 268: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	138, // 269: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	140, // 270: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	142, // 271: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	144, // 272: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	170, // 273: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	112, // 274: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	171, // 275: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	147, // 276: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
-	149, // 277: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
-	114, // 278: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	116, // 279: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	116, // 280: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	172, // 281: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
-	173, // 282: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
-	214, // [214:283] is the sub-list for method output_type
-	145, // [145:214] is the sub-list for method input_type
-	145, // [145:145] is the sub-list for extension type_name
-	145, // [145:145] is the sub-list for extension extendee
-	0,   // [0:145] is the sub-list for field type_name
+	31,  // 44: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
+	157, // 45: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
+	30,  // 46: federator.v1.ResolvedEndpoint.lanes:type_name -> federator.v1.ResolvedLanes
+	156, // 47: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
+	12,  // 48: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
+	35,  // 49: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
+	156, // 50: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	156, // 51: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
+	36,  // 52: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
+	159, // 53: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
+	12,  // 54: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
+	37,  // 55: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
+	40,  // 56: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
+	156, // 57: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
+	159, // 58: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
+	37,  // 59: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
+	36,  // 60: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
+	159, // 61: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
+	12,  // 62: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
+	46,  // 63: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
+	46,  // 64: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
+	52,  // 65: federator.v1.ApplyExportRulesResponse.rules:type_name -> federator.v1.ExportRuleChange
+	53,  // 66: federator.v1.ApplyExportRulesResponse.takes_away:type_name -> federator.v1.RefusedExport
+	53,  // 67: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
+	53,  // 68: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
+	53,  // 69: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
+	156, // 70: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
+	157, // 71: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
+	156, // 72: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
+	157, // 73: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
+	36,  // 74: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 75: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
+	58,  // 76: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
+	157, // 77: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
+	157, // 78: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	12,  // 79: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
+	72,  // 80: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
+	156, // 81: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	156, // 82: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	156, // 83: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	157, // 84: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	157, // 85: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	157, // 86: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	157, // 87: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	157, // 88: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	157, // 89: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	73,  // 90: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
+	157, // 91: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	157, // 92: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	74,  // 93: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
+	156, // 94: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	157, // 95: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	12,  // 96: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
+	82,  // 97: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
+	156, // 98: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	36,  // 99: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
+	89,  // 100: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
+	12,  // 101: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
+	89,  // 102: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
+	36,  // 103: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
+	156, // 104: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	159, // 105: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	152, // 106: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
+	95,  // 107: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
+	157, // 108: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	100, // 109: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
+	156, // 110: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	156, // 111: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	156, // 112: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	12,  // 113: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
+	100, // 114: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
+	157, // 115: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	156, // 116: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	36,  // 117: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 118: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
+	107, // 119: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
+	160, // 120: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	118, // 121: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
+	156, // 122: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	157, // 123: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	157, // 124: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
+	126, // 125: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
+	156, // 126: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
+	36,  // 127: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 128: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
+	126, // 129: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
+	156, // 130: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
+	156, // 131: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
+	36,  // 132: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
+	130, // 133: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
+	153, // 134: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	154, // 135: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	36,  // 136: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
+	137, // 137: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
+	12,  // 138: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
+	136, // 139: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
+	161, // 140: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	12,  // 141: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
+	162, // 142: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	146, // 143: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
+	12,  // 144: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
+	146, // 145: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
+	0,   // 146: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 147: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 148: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 149: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 150: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 151: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 152: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	33,  // 153: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	120, // 154: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	38,  // 155: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
+	41,  // 156: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
+	42,  // 157: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
+	44,  // 158: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
+	47,  // 159: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
+	49,  // 160: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
+	50,  // 161: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
+	54,  // 162: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
+	56,  // 163: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	59,  // 164: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
+	61,  // 165: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
+	62,  // 166: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
+	64,  // 167: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	66,  // 168: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	67,  // 169: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	68,  // 170: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	69,  // 171: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	71,  // 172: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	75,  // 173: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	77,  // 174: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
+	78,  // 175: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	79,  // 176: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	80,  // 177: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	83,  // 178: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
+	85,  // 179: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
+	87,  // 180: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	90,  // 181: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
+	92,  // 182: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	93,  // 183: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
+	96,  // 184: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
+	98,  // 185: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	101, // 186: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	103, // 187: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	105, // 188: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	108, // 189: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	110, // 190: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	122, // 191: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	163, // 192: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
+	164, // 193: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
+	124, // 194: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
+	127, // 195: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
+	103, // 196: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
+	129, // 197: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
+	131, // 198: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
+	133, // 199: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
+	135, // 200: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	138, // 201: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	140, // 202: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	142, // 203: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	144, // 204: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	165, // 205: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	112, // 206: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	166, // 207: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	147, // 208: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
+	149, // 209: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
+	114, // 210: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	116, // 211: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	119, // 212: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	167, // 213: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	168, // 214: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 215: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 216: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 217: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 218: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 219: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 220: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 221: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	34,  // 222: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	121, // 223: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	39,  // 224: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
+	37,  // 225: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
+	43,  // 226: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
+	45,  // 227: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
+	48,  // 228: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
+	46,  // 229: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
+	51,  // 230: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
+	55,  // 231: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
+	57,  // 232: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	60,  // 233: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
+	58,  // 234: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
+	63,  // 235: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
+	65,  // 236: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	72,  // 237: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	72,  // 238: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	72,  // 239: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	70,  // 240: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	72,  // 241: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	76,  // 242: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	82,  // 243: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
+	82,  // 244: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	82,  // 245: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	81,  // 246: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	84,  // 247: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
+	86,  // 248: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
+	88,  // 249: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	91,  // 250: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
+	72,  // 251: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	94,  // 252: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
+	97,  // 253: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
+	99,  // 254: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	102, // 255: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	104, // 256: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	106, // 257: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	109, // 258: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	111, // 259: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	123, // 260: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	169, // 261: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
+	170, // 262: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
+	125, // 263: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
+	128, // 264: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
+	104, // 265: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
+	130, // 266: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
+	132, // 267: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
+	134, // 268: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
+	136, // 269: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	139, // 270: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	141, // 271: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	143, // 272: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	145, // 273: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	171, // 274: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	113, // 275: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	172, // 276: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	148, // 277: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
+	150, // 278: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
+	115, // 279: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	117, // 280: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	117, // 281: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	173, // 282: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	174, // 283: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	215, // [215:284] is the sub-list for method output_type
+	146, // [146:215] is the sub-list for method input_type
+	146, // [146:146] is the sub-list for extension type_name
+	146, // [146:146] is the sub-list for extension extendee
+	0,   // [0:146] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }
@@ -11563,13 +11647,14 @@ func file_federator_v1_operator_proto_init() {
 	file_federator_v1_xds_proto_init()
 	file_federator_v1_operator_proto_msgTypes[25].OneofWrappers = []any{}
 	file_federator_v1_operator_proto_msgTypes[29].OneofWrappers = []any{}
+	file_federator_v1_operator_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_operator_proto_rawDesc), len(file_federator_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   154,
+			NumMessages:   155,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
