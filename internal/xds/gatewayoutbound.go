@@ -39,8 +39,9 @@ const (
 	uploadWindow, downloadWindow = 4 << 20, 32 << 20
 	// connectionWindow is so large that a few receivers that have stopped reading do not block the others.
 	connectionWindow = 1 << 30
-	// maxQueuedFrames replaces Envoy's 10,000, which busy tunnels on a slow link can exceed.
-	maxQueuedFrames = 1 << 20
+	// floodLimit replaces Envoy's limits on queued frames and on resets. They close the connection with all
+	// its tunnels, and ordinary clients reach them: each aborted TCP connection resets a stream.
+	floodLimit = 1 << 20
 
 	tunnelPingInterval  = 2 * time.Second
 	tunnelPingTimeout   = 5 * time.Second
@@ -120,7 +121,9 @@ func tunnelHTTP2(window uint32, pingInterval, pingTimeout time.Duration) *corev3
 	return &corev3.Http2ProtocolOptions{
 		MaxConcurrentStreams:    wrapperspb.UInt32(tunnelsPerConnection),
 		InitialStreamWindowSize: wrapperspb.UInt32(window), InitialConnectionWindowSize: wrapperspb.UInt32(connectionWindow),
-		MaxOutboundFrames:   wrapperspb.UInt32(maxQueuedFrames),
-		ConnectionKeepalive: &corev3.KeepaliveSettings{Interval: durationpb.New(pingInterval), Timeout: durationpb.New(pingTimeout)},
+		MaxOutboundFrames: wrapperspb.UInt32(floodLimit), MaxOutboundControlFrames: wrapperspb.UInt32(floodLimit),
+		StreamResetBurst: wrapperspb.UInt64(floodLimit), StreamResetRate: wrapperspb.UInt64(floodLimit),
+		OverrideStreamErrorOnInvalidHttpMessage: wrapperspb.Bool(true),
+		ConnectionKeepalive:                     &corev3.KeepaliveSettings{Interval: durationpb.New(pingInterval), Timeout: durationpb.New(pingTimeout)},
 	}
 }

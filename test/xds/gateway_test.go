@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
@@ -45,6 +46,7 @@ func TestTwoGateways(t *testing.T) {
 		{"each lane leads to the endpoint in its slot", p.slots},
 		{"the server sees the caller's own identity", p.identity},
 		{"either side can close first without losing data", p.closing},
+		{"aborted connections do not affect the others", p.aborts},
 		{"the tunnel port admits only registered gateways", p.admission},
 		{"the tunnel port leads only to exported endpoints", p.destinations},
 		{"the probe port passes on the probes of replicas", p.probes},
@@ -141,6 +143,22 @@ func (p *gatewayPair) closing(t *testing.T) {
 	if received, err := io.Copy(io.Discard, slow); received != size || err != nil {
 		t.Errorf("expected %d bytes from a server that closes first, found %d, %v", size, received, err)
 	}
+}
+
+// aborts resets more tunnels than an HTTP/2 server tolerates by default on one connection.
+func (p *gatewayPair) aborts(t *testing.T) {
+	var clients errgroup.Group
+	clients.SetLimit(50)
+	for range 1500 {
+		clients.Go(func() error {
+			s, err := openSession(t, p.from.port(p.lanes[0]), "")
+			if err != nil {
+				return err
+			}
+			return errors.Join(s.Conn.(*net.TCPConn).SetLinger(0), s.Close())
+		})
+	}
+	ok(t, clients.Wait())
 }
 
 // awaitLane waits until the first gateway has a lane, and the second one has the endpoints of its set.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
@@ -64,7 +65,7 @@ func TestNewTunnelsMoveBetweenGatewaysBehindALoadBalancer(t *testing.T) {
 	ok(t, tunnelsThrough(t, lane, first))
 	awaitConnectStatus(t, http.StatusOK, west.port(catalog.GatewayProbePort), n.west.ReplicaTLS(), tunnel.PathAuthority, tunnel.RegionHeader, "east")
 
-	t.Log("new advertised addresses cut no tunnel, and a dead gateway fails no new one")
+	t.Log("new advertised addresses cut no tunnel, and a gateway that hangs fails no new one")
 	for i, registered := range n.east.Gateways() {
 		registered.Advertise = []string{[]*gateway{first, second}[i].port(catalog.GatewayTunnelPort).String()}
 		n.register("east", registered)
@@ -77,9 +78,9 @@ func TestNewTunnelsMoveBetweenGatewaysBehindALoadBalancer(t *testing.T) {
 		return nil
 	})
 	ok(t, errors.Join(overFirst.roundTrip(), overSecond.roundTrip()))
-	first.Kill()
-	awaitClose(t, overFirst)
+	ok(t, first.Cmd.Process.Signal(syscall.SIGSTOP))
 	ok(t, tunnelsThrough(t, lane, second))
+	awaitClose(t, overFirst)
 	ok(t, overSecond.roundTrip())
 }
 

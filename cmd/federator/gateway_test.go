@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/test/xdsserver"
+)
+
+// gatewayRegion is a region with two replicas, of which the second supports a given Raft protocol.
+type gatewayRegion struct {
+	pb.UnimplementedOperatorServer
+	protocol uint32
+}
+
+func (gatewayRegion) ListXDSServers(context.Context, *pb.ListXDSServersRequest) (*pb.ListXDSServersResponse, error) {
+	return &pb.ListXDSServersResponse{TrustDomain: "acme.example", Region: "west", Servers: []*pb.XDSServer{
+		{Replica: "a", Address: "192.0.2.1:7444", GatewayIdentity: "spiffe://acme.example/ns/federator-system/sa/federator-gateway"},
+		{Replica: "b", Error: "does not answer"},
+	}}, nil
+}
+
+func (r gatewayRegion) Members(context.Context, *pb.MembersRequest) (*pb.MembersResponse, error) {
+	return &pb.MembersResponse{Members: []*pb.Member{
+		{Replica: &pb.Replica{Name: "a", MaxProtocol: catalog.NetworkProtocol}}, {Replica: &pb.Replica{Name: "b", MaxProtocol: r.protocol}},
+	}}, nil
+}
+
+func TestGatewayBootstrap(t *testing.T) {
+	current, old := serve(t, gatewayRegion{protocol: catalog.NetworkProtocol}), serve(t, gatewayRegion{protocol: catalog.NetworkProtocol - 1})
+	dir, workload := t.TempDir(), xdsserver.NewDomain(t, "acme.example").SVID("shop/frontend", time.Now())
+	for _, c := range []struct {
+		socket, flags string
+		code          int
+		want          []string
+	}{
+		{current, "", exitOK, []string{
+			"- 192.0.2.9:7445", "name: gateway-192-0-2-9", "address: 192.0.2.1", "port_value: 7448",
+			"Left out: replica b", "svid issue federator-system/federator-gateway", "envoy -c envoy.yaml",
+		}},
+		{current, "--name one --advertise gateway.example.com:443 -o json", exitOK, []string{`"name": "one"`, `"gateway.example.com:443"`}},
+		{current, "--svid " + workload, exitFailed, []string{"ns/shop/sa/frontend", "expected spiffe://acme.example/ns/federator-system/sa/federator-gateway"}},
+		{old, "", exitFailed, []string{"Raft protocol 10", "do not support: b;"}},
+		{current, "--address 0.0.0.0", exitUsage, []string{"gateway address"}},
+		{current, "--address 192.0.2.9:7445", exitUsage, []string{"without a port"}},
+		{current, "--advertise gateway.example.com", exitUsage, []string{"expected HOST:PORT"}},
+		{current, "--admin 192.0.2.9:7448", exitUsage, []string{"expected a loopback address"}},
+		{current, "--admin 15000", exitUsage, []string{"choose another"}},
+	} {
+		args := append([]string{"gateway", "bootstrap", "--socket", c.socket, "--address", "192.0.2.9", "--svid", dir}, strings.Fields(c.flags)...)
+		out, errOut, code := runCLI(t, "", args...)
+		for _, want := range c.want {
+			if code != c.code || !strings.Contains(out+errOut, want) || (out == "") != (code != exitOK) {
+				t.Errorf("%q: expected exit code %d and %q, found %d:\n%s%s", c.flags, c.code, want, code, out, errOut)
+			}
+		}
+	}
+	if _, err := os.Stat(filepath.Join(dir, "envoy-svid.json")); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestGatewayDrain(t *testing.T) {
+	var accepts atomic.Bool
+	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !accepts.Load() {
+			http.NotFound(w, r)
+		}
+	}))
+	defer admin.Close()
+	args := []string{"gateway", "drain", "--admin", admin.Listener.Addr().String(), "--wait", "0s"}
+	if _, errOut, code := runCLI(t, "", args...); code != exitFailed || !strings.Contains(errOut, "is not the admin interface of a gateway") {
+		t.Errorf("expected the command to fail at another server, found %d: %s", code, errOut)
+	}
+	accepts.Store(true)
+	if out, errOut, code := runCLI(t, "", args...); code != exitOK || !strings.Contains(out, "You can stop Envoy") {
+		t.Errorf("expected the command to succeed, found %d: %s%s", code, out, errOut)
+	}
+}
