@@ -112,7 +112,12 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 			Region: "west", Cluster: "west", Namespace: "fed", Expose: "hostport", Ephemeral: true, Replicas: 1, ServiceMonitor: true, Image: "r.example:5000/f:1.10"},
 		`{region: west, cluster: a.b, expose: loadbalancer, replicas: 5, serviceMonitor: {enabled: true}, image: {digest: "sha256:` + strings.Repeat("a", 64) + `"}}`: {
 			Region: "west", Cluster: "a.b", Namespace: "fed", Expose: "loadbalancer", Replicas: 5, ServiceMonitor: true, Image: "federator.dev/federator@sha256:" + strings.Repeat("a", 64)},
-		`{region: west, paused: true}`: {Region: "west", Cluster: "west", Namespace: "fed", Paused: true},
+		`{region: west, network: "007", gateway: {replicas: 3, image: {repository: envoy, tag: "1"}}}`: {
+			Region: "west", Cluster: "west", Namespace: "fed", Network: "007", GatewayReplicas: 3, GatewayImage: "envoy:1"},
+		`{region: west, network: a, expose: hostport, image: {tag: "2"}}`: {
+			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Expose: "hostport", Image: "federator.dev/federator:2"},
+		`{region: west, network: a, gateway: {replicas: 0}}`: {Region: "west", Cluster: "west", Namespace: "fed", Network: "a", NoGateway: true},
+		`{region: west, paused: true}`:                       {Region: "west", Cluster: "west", Namespace: "fed", Paused: true},
 		`{region: west, expose: shared-loadbalancer, replicas: 5}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Expose: "shared-loadbalancer", Replicas: 5},
 	} {
@@ -147,6 +152,8 @@ region: west
 expose: loadbalancer
 paused: true
 loadBalancerAnnotations: {scheme: "true"}
+network: aws
+gateway: {serviceAnnotations: {scheme: internal}, resources: {limits: {memory: 3Gi}}, podAnnotations: {a: b}, affinity: {nodeAffinity: {}}}
 storageSize: 5Gi
 agentConfig: {zone: global.example, log: {level: debug}}
 dns: {configureCoreDNS: true, clusterIP: 10.96.0.53}
@@ -171,6 +178,9 @@ func TestChartAppliesItsOwnValues(t *testing.T) {
 	var job batchv1.Job
 	strictly(t, got["StatefulSet/federator"], &set)
 	strictly(t, got["Job/federator-coredns-install"], &job)
+	var gateway appsv1.Deployment
+	strictly(t, got["Deployment/federator-gateway"], &gateway)
+	gatewayPod := gateway.Spec.Template
 	config, err := federation.ParseConfig("agent.yaml", []byte(at(got["ConfigMap/federator"], "data")["agent.yaml"].(string)))
 	if err != nil {
 		t.Fatal(err)
@@ -185,12 +195,15 @@ func TestChartAppliesItsOwnValues(t *testing.T) {
 		"map[kubernetes.io/os:linux pool:1]":                    pod.Spec.NodeSelector,
 		"[{registry}] dedicated null true Always":               []any{pod.Spec.ImagePullSecrets, pod.Spec.Tolerations[0].Key, pod.Spec.PriorityClassName, pod.Spec.Affinity != nil, pod.Spec.Containers[0].ImagePullPolicy},
 		"[{registry}] dedicated 1 true":                         []any{jobPod.Spec.ImagePullSecrets, jobPod.Spec.Tolerations[0].Key, jobPod.Spec.NodeSelector["pool"], slices.Contains(jobPod.Spec.Containers[0].Args, "--zone=global.example")},
-		"4Gi 128Mi":                                             []any{resources.Limits.Memory(), resources.Requests.Memory()},
-		"global.example debug json":                             []any{config.Zone, config.Log.Level, config.Log.Format},
-		"10.96.0.53":                                            at(got["Service/federator-dns"], "spec")["clusterIP"],
-		"true true":                                             []any{at(got["Service/federator-0"], "metadata", "annotations")["scheme"], at(got["Service/federator-2-gossip"], "metadata", "annotations")["scheme"]},
-		"1 2":                                                   []any{at(got["ServiceMonitor/federator"], "metadata", "labels")["release"], at(got["PrometheusRule/federator"], "metadata", "labels")["release"]},
-		"true false":                                            []any{got["CustomResourceDefinition/drills.federator.dev"] != nil, got["CustomResourceDefinition/serviceexports.multicluster.x-k8s.io"] != nil},
+		"internal 3Gi b true no [{registry}] dedicated 1": []any{
+			at(got["Service/federator-gateway"], "metadata", "annotations")["scheme"], gatewayPod.Spec.Containers[0].Resources.Limits.Memory(), gatewayPod.Annotations["a"],
+			gatewayPod.Spec.Affinity != nil, gatewayPod.Labels["team"], gatewayPod.Spec.ImagePullSecrets, gatewayPod.Spec.Tolerations[0].Key, gatewayPod.Spec.NodeSelector["pool"]},
+		"4Gi 128Mi":                 []any{resources.Limits.Memory(), resources.Requests.Memory()},
+		"global.example debug json": []any{config.Zone, config.Log.Level, config.Log.Format},
+		"10.96.0.53":                at(got["Service/federator-dns"], "spec")["clusterIP"],
+		"true true":                 []any{at(got["Service/federator-0"], "metadata", "annotations")["scheme"], at(got["Service/federator-2-gossip"], "metadata", "annotations")["scheme"]},
+		"1 2":                       []any{at(got["ServiceMonitor/federator"], "metadata", "labels")["release"], at(got["PrometheusRule/federator"], "metadata", "labels")["release"]},
+		"true false":                []any{got["CustomResourceDefinition/drills.federator.dev"] != nil, got["CustomResourceDefinition/serviceexports.multicluster.x-k8s.io"] != nil},
 	} {
 		values, several := value.([]any)
 		if !several {
@@ -221,6 +234,7 @@ func TestChartRefusesInvalidValues(t *testing.T) {
 		`{region: US_West}`:            "region",
 		`{region: a, replicaCount: 3}`: "replicaCount",
 		`{region: a, dns: {configureCoreDns: true}}`:             "configureCoreDns",
+		`{region: a, gateway: {serviceAnnotations: {a: b}}}`:     "set network",
 		`{region: a, replicas: 10}`:                              "replicas",
 		`{region: a, expose: nodeport}`:                          "loadbalancer",
 		`{region: a, image: {repository: "f:1"}}`:                "repository",

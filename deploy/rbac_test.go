@@ -172,6 +172,7 @@ func TestEveryVerbThatIsGrantedIsUsedByTheCode(t *testing.T) {
 	granted := map[string]Values{
 		"ClusterRole/federator": {Region: "us-west", Cluster: "west-1"}, "Role/federator": {Region: "us-west", Cluster: "west-1"},
 		"Role/federator-loadbalancer": {Region: "us-west", Cluster: "west-1", Expose: "loadbalancer"},
+		"Role/federator-network":      {Region: "us-west", Cluster: "west-1", Network: "aws"},
 	}
 	for role, values := range granted {
 		for _, n := range of(rulesOf(t, role, values)) {

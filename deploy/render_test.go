@@ -74,14 +74,18 @@ func TestManifestsAreWhatKustomizeBuildsWithComponents(t *testing.T) {
 	if err := os.CopyFS(tree, os.DirFS("clusters")); err != nil {
 		t.Fatal(err)
 	}
+	// Only Render annotates the pods with the network, so that install can change it before they have joined.
+	const annotated = "patches:\n- patch: '{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: federator, namespace: federator-system}, spec: {template: {metadata: {annotations: {federator.dev/network: default}}}}}'\n"
 	for name, test := range map[string]struct {
 		values     Values
 		components []string
 		more       string
 	}{
-		"no-storage": {Values{Ephemeral: true}, []string{"emptydir"}, ""},
-		"host-ports": {Values{Expose: "hostport", Replicas: 5}, []string{"hostport"}, "replicas: [{name: federator, count: 5}]\n"},
-		"balancers":  {Values{Expose: "loadbalancer", ServiceMonitor: true}, []string{"loadbalancer", "servicemonitor"}, ""},
+		"no-storage":       {Values{Ephemeral: true}, []string{"emptydir"}, ""},
+		"host-ports":       {Values{Expose: "hostport", Replicas: 5}, []string{"hostport"}, "replicas: [{name: federator, count: 5}]\n"},
+		"balancers":        {Values{Expose: "loadbalancer", ServiceMonitor: true}, []string{"loadbalancer", "servicemonitor"}, ""},
+		"network":          {Values{Network: "default"}, []string{"shared-loadbalancer", "network", "gateway", "gateway-loadbalancer"}, annotated},
+		"network-on-hosts": {Values{Network: "default", Expose: "hostport"}, []string{"hostport", "network", "gateway", "gateway-hostport"}, annotated},
 		"image-elsewhere": {Values{Image: "registry.example/federator:v1", StorageClass: "fast"}, nil,
 			"images: [{name: federator.dev/federator, newName: registry.example/federator, newTag: v1}]\npatches:\n- {target: {kind: StatefulSet}, patch: '[{\"op\": \"add\", \"path\": \"/spec/volumeClaimTemplates/0/spec/storageClassName\", \"value\": \"fast\"}]'}\n"},
 	} {

@@ -46,11 +46,11 @@ spec:
       - args:
         - -c
         - /run/gateway/envoy.json
-        - --concurrency
-        - "2"
         - --disable-hot-restart
         - --drain-time-s
         - "5"
+        - --concurrency
+        - "2"
         image: {{ include "federator.imageName" $.Values.gateway.image | quote }}
         imagePullPolicy: {{ $.Values.gateway.image.pullPolicy | quote }}
         lifecycle:

@@ -101,7 +101,7 @@ spec:
           image: envoyproxy/envoy:distroless-v1.40.0
           imagePullPolicy: IfNotPresent
           # By default Envoy starts one worker, with its own tunnels, for each core of the node.
-          args: [-c, /run/gateway/envoy.json, --concurrency, "2", --disable-hot-restart, --drain-time-s, "5"]
+          args: [-c, /run/gateway/envoy.json, --disable-hot-restart, --drain-time-s, "5", --concurrency, "2"]
           ports:
             - name: tunnel
               containerPort: 7445

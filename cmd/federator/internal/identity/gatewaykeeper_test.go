@@ -1,0 +1,31 @@
+package identity
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/federator/federator/identity"
+)
+
+func TestGatewayFollowsChangedPins(t *testing.T) {
+	configured, learned, replaced := []identity.KeyID{{1}}, []identity.KeyID{{2}}, []identity.KeyID{{3}, {4}}
+	f, path := &fetcher{pins: configured}, filepath.Join(t.TempDir(), "pins")
+	f.learned.Store(&learned)
+	f.reloadPins(path) // the file is missing
+	for _, test := range []struct {
+		text string
+		want []identity.KeyID
+	}{
+		{"", learned}, {"garbage", learned}, {configured[0].String(), learned},
+		{replaced[0].String() + "," + replaced[1].String() + "\n", replaced},
+	} {
+		if err := os.WriteFile(path, []byte(test.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if f.reloadPins(path); !slices.Equal(*f.learned.Load(), test.want) {
+			t.Errorf("%q: got the pins %v, want %v", test.text, *f.learned.Load(), test.want)
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package link
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
+)
+
+// inNetwork gives a cluster a network and two ready gateways.
+func inNetwork(f *Facts, network string) *Facts {
+	f.Network, f.passesNetwork, f.templateNetwork, f.GatewayReplicas = network, true, network, 2
+	f.gateway = gatewayFacts{installed: true, available: 2, rolledOut: true, hasBalancer: true}
+	for i := range f.Pods {
+		f.Pods[i].network = network
+	}
+	if f.Agent != nil {
+		f.Agent.Topology = &pb.TopologyStatus{Network: network, Gateways: []*pb.GatewayStatus{{Region: f.Region, Network: network}}}
+	}
+	return f
+}
+
+func TestPreflightOfNetworks(t *testing.T) {
+	podCIDR := []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}
+	for name, test := range map[string]struct {
+		change func(joining, to *Facts, w *Wanted)
+		want   []string
+		action string
+	}{
+		"two networks with one pod CIDR": {func(j, to *Facts, _ *Wanted) { j.Networks, to.Networks = podCIDR, podCIDR }, nil, ""},
+		"one network with one pod CIDR": {func(j, to *Facts, _ *Wanted) { inNetwork(j, "aws").Networks, to.Networks = podCIDR, podCIDR },
+			[]string{"warning pods-overlap"}, "federator join --context b --to a --install --network NAME"},
+		"the first network has no gateway": {func(_, to *Facts, _ *Wanted) {
+			*to = *member("a")
+			to.Agent.Build.MaxProtocol = catalog.NetworkProtocol
+		}, []string{"error no-gateway"}, "federator install --context a --network default"},
+		"it uses another region's gateways": {func(_, to *Facts, _ *Wanted) { to.gateway, to.NoGateway = gatewayFacts{}, true }, nil, ""},
+		"the new network has no gateway":    {func(j, _ *Facts, _ *Wanted) { j.NoGateway = true }, []string{"error no-gateway"}, "--gateway-replicas 2"},
+		"the member is too old":             {func(_, to *Facts, _ *Wanted) { to.Agent.Build.MaxProtocol-- }, []string{"error protocol"}, "--image IMAGE"},
+		"pod addresses":                     {func(_, to *Facts, _ *Wanted) { to.Expose = "pod" }, []string{"warning pod-addresses"}, "--expose shared-loadbalancer"},
+		"a pending load balancer":           {func(_, to *Facts, _ *Wanted) { to.gateway.balancerLacks = "get an address" }, []string{"error balancer-pending"}, "federator-gateway"},
+		"another network":                   {func(_, _ *Facts, w *Wanted) { w.Network = "other" }, []string{"error network"}, "add --install"},
+		"another network, with --install":   {func(_, _ *Facts, w *Wanted) { *w = Wanted{true, "", "hostport", "b", "b-1", "other", false} }, nil, ""},
+		"another network, after joining": {func(j, _ *Facts, w *Wanted) {
+			*j, w.Network, w.Install = *inNetwork(member("b", "a"), "gcp"), "other", true
+		},
+			[]string{"error network"}, "cannot change its network"},
+	} {
+		joining, to, w := inNetwork(waitingCluster("b"), "gcp"), inNetwork(member("a"), "aws"), Wanted{}
+		to.Agent.Build.MaxProtocol = catalog.NetworkProtocol
+		test.change(joining, to, &w)
+		problems := Preflight(joining, to, w)
+		if !slices.Equal(codes(problems), test.want) || len(problems) > 0 && !strings.Contains(problems[0].GetAction(), test.action) {
+			t.Errorf("%s: got %v, want %v with %q", name, problems, test.want, test.action)
+		}
+	}
+}
+
+func TestNoPodOfAnotherNetworkGetsAToken(t *testing.T) {
+	joining, to := inNetwork(waitingCluster("b"), "aws"), inNetwork(member("a"), "aws")
+	joining.Revision, joining.Pods[0].Revision = "1", "1"
+	for i, stage := range []struct {
+		change func()
+		want   step
+	}{
+		{func() {}, stepInstall},
+		{func() { joining.Network = "gcp" }, stepInstall}, // interrupted before the StatefulSet was applied
+		{func() { joining.templateNetwork, joining.Revision = "gcp", "" }, stepWait},
+		{func() { joining.Revision = "2" }, stepRestart},
+		{func() { joining.Pods[0].Trouble = terminating }, stepWait},
+		{func() { joining.Pods[0] = Pod{Name: firstPod, Revision: "2", network: "gcp"} }, stepInvite},
+	} {
+		stage.change()
+		if got, why := next(joining, to, Wanted{Install: true, Network: "gcp"}, now); got != stage.want {
+			t.Errorf("stage %d: got step %d (%s), want %d", i, got, why, stage.want)
+		}
+	}
+}
+
+func TestJoinWaitsForTheGatewaysAndBothPaths(t *testing.T) {
+	down := func(region string) []*pb.PathStatus {
+		return []*pb.PathStatus{{Region: region, State: "down", RemoteAddresses: []string{"lb.example:7445"}}}
+	}
+	for want, change := range map[string]func(joining, to *Facts){
+		"b: all 2 gateways to be ready: 1 are":     func(j, _ *Facts) { j.gateway.available = 1 },
+		"b: the gateways to be replaced":           func(j, _ *Facts) { j.gateway.rolledOut = false },
+		"federator-gateway to get an address":      func(j, _ *Facts) { j.gateway.balancerLacks = "get an address" },
+		"b: the path to region a to be up":         func(j, _ *Facts) { j.Agent.Topology.Paths = down("a") },
+		"must be able to connect to lb.example:74": func(_, to *Facts) { to.Agent.Topology.Paths = down("b") },
+		"": func(_, to *Facts) { to.Agent.Topology.Paths = down("c") },
+	} {
+		joining, to := inNetwork(member("b", "a"), "gcp"), inNetwork(member("a", "b"), "aws")
+		change(joining, to)
+		if got, why := next(joining, to, Wanted{}, now); (got == stepDone) != (want == "") || !strings.Contains(why, want) {
+			t.Errorf("got step %d (%s), want to wait for %q", got, why, want)
+		}
+	}
+}
+
+func TestBlockedPodsStopOnlyJoinsThatCouldNotSucceedBefore(t *testing.T) {
+	for name, test := range map[string]struct {
+		traffic       podTraffic
+		network, peer string
+		want          []string
+	}{
+		"connected":                     {podTraffic{}, "aws", "10.0.0.1:7443", nil},
+		"replicas behind load balancer": {podTraffic{"timeout", "timeout"}, "", "192.0.2.1:7443", []string{"warning pods-unreachable"}},
+		"replicas at pod addresses":     {podTraffic{outbound: "timeout"}, "", "10.0.0.1:7443", []string{"error pods-unreachable"}},
+		"a named network":               {podTraffic{inbound: "timeout"}, "aws", "192.0.2.1:7443", []string{"error pods-unreachable"}},
+	} {
+		joining, to, l := waitingCluster("b"), member("a"), &problemList{}
+		joining.Network, to.Agent.Self.PeerAddress, to.Pods = test.network, test.peer, []Pod{{Address: netip.MustParseAddr("10.0.0.1")}}
+		test.traffic.examine(l, joining, to)
+		if !slices.Equal(codes(l.problems), test.want) || len(l.problems) > 0 && !strings.Contains(l.problems[0].GetAction(), "--network NAME") {
+			t.Errorf("%s: got %v, want %v", name, l.problems, test.want)
+		}
+	}
+}
+
+func TestTheNetworkOfAMemberCannotChange(t *testing.T) {
+	for _, test := range []struct {
+		f                    *Facts
+		network, image, want string
+	}{
+		{member("a"), "default", "federator:2", "<nil>"},
+		{member("a"), "default", "federator:1", "does not support networks"},
+		{member("a"), "aws", "federator:2", "pass --network default"},
+		{inNetwork(member("a"), "aws"), "default", "federator:2", "pass --network aws"},
+		{inNetwork(waitingCluster("a"), "aws"), "gcp", "federator:1", "<nil>"},
+	} {
+		if got := fmt.Sprint(MayInstallNetwork(test.f, test.network, test.image)); !strings.Contains(got, test.want) {
+			t.Errorf("%q to %q: got %s, want %q", test.f.Network, test.network, got, test.want)
+		}
+	}
+}
+
+func TestCheckExplainsWhyAGatewayIsNotReady(t *testing.T) {
+	waits := func(name, reason, message string) []corev1.ContainerStatus {
+		return []corev1.ContainerStatus{{Name: name, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}}}
+	}
+	for want, status := range map[string]corev1.PodStatus{
+		"with --gateway-image":              {ContainerStatuses: waits("envoy", "ImagePullBackOff", "")},
+		"with --image":                      {InitContainerStatuses: waits("bootstrap", "ErrImagePull", ""), ContainerStatuses: waits("envoy", "PodInitializing", "")},
+		"logs gw -c envoy --previous":       {ContainerStatuses: waits("envoy", "CrashLoopBackOff", "")},
+		"it waits for the replicas to join": {InitContainerStatuses: waits("bootstrap", "CreateContainerConfigError", `configmap "federator-gateway-trust" not found`)},
+		"waits for its configuration":       {Phase: corev1.PodRunning},
+	} {
+		f, p := inNetwork(member("a"), "aws"), &corev1.Pod{Status: status}
+		p.Name = "gw"
+		f.gateway.available, f.gateway.unready = 0, []Pod{{Name: p.Name, Trouble: gatewayTrouble(f.commandTarget(), p)}}
+		problems := Examine(f)
+		if !slices.Equal(codes(problems), []string{"error gateway-pod"}) || !strings.Contains(problems[0].GetFound(), want) {
+			t.Errorf("got %v, want an error with %q", problems, want)
+		}
+	}
+}
+
+func TestUnlinkNamesTheRegionsThatLoseTheirGateways(t *testing.T) {
+	topology := &pb.TopologyStatus{
+		Networks: []*pb.NetworkStatus{{Name: "aws", Regions: []string{"a", "b"}}, {Name: "gcp", Regions: []string{"c", "d"}}},
+		Gateways: []*pb.GatewayStatus{{Region: "a", Network: "aws"}, {Region: "c", Network: "gcp"}, {Region: "d", Network: "gcp"}},
+	}
+	for region, want := range map[string][]string{"a": {"b"}, "b": nil, "c": nil} {
+		if _, got := strandedRegions(topology, region); !slices.Equal(got, want) {
+			t.Errorf("without region %s: got %v, want %v", region, got, want)
+		}
+	}
+}
