@@ -72,7 +72,7 @@ func (n twoNetworks) diagnosis() string {
 	for _, c := range n.clusters {
 		status, err := n.federator(ctx, "status", "--context", c.context)
 		fmt.Fprintln(&out, status, err)
-		for _, args := range []string{"get pods,services -o wide", "logs --prefix --all-containers --ignore-errors --tail 25 -l app.kubernetes.io/name"} {
+		for _, args := range []string{"get pods,services -o wide", "logs --prefix --all-containers --ignore-errors --tail 15 -l app.kubernetes.io/name"} {
 			text, err := n.world.Kubectl(ctx, c.name, strings.Fields("-n "+namespace+" "+args)...)
 			fmt.Fprintln(&out, text, err)
 		}
@@ -93,9 +93,8 @@ func TestNetworksFromEmptyClustersToCallsAndRemoval(t *testing.T) {
 	n.succeeds("uninstalled", "uninstall --context eu-central --from us-west --drain 1s --yes")
 	n.expectNothingIn(n.central)
 
-	n.fails("--install --network NAME", "join --context eu-central --to us-west --install")
-	if status := n.succeeds("us-west", "region list --context us-west"); strings.Count(status, "reachable") > 1 {
-		n.Errorf("the refused join added a region:\n%s", status)
+	if out := n.fails("--install --network NAME", "join --context eu-central --to us-west --install"); strings.Contains(out, "made a token") {
+		t.Error("the refused join created a token")
 	}
 	n.succeeds("is linked", "join --context eu-central --to us-west --install --network gcp-eu")
 	n.webAnswers()
@@ -122,11 +121,13 @@ func (n twoNetworks) succeeds(want, line string) string {
 	return out
 }
 
-func (n twoNetworks) fails(want, line string) {
+func (n twoNetworks) fails(want, line string) string {
 	n.Helper()
-	if out, err := n.commandLine(line); err == nil || !strings.Contains(out, want) {
+	out, err := n.commandLine(line)
+	if err == nil || !strings.Contains(out, want) {
 		n.Fatalf("federator %s: got %v, want a failure and %q in the output", line, err, want)
 	}
+	return out
 }
 
 // callWithCurl follows the README from the linked clusters to a call by the clusterset name.
@@ -220,7 +221,7 @@ func (n twoNetworks) keepsInstallation() {
 	n.fails("cannot change its network", "install --context eu-central --network other")
 	n.fails("cannot change its network", "join --context eu-central --to us-west --install --network other")
 	n.succeeds("would delete Service "+gateways, "install --context eu-central --gateway-replicas 0 --dry-run")
-	n.succeeds("checkout", "resolve checkout.shop --context us-west")
+	n.succeeds("checkout", "resolve shop/checkout --context us-west")
 }
 
 // gatewayPods returns the names of a cluster's gateway pods, and an error unless there are two and both are ready.
