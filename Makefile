@@ -54,6 +54,11 @@ e2e-helm: helm ## the Helm chart on two real clusters: install, join, upgrade an
 	go run ./test/controlplane/build
 	FEDERATOR_E2E_HELM=1 FEDERATOR_HELM="$(HELM)/bin/helm" $(KUBERNETES) -count=1 -v -run '^TestHelm' ./test/clusters
 
+.PHONY: e2e-networks
+e2e-networks: helm envoy ## gateways between two real clusters without a route between their pods; root on Linux, with iptables and curl
+	go run ./test/controlplane/build
+	FEDERATOR_E2E_SUITE=networks FEDERATOR_HELM="$(HELM)/bin/helm" $(KUBERNETES) -timeout 60m -count=1 -v -run '^TestNetworks' ./test/clusters
+
 e2e-identities: ## JWT SVIDs, other trust domains, and CAs above the root; needs OpenSSL, SoftHSM and a C compiler
 	FEDERATOR_IDENTITIES=1 go test $(AGAIN) ./test/identities
 	CGO_ENABLED=1 go test -C cmd/federator-pkcs11 $(AGAIN) .
