@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -20,8 +21,9 @@ import (
 const (
 	// A connection that is quiet for pingAfter is pinged, and closed if no answer comes in the same time.
 	pingAfter = 2 * time.Second
-	// maxHeader limits the header of a response, in bytes.
+	// maxHeader limits the header of a response, and maxReason the body of a refusal, in bytes.
 	maxHeader = 16 << 10
+	maxReason = 300
 )
 
 // ErrDraining is the result of [Client.Ready] for a gateway that is draining.
@@ -118,8 +120,9 @@ func (c *Client) connect(ctx context.Context, authority, region string, header h
 	upload, body := net.Pipe()
 	response, release, err := c.send(lifetime, &http.Request{Method: http.MethodConnect, URL: &url.URL{}, Host: authority, Header: header, Body: body, ContentLength: -1})
 	if err == nil && response.StatusCode != http.StatusOK {
+		reason, _ := io.ReadAll(io.LimitReader(response.Body, maxReason)) // the status alone is also an answer
 		release()
-		err = fmt.Errorf("the gateway could not open a tunnel to region %s: status %d", region, response.StatusCode)
+		err = fmt.Errorf("the gateway could not open a tunnel to region %s: status %d %q", region, response.StatusCode, reason)
 	}
 	if err != nil {
 		cancel()

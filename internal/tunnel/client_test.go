@@ -102,6 +102,7 @@ func (p *probePort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 	case r.Method != http.MethodConnect || region != "east":
 		w.WriteHeader(http.StatusServiceUnavailable)
+		_, _ = io.WriteString(w, "no healthy upstream"+strings.Repeat(".", 10*maxReason))
 	case r.Host == PathAuthority:
 	case r.Host != "cart.shop.east-1.export:80":
 		w.WriteHeader(http.StatusNotFound)
@@ -143,7 +144,7 @@ func TestProbesShareOneConnection(t *testing.T) {
 		})
 	}
 	probes.Wait()
-	if err := c.Path(t.Context(), "north"); err == nil || !strings.Contains(err.Error(), "region north: status 503") {
+	if err := c.Path(t.Context(), "north"); err == nil || !strings.Contains(err.Error(), `region north: status 503 "no healthy upstream`) || len(err.Error()) > 2*maxReason {
 		t.Errorf("a path that is down gave %v", err)
 	}
 	short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
@@ -230,8 +231,11 @@ func TestABrokenConnectionIsReplaced(t *testing.T) {
 	c := p.client(t, probedGateway)
 	checked(0, c.Ready(t.Context()))
 	p.CloseClientConnections()
-	_ = c.Ready(t.Context()) // it may be the one that finds the connection closed
-	if err := c.Ready(t.Context()); err != nil {
-		t.Error(err)
+	patience, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for err := c.Ready(patience); err != nil; err = c.Ready(patience) { // the client notices with a delay
+		if patience.Err() != nil {
+			t.Fatal(err)
+		}
 	}
 }

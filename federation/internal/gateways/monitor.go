@@ -222,10 +222,14 @@ func (m *Monitor) notePaths(t *catalog.Topology) {
 			continue
 		}
 		m.paths[region] = pathChange{p.State, time.Now()}
+		log := m.log.With("peer", region, "network", t.NetworkOf(region))
 		if p.State == catalog.PathUp {
-			m.log.Info("the path to a region in another network is up", "peer", region, "network", t.NetworkOf(region))
-		} else {
-			m.log.Warn("there is no path to a region in another network; clients here avoid that region", "peer", region, "network", t.NetworkOf(region), "state", p.State, "error", m.pathError(region))
+			log.Info("the path to a region in another network is up")
+			continue
 		}
+		if reason := m.pathError(region); reason != "" {
+			log = log.With("error", reason)
+		}
+		log.Warn("there is no path to a region in another network; clients here avoid that region", "state", p.State)
 	}
 }
