@@ -88,9 +88,9 @@ func TestNetworksFromEmptyClustersToCallsAndRemoval(t *testing.T) {
 	grpc := n.callWithGRPC()
 	n.checkPasses()
 	n.keepsInstallation()
-	n.restartGateways(grpc)
 	n.pauseReplicas(grpc)
-	n.succeeds("uninstalled", "uninstall --context eu-central --from us-west --drain 1s --yes")
+	n.restartGateways(grpc)
+	n.succeeds("was removed", "uninstall --context eu-central --from us-west --drain 1s --yes")
 	n.expectNothingIn(n.central)
 
 	if out := n.fails("--install --network NAME", "join --context eu-central --to us-west --install"); strings.Contains(out, "made a token") {
@@ -98,7 +98,7 @@ func TestNetworksFromEmptyClustersToCallsAndRemoval(t *testing.T) {
 	}
 	n.succeeds("is linked", "join --context eu-central --to us-west --install --network gcp-eu")
 	n.webAnswers()
-	n.succeeds("uninstalled", "uninstall --context eu-central --from us-west --drain 1s --yes")
+	n.succeeds("was removed", "uninstall --context eu-central --from us-west --drain 1s --yes")
 	n.succeeds("uninstalled", "uninstall --context us-west --yes")
 	n.expectNothingIn(n.central)
 	n.expectNothingIn(n.west)

@@ -248,6 +248,9 @@ func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Val
 	if err := link.Prune(ctx, cluster, manifests, a.Progress); err != nil {
 		return err
 	}
+	if v.NoGateway {
+		facts.GatewayReplicas = 0 // the facts were read before the gateways were pruned
+	}
 	return a.printInstalled(cluster, v, i, facts)
 }
 
