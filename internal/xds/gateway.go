@@ -105,11 +105,11 @@ func (c *client) becomeGateway(metadata *structpb.Value) error {
 	}
 	g, err := parseGatewayNode(metadata)
 	if err != nil {
-		return status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator gateway bootstrap\" writes it", gatewayMetadataKey, err)
+		return status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator gateway bootstrap --address IP\" writes it", gatewayMetadataKey, err)
 	}
 	g.Cluster = cmp.Or(g.Cluster, s.Self.Cluster)
 	if region := s.Catalog.Conditions().ClusterRegion[g.Cluster]; g.Cluster != s.Self.Cluster && region != s.Self.Region {
-		return status.Errorf(codes.FailedPrecondition, "the gateway's cluster %s is not in region %s; run \"federator gateway bootstrap\" against a replica of its own region", g.Cluster, s.Self.Region)
+		return status.Errorf(codes.FailedPrecondition, "the gateway's cluster %s is not in region %s; connect it to the replicas of its own region", g.Cluster, s.Self.Region)
 	}
 	c.gateway, c.proxy, c.generatedBootstrap = g, &Proxy{Secrets: g.Secrets}, true
 	return nil

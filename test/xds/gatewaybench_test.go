@@ -102,7 +102,10 @@ func TestPerformanceGatewayMemory(t *testing.T) {
 		sets[i].Service.Name = fmt.Sprint("service-", i)
 	}
 	n.export(sets...)
+	began := time.Now()
 	lanes := n.openLanes(endpoints+1, sets...)
+	awaitSession(t, west.port(lanes[len(lanes)-2]), "") // Envoy adds them in order, and the last is a spare one
+	opening := time.Since(began)
 	for i, lane := range lanes {
 		if i%(endpoints+1) < endpoints {
 			ok(t, awaitSession(t, west.port(lane), "").Close())
@@ -116,4 +119,5 @@ func TestPerformanceGatewayMemory(t *testing.T) {
 		Table: gatewayTable, What: "Resident memory of the gateway in the network that exports them",
 		Unit: result.Bytes, Value: resident(east), Baseline: emptyEast, BaselineName: "no services",
 	})
+	result.Record(t, result.Row{Table: gatewayTable, What: "Time until a gateway has opened all their lanes", Unit: result.Seconds, Value: opening.Seconds()})
 }

@@ -45,7 +45,7 @@ On Kubernetes, "federator install --network NAME" sets up the gateways instead.`
 	}
 	f := cmd.Flags()
 	f.StringVar(&flags.address, "address", "", "the IP address that the gateway listens on, and that its own network reaches")
-	f.StringSliceVar(&flags.advertise, "advertise", nil, "HOST:PORT at which other networks reach its port 7445, repeatable (default: the address and 7445)")
+	f.StringSliceVar(&flags.advertise, "advertise", nil, "HOST:PORT at which other networks reach its port 7445, repeatable (default: the address, with port 7445)")
 	f.StringVar(&flags.name, "name", "", "a name that is unique in the region (default: derived from the address)")
 	f.StringVar(&flags.svid, "svid", xds.DefaultSVID, "the directory of the gateway's certificate")
 	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files (default: that of the certificate)")
