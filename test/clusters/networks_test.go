@@ -86,6 +86,7 @@ func TestNetworksFromEmptyClustersToCallsAndRemoval(t *testing.T) {
 	n.succeeds("is linked", "join --context eu-central --to us-west --install --network gcp-eu")
 	n.callWithCurl()
 	grpc := n.callWithGRPC()
+	n.clients = []client{grpc}
 	n.checkPasses()
 	n.keepsInstallation()
 	n.pauseReplicas(grpc)
@@ -241,7 +242,6 @@ func (n twoNetworks) gatewayPods(ctx context.Context, c *cluster) (names []strin
 
 // restartGateways replaces the gateways of both networks, one network at a time. No gRPC call may fail.
 func (n twoNetworks) restartGateways(grpc client) {
-	n.clients = []client{grpc}
 	for _, c := range n.clusters {
 		n.losing(0, "a rolling restart of the gateways in "+c.name, func() {
 			old, err := n.gatewayPods(n.Context(), c)
