@@ -16,6 +16,7 @@
 //	volumes_test.go     gRPC and Envoy in pods that have nothing but volumes
 //	without_test.go     an API server that is away
 //	wiped_test.go       a cluster that is built anew under its old name
+//	expose_test.go      load balancers and host ports, on clusters of its own (make e2e-expose)
 //
 // All tests share one federation, made by TestMain, and leave it as they found it. They
 // wait for conditions and bound the wait; what they measure they log.

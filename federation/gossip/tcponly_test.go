@@ -1,0 +1,90 @@
+package gossip
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// countingConn counts the UDP packets that a replica sends.
+type countingConn struct {
+	net.PacketConn
+	sent *atomic.Int64
+}
+
+func (c countingConn) WriteTo(b []byte, to net.Addr) (int, error) {
+	c.sent.Add(1)
+	return c.PacketConn.WriteTo(b, to)
+}
+
+func TestTCPOnlyReplicasGossipWithoutUDP(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "us", 0)
+	var sent, dialledByName atomic.Int64
+	var cutOff atomic.Bool
+	w.addAs(NodeName{"us", "r0"}, func(cfg *Config, _ *catalog.Replica) { cfg.Conn = countingConn{cfg.Conn, &sent} })
+	for i := range 2 {
+		n := w.addAs(NodeName{"eu", fmt.Sprint("r", i)}, func(cfg *Config, record *catalog.Replica) {
+			// Both have the same address, and its name does not resolve.
+			record.GossipAddress, cfg.Advertise = "balancer.invalid:"+TCPOnlyPort, netip.MustParseAddrPort("127.0.0.2:"+TCPOnlyPort)
+			cfg.Conn, cfg.Shut = countingConn{cfg.Conn, &sent}, cutOff.Load
+			cfg.DialReplica = func(ctx context.Context, _ NodeName, address string) (net.Conn, error) {
+				dialledByName.Add(1)
+				return cfg.Dial(ctx, address)
+			}
+		})
+		n.directory.lookup = func(context.Context, string) (netip.Addr, error) { return netip.Addr{}, net.ErrClosed }
+	}
+	w.noDigests.Store(true)
+	for _, n := range w.all() {
+		n.start()
+	}
+	w.until("all see all", w.converged)
+	w.get("eu", 0).emit(flip("from", 1))
+	w.everywhere("from")
+	w.get("us", 0).emit(flip("to", 2))
+	w.everywhere("to")
+
+	for _, n := range w.all() {
+		for _, other := range n.Members() {
+			name := NodeName{other.Region, other.Name}
+			if tunnel := n.tunnels.to(name); tunnel != nil {
+				tunnel.excuse(-2 * udpLost) // as if the tunnel had been without UDP for long
+			}
+			if m := n.member(name); m.LostThere || m.LostHere {
+				t.Errorf("%s reports that UDP to %s is blocked", n.name, name)
+			}
+		}
+	}
+	if sent.Load() != 0 || dialledByName.Load() == 0 {
+		t.Errorf("got %d UDP packets and %d calls of DialReplica, want none and some", sent.Load(), dialledByName.Load())
+	}
+
+	cutOff.Store(true)
+	from := w.get("eu", 0)
+	if !from.tunnelPasses(NodeName{"eu", "r1"}) || from.tunnelPasses(NodeName{"us", "r0"}) {
+		t.Error("during an isolation drill, only the tunnels within the region must pass")
+	}
+}
+
+func TestPermanentTunnelsAreNotLimited(t *testing.T) {
+	var all tunnels
+	for i := range 2 * maxStreams {
+		peer := target{NodeName: NodeName{"eu", fmt.Sprint("r", i)}}
+		one := newTunnel(peer, peer.NodeName, nil, 0)
+		if one.permanent = true; !all.add(one) {
+			t.Fatalf("tunnel %d was refused", i)
+		}
+	}
+	if got := all.countAcceptedPermanent(); got != 2*maxStreams {
+		t.Errorf("got %d streams beyond the limit, want %d", got, 2*maxStreams)
+	}
+	if !all.add(newTunnel(target{NodeName: NodeName{"us", "r0"}}, NodeName{}, nil, 0)) {
+		t.Error("the permanent tunnels leave no room for one to a replica whose UDP is blocked")
+	}
+}

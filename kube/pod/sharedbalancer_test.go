@@ -1,0 +1,63 @@
+package pod
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+)
+
+func TestAPodFindsItsPortOfTheSharedLoadBalancer(t *testing.T) {
+	two := []corev1.LoadBalancerIngress{{IP: "192.0.2.5"}, {IP: "192.0.2.6"}}
+	for _, c := range []struct {
+		pod, current string
+		ingress      []corev1.LoadBalancerIngress
+		want         string
+	}{
+		{"federator-1", "", two, "192.0.2.5:7451"},
+		{"federator-1", "192.0.2.6", two, "192.0.2.6:7451"},
+		{"federator-1", "192.0.2.4", two, "192.0.2.5:7451"},
+		{"federator-1", "", nil, "to get an address"},
+		{"federator-1", "", []corev1.LoadBalancerIngress{{Hostname: "lb.example"}}, "to resolve"},
+		{"federator-2", "", two, "a port named federator-2"},
+	} {
+		s := &corev1.Service{ObjectMeta: meta(SharedService)}
+		s.Spec.Ports = []corev1.ServicePort{{Name: "federator-0", Port: 7450}, {Name: "federator-1", Port: 7451}}
+		s.Status.LoadBalancer.Ingress = c.ingress
+		p := podOf(c.pod, s)
+		p.Resolve = func(context.Context, string) ([]string, error) { return nil, errors.New("no such host") }
+		if host, port, missing := p.LookUpSharedAddress(t.Context(), c.current); !strings.Contains(HostPort(host, port)+missing, c.want) {
+			t.Errorf("%s at %q with %v: got %s:%s and %q, want %q", c.pod, c.current, c.ingress, host, port, missing, c.want)
+		}
+	}
+}
+
+func TestAPodWritesItsEndpointSliceOnlyWhenItDiffers(t *testing.T) {
+	p := podOf("federator-1")
+	publish := func() (writes int) {
+		t.Helper()
+		client := p.Core.(*fake.Clientset)
+		client.ClearActions()
+		if err := p.PublishEndpoint(t.Context(), 7443); err != nil {
+			t.Fatal(err)
+		}
+		return len(client.Actions()) - 1
+	}
+	if first, second := publish(), publish(); first != 1 || second != 0 {
+		t.Errorf("got %d and then %d writes, want 1 and 0", first, second)
+	}
+	p.Self.IP, p.Self.UID = netip.MustParseAddr("10.0.0.8"), "successor"
+	publish()
+	slice, err := p.Core.DiscoveryV1().EndpointSlices(space).Get(t.Context(), "federator-1-shared", metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if slice.Endpoints[0].Addresses[0] != "10.0.0.8" || slice.OwnerReferences[0].UID != "successor" || *slice.Ports[0].Name != "federator-1" {
+		t.Errorf("after the pod was replaced, got %v", slice)
+	}
+}
