@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/internal/host/interfaces"
 )
@@ -38,6 +39,9 @@ func (p *Place) locate(look func() (interfaces.Machine, error)) {
 // addresses describes the advertised addresses, and why they were chosen.
 func (p *Place) addresses() string {
 	text := fmt.Sprintf("%s (TCP) and %s (UDP): %s", p.PeerAddress, p.GossipAddress, p.why)
+	if gossip.TCPOnly(p.GossipAddress) {
+		text = fmt.Sprintf("%s (TCP, also for gossip): %s", p.PeerAddress, p.why)
+	}
 	host, _, _ := net.SplitHostPort(p.PeerAddress)
 	ctx, cancel := context.WithTimeout(context.Background(), addresses.LookupTimeout)
 	defer cancel()

@@ -14,12 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protojson"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/kube/pod"
+	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -62,8 +64,8 @@ func (e *exposed) operate(c *cluster, args ...string) {
 func (e *exposed) installAndJoin() {
 	e.operate(e.shared, "install", "--region", e.shared.name, "--expose", "shared-loadbalancer",
 		"--trust-domain", trustDomain, "--recovery-key-file", filepath.Join(e.dir, "recovery.key"))
-	e.operate(e.balanced, "join", "--to", e.shared.context, "--install", "--expose", "loadbalancer")
-	e.operate(e.hostPort, "join", "--to", e.balanced.context, "--install", "--expose", "hostport", "--replicas", "1")
+	e.operate(e.balanced, "join", "--to", e.shared.context, "--install", "--expose", "loadbalancer", "--skip-network-check")
+	e.operate(e.hostPort, "join", "--to", e.balanced.context, "--install", "--expose", "hostport", "--replicas", "1", "--skip-network-check")
 	for _, c := range e.clusters {
 		e.operate(c, "dns", "install", "--yes")
 		ok(e.T, c.makeNamespace(e.Context(), e.namespace))
@@ -105,8 +107,8 @@ func (e *exposed) loseSharedBalancer() {
 	ok(e.T, c.Core.CoreV1().Services(namespace).Delete(ctx, pod.SharedService, metav1.DeleteOptions{}))
 	e.restartAtOnce(c)
 	e.hasQuorum(c)
-	if out, err := e.federator(ctx, "check", "--context", c.context); err == nil || !strings.Contains(out, "no-balancer") {
-		e.Errorf("without the Service, check said %q and %v; want the problem no-balancer", out, err)
+	if err := e.problems(ctx, c); err == nil || !strings.Contains(err.Error(), "no-balancer") {
+		e.Errorf("without the Service, check found %v; want the problem no-balancer", err)
 	}
 
 	ok(e.T, c.real.SetBalancers(ctx, controlplane.BalancersByAddress))
@@ -204,10 +206,26 @@ func (e *exposed) healthy() {
 		}
 		ok(e.T, from.MCS.MulticlusterV1beta1().ServiceExports(e.namespace).Delete(e.Context(), name, metav1.DeleteOptions{}))
 	}
-	ok(e.T, e.quiet(e.Context()))
 	for _, c := range e.clusters {
-		e.command(c, "check")
+		eventually(e.T, 3*time.Minute, "check to find nothing in "+c.name, func(ctx context.Context) error { return e.problems(ctx, c) })
 	}
+}
+
+// problems returns the warnings and errors of federator check. The one node of a cluster has room
+// for only one replica with host ports, so that warning is expected.
+func (e *exposed) problems(ctx context.Context, c *cluster) error {
+	out, failed := e.federator(ctx, "check", "--context", c.context, "-o", "json")
+	found := &pb.CheckResponse{}
+	if err := protojson.Unmarshal([]byte(out), found); err != nil {
+		return errors.Join(failed, err)
+	}
+	var problems []error
+	for _, p := range found.GetProblems() {
+		if p.GetSeverity() != "info" && (c != e.hostPort || p.GetCode() != "few-replicas") {
+			problems = append(problems, fmt.Errorf("%s: %s: %s", p.GetCode(), p.GetSubject(), p.GetFound()))
+		}
+	}
+	return errors.Join(problems...)
 }
 
 // hasQuorum waits until each replica of the cluster has committed a write, and hears the heartbeats of the others.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
 )
@@ -89,8 +90,12 @@ func (v *View) checkPeers() []problem {
 		if m.Replica.Region == v.Self.Region || m.Liveness != "dead" || r == nil || r.Reach != catalog.Reachable || v.Conditions.Isolated {
 			continue
 		}
+		path := "UDP at " + m.GossipAddress
+		if gossip.TCPOnly(m.GossipAddress) || gossip.TCPOnly(v.Self.GossipAddress) {
+			path = "TCP at " + m.PeerAddress
+		}
 		out = append(out, problem{warning, "replica-dead", "replica " + m.Replica.Region + "/" + m.Replica.Name, "the replica answers heartbeats",
-			"no answer, although other replicas of its region answer", "check whether it is running and reachable over UDP at " + m.GossipAddress, m.LastEvidence})
+			"no answer, although other replicas of its region answer", "check whether it is running and reachable over " + path, m.LastEvidence})
 	}
 	return out
 }
