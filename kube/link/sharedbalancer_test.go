@@ -1,0 +1,37 @@
+package link
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestProblemsOfTheSharedLoadBalancerAreReported(t *testing.T) {
+	const service = `{apiVersion: v1, kind: Service, metadata: {name: federator-replicas, namespace: federator-system, labels: {app.kubernetes.io/name: federator}},
+  spec: {type: LoadBalancer, ports: [{name: federator-0, port: 7450}, {name: federator-1, port: 7451}]}, status: {loadBalancer: {ingress: [%s]}}}`
+	ready, pending := []string{fmt.Sprintf(service, "{hostname: lb.example}")}, []string{fmt.Sprintf(service, "")}
+	const shared = "shared-loadbalancer"
+	for name, c := range map[string]struct {
+		facts   Facts
+		objects []string
+		want    string
+	}{
+		"complete":            {Facts{Expose: shared, Replicas: 2}, ready, ""},
+		"paused":              {Facts{Expose: shared}, nil, ""},
+		"missing":             {Facts{Expose: shared, Replicas: 2}, nil, "no such Service"},
+		"scaled with kubectl": {Facts{Expose: shared, Replicas: 3}, ready, "no port named federator-2"},
+		"pending":             {Facts{Expose: shared, Replicas: 2}, pending, "balancer-pending"},
+		"unused":              {Facts{Expose: "pod", Replicas: 2}, ready, "delete service federator-replicas"},
+		"used by an old pod":  {Facts{Expose: "pod", Replicas: 2, Pods: []Pod{{sharesBalancer: true}}}, ready, ""},
+	} {
+		var l problemList
+		f, cluster := c.facts, clusterOf(t, c.objects...)
+		f.lookAtSharedBalancer(t.Context(), cluster)
+		f.lookAtUnusedBalancers(t.Context(), cluster)
+		f.examineAddresses(&l)
+		f.examineUnusedBalancers(&l)
+		if got := summary(l.problems); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
