@@ -131,7 +131,7 @@ func (e *exposed) scaleAndChangeMode() {
 	e.knownAt(c, e.sharedAddresses(address, 3)...)
 
 	e.operate(e.balanced, "install", "--expose", "shared-loadbalancer")
-	e.knownAt(e.balanced, e.sharedAddresses(e.balancerAddress(e.balanced, pod.SharedService), 3)...)
+	e.knownAt(e.balanced, e.sharedAddresses(e.balanced.real.BalancerHostName(namespace, pod.SharedService), 3)...)
 	if _, err := e.balanced.Core.CoreV1().Services(namespace).Get(ctx, firstPod, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 		e.Errorf("looking for the unused Service %s: got %v, want it to be deleted", firstPod, err)
 	}
