@@ -63,6 +63,11 @@ e2e-identities: ## JWT SVIDs, other trust domains, and CAs above the root; needs
 	FEDERATOR_IDENTITIES=1 go test $(AGAIN) ./test/identities
 	CGO_ENABLED=1 go test -C cmd/federator-pkcs11 $(AGAIN) .
 
+.PHONY: e2e-expose
+e2e-expose: ## --expose loadbalancer, hostport and shared-loadbalancer on three real clusters; root on Linux, with iptables
+	go run ./test/controlplane/build
+	FEDERATOR_E2E_SUITE=expose $(KUBERNETES) -count=1 -v -p 1 -run '^Test(ExposeModes|SeparateNetworksAreReached)' ./test/controlplane ./test/clusters
+
 e2e-constraints: ## compare what ca import says of name constraints with Go, OpenSSL and Java; needs those
 	FEDERATOR_VERIFIERS=1 go test -count=1 -v -run ImportAgrees ./internal/spiffe/upstreamca
 

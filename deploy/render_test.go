@@ -261,7 +261,7 @@ func TestWhatIsPausedHasNoPodsAndGetsNoLoadBalancers(t *testing.T) {
 
 func TestPodsAreMadeAnewWhenTheyAreReachedOtherwise(t *testing.T) {
 	seen := map[string]string{}
-	for _, expose := range []string{"pod", "hostport", "loadbalancer"} {
+	for _, expose := range []string{"pod", "hostport", "loadbalancer", "shared-loadbalancer"} {
 		set := rendered(t, Values{Region: "us-west", Cluster: "west-1", Expose: expose})["StatefulSet/federator"]
 		text, err := yaml.Marshal(at(set, "spec", "template"))
 		if err != nil {
