@@ -48,15 +48,16 @@ func TestGatewayBootstrap(t *testing.T) {
 			"Left out: replica b", "svid issue federator-system/federator-gateway", "envoy -c envoy.yaml",
 		}},
 		{current, "--name one --advertise gateway.example.com:443 -o json", exitOK, []string{`"name": "one"`, `"gateway.example.com:443"`}},
+		{current, "--advertise 127.0.0.1:7445", exitOK, []string{"warning: other machines cannot reach a loopback address"}},
 		{current, "--svid " + workload, exitFailed, []string{"ns/shop/sa/frontend", "expected spiffe://acme.example/ns/federator-system/sa/federator-gateway"}},
 		{old, "", exitFailed, []string{"Raft protocol 10", "do not support: b;"}},
-		{current, "--address 0.0.0.0", exitUsage, []string{"gateway address"}},
-		{current, "--address 192.0.2.9:7445", exitUsage, []string{"without a port"}},
+		{current, "--ip 0.0.0.0", exitUsage, []string{"gateway address"}},
+		{current, "--ip 192.0.2.9:7445", exitUsage, []string{"without a port"}},
 		{current, "--advertise gateway.example.com", exitUsage, []string{"expected HOST:PORT"}},
 		{current, "--admin 192.0.2.9:7448", exitUsage, []string{"expected a loopback address"}},
 		{current, "--admin 15000", exitUsage, []string{"choose another"}},
 	} {
-		args := append([]string{"gateway", "bootstrap", "--socket", c.socket, "--address", "192.0.2.9", "--svid", dir}, strings.Fields(c.flags)...)
+		args := append([]string{"gateway", "bootstrap", "--socket", c.socket, "--ip", "192.0.2.9", "--svid", dir}, strings.Fields(c.flags)...)
 		out, errOut, code := runCLI(t, "", args...)
 		for _, want := range c.want {
 			if code != c.code || !strings.Contains(out+errOut, want) || (out == "") != (code != exitOK) {

@@ -105,7 +105,7 @@ func (c *client) becomeGateway(metadata *structpb.Value) error {
 	}
 	g, err := parseGatewayNode(metadata)
 	if err != nil {
-		return status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator gateway bootstrap --address IP\" writes it", gatewayMetadataKey, err)
+		return status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator gateway bootstrap --ip IP\" writes it", gatewayMetadataKey, err)
 	}
 	g.Cluster = cmp.Or(g.Cluster, s.Self.Cluster)
 	if region := s.Catalog.Conditions().ClusterRegion[g.Cluster]; g.Cluster != s.Self.Cluster && region != s.Self.Region {

@@ -45,7 +45,7 @@ func (v *View) checkGateways() (out []problem) {
 
 func howToAddGateway(network string) string {
 	return "On Kubernetes, run federator install --context CONTEXT --network " + network +
-		"; on a machine, run Envoy with the output of federator gateway bootstrap --address IP --svid DIR --advertise HOST:PORT"
+		"; on a machine, run Envoy with the output of federator gateway bootstrap --ip IP --svid DIR --advertise HOST:PORT"
 }
 
 func (v *View) unadvertisedGateways(pool *catalog.GatewayPool) []problem {
@@ -62,7 +62,7 @@ func (v *View) unadvertisedGateways(pool *catalog.GatewayPool) []problem {
 		expected: "an address at which other networks reach each gateway",
 		found:    "no advertised address for " + brief.List(names, maxSuggested),
 		action: "on Kubernetes, wait until the gateways' load balancer has an address; kubectl describe service federator-gateway, in federator's namespace, shows why it is pending. " +
-			"On a machine, restart the gateway with the output of federator gateway bootstrap --address IP --svid DIR --advertise HOST:PORT"}
+			"On a machine, restart the gateway with the output of federator gateway bootstrap --ip IP --svid DIR --advertise HOST:PORT"}
 	if len(pool.Advertised()) == 0 && v.Conditions.Topology.Separate() {
 		p.severity, p.found = severe, p.found+", so other networks cannot call the region's services"
 	}

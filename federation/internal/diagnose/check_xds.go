@@ -17,9 +17,13 @@ func (v *View) checkXDS() (out []problem) {
 		for _, s := range c.GetSubscriptions() {
 			subject := fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress())
 			if len(s.GetRefused()) > 0 {
+				advice := "read the requirements for this client in docs/xds.md"
+				if c.GetRole() == "gateway" {
+					advice = "check that the gateway's --ip is an address of its machine, and that no other program uses its ports (docs/networks.md)"
+				}
 				out = append(out, problem{severity: severe, code: "xds-refused", subject: subject, expected: "the client accepts its configuration",
 					found:  fmt.Sprintf("%q rejects %s %q, and keeps its previous configuration: %q", c.GetUserAgent(), s.GetType(), s.GetRefused(), s.GetReason()),
-					action: "read the requirements for this client in docs/xds.md, and inspect its configuration: federator xds config --for " + c.GetId()})
+					action: advice + ", and inspect its configuration: federator xds config --for " + c.GetId()})
 			}
 			if len(s.GetUnknown()) > 0 {
 				out = append(out, problem{severity: info, code: "xds-unknown", subject: subject, expected: "the client requests NAME.NAMESPACE[:PORT] of an existing service",

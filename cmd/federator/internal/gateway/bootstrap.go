@@ -40,24 +40,24 @@ setup steps are printed on standard error.
 
 On Kubernetes, "federator install --network NAME" sets up the gateways instead.`,
 		Example: `  federator svid issue federator-system/federator-gateway --renew --out /run/svid &
-  federator gateway bootstrap --address 10.0.0.9 --advertise 203.0.113.7:7445 > envoy.yaml`,
+  federator gateway bootstrap --ip 10.0.0.9 --advertise 203.0.113.7:7445 > envoy.yaml`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.printBootstrap(cmd.Context(), &flags) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&flags.address, "address", "", "the IP address that the gateway listens on, and that its own network reaches")
-	f.StringSliceVar(&flags.advertise, "advertise", nil, "HOST:PORT at which other networks reach its port 7445, repeatable (default: the address, with port 7445)")
-	f.StringVar(&flags.name, "name", "", "a name that is unique in the region (default: derived from the address)")
+	f.StringVar(&flags.address, "ip", "", "the IP address that the gateway listens on, and that its own network reaches")
+	f.StringSliceVar(&flags.advertise, "advertise", nil, "HOST:PORT at which other networks reach its port 7445, repeatable (default: --ip, with port 7445)")
+	f.StringVar(&flags.name, "name", "", "a name that is unique in the region (default: derived from --ip)")
 	f.StringVar(&flags.svid, "svid", xds.DefaultSVID, "the directory of the gateway's certificate")
 	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files (default: that of the certificate)")
 	f.StringVar(&flags.admin, "admin", tunnel.DefaultAdmin, "the loopback [IP:]PORT of Envoy's admin interface")
-	usage.Required(cmd, "address")
+	usage.Required(cmd, "ip")
 	return cmd
 }
 
 func (flags *bootstrapFlags) gateway() (xds.Gateway, error) {
 	address, err := netip.ParseAddr(flags.address)
 	if err != nil {
-		return xds.Gateway{}, usage.Errorf("--address %q: expected an IP address without a port, for example 10.0.0.9", flags.address)
+		return xds.Gateway{}, usage.Errorf("--ip %q: expected an IP address without a port, for example 10.0.0.9", flags.address)
 	}
 	g := xds.Gateway{Name: flags.name, Address: address.Unmap(), Advertise: flags.advertise}
 	switch {
@@ -107,6 +107,9 @@ func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
 	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " + strings.Join(xds.GatewayFlags(), " "))
 	a.Progress(fmt.Sprintf("Allow TCP from the gateways of other networks to %s, and from this network to ports %d, %d and %d-%d of %s.",
 		strings.Join(g.Advertise, " and "), catalog.GatewayProbePort, catalog.GatewayStatusPort, catalog.FirstLanePort, catalog.LastLanePort, g.Address))
+	if slices.ContainsFunc(append(g.Advertise, netip.AddrPortFrom(g.Address, 1).String()), isLoopback) {
+		a.Progress("warning: other machines cannot reach a loopback address; check --ip and --advertise")
+	}
 	format := output.YAML
 	if a.MachineReadable() {
 		format = a.Format
@@ -116,6 +119,11 @@ func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
 		_, err = a.Out.Write(text)
 	}
 	return err
+}
+
+func isLoopback(address string) bool {
+	at, err := netip.ParseAddrPort(address)
+	return err == nil && at.Addr().IsLoopback()
 }
 
 // findReplicas adds the xDS servers of the agent's region to b, and returns the identity that they

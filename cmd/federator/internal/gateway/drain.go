@@ -36,7 +36,7 @@ gateways. The command returns after --wait. The gateway drains until Envoy is re
 				return fmt.Errorf("stopped waiting, and the gateway keeps draining: %w", cmd.Context().Err())
 			case <-time.After(wait):
 			}
-			return a.PrintResult(map[string]bool{"draining": true}, "You can stop Envoy now.")
+			return a.PrintResult(map[string]bool{"draining": true}, "You can stop Envoy now. If federator status shows no other ready gateway, that cuts off this network.")
 		},
 	}
 	cmd.Flags().StringVar(&admin, "admin", tunnel.DefaultAdmin, "the loopback [IP:]PORT of Envoy's admin interface")
