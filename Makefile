@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build pkcs11 image chart helm e2e-helm packages e2e-packages e2e-monitoring e2e-ui bench-ui screenshot dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-rollouts lab-controls lab-table soak verdicts race lint generate fuzz bench bench-report ci
+.PHONY: help build pkcs11 image chart helm e2e-helm packages e2e-packages e2e-monitoring e2e-ui bench-ui screenshot dev story test e2e e2e-pods e2e-controlplane e2e-rotation e2e-identities e2e-constraints e2e-dependencies e2e-servers e2e-xds-timeouts failover-time e2e-java-spiffe e2e-xds-languages e2e-kind clusters controlplane envoy lab lab-upgrade lab-parts lab-rollouts lab-networks lab-controls lab-table soak verdicts race lint generate fuzz bench bench-report ci
 
 COMMIT = $(shell test -e .git && git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null)
 
@@ -156,6 +156,9 @@ lab-controls: ## federators that are broken on purpose, which the lab has to cat
 
 lab-rollouts: ## rollouts while regions are killed and cut off; root on Linux
 	$(call LAB,-count=1 -v) ./test/rollouts
+
+lab-networks: envoy ## three regions on separate networks, with gateways that fail and restart; root on Linux, with ip and nft
+	$(call LAB,-count=1 -v) ./test/networks
 
 lab-table: ## what make lab found last, into docs/reliability.md
 	go run ./test/lab/table $${FEDERATOR_LAB_RESULTS:-bin/lab} docs/reliability.md

@@ -1,0 +1,131 @@
+package networks
+
+import (
+	"time"
+)
+
+func (w *world) remoteFlowsReach(event time.Time, region string) {
+	w.Helper()
+	for _, f := range w.remoteFlows() {
+		w.reaches(event, f, region)
+	}
+}
+
+// eastFailsOver waits until the clients of west have left east.
+func (w *world) eastFailsOver(event time.Time) {
+	w.Helper()
+	w.remoteFlowsReach(event, "south")
+	w.reaches(event, w.flow("west grpc:cart"), "west", "south")
+}
+
+func (w *world) repair() {
+	w.Helper()
+	w.Log("the fault ends")
+	w.restore()
+	w.checkIsClean()
+}
+
+func (w *world) oneGatewayKilled(r *region) {
+	began, g := time.Now(), r.gateways[0]
+	g.Kill()
+	w.recovers(began)
+	w.shows(r, "gateway "+g.name+" is unreachable")
+	for _, other := range w.regions() {
+		if other != r {
+			w.shows(other, "gateway "+g.name+" is withdrawn", "path to "+r.name+" is up")
+			w.shows(r, "path to "+other.name+" is up", "1 gateways reach "+other.name)
+		}
+	}
+	w.reports(r, "gateway-unreachable")
+	w.repair()
+}
+
+func (w *world) remotePoolKilled() {
+	began := time.Now()
+	w.east.killGateways()
+	w.eastFailsOver(began)
+	w.reaches(began, w.flow("east grpc:cart"), "east")
+	w.shows(w.west, "path to east is down", "region east is reachable", "path to south is up")
+	w.shows(w.east, "path to west is no-local-gateway", "region west is reachable")
+	w.reports(w.west, "path-down")
+	w.reports(w.east, "no-local-gateway")
+	w.Logf("status in west:\n%s", w.run(w.west, "status"))
+	w.repair()
+	w.undisturbed(began, w.flow("east grpc:checkout"), w.flow("west grpc:stranger"))
+}
+
+// pathCut drops the packets between the gateways of west and east. Their replicas stay connected.
+func (w *world) pathCut() {
+	began := time.Now()
+	for _, g := range w.west.gateways {
+		w.must(g.host.CutFrom(w.balancer.host, w.east.gateways[0].host, w.east.gateways[1].host))
+	}
+	w.eastFailsOver(began)
+	w.reaches(began, w.flow("east grpc:cart"), "east", "south")
+	w.shows(w.west, "path to east is down", "region east is reachable", "gateway "+w.west.gateways[0].name+" is ready")
+	w.shows(w.south, "path to east is up", "path to west is up")
+	w.reports(w.west, "path-down")
+	w.repair()
+	w.undisturbed(began, w.flow("east grpc:checkout"), w.flow("west grpc:stranger"))
+}
+
+// regionDies ends east without a packet to the others. Pods with its addresses live on in west, and must
+// not be mistaken for signs of life.
+func (w *world) regionDies() {
+	began := time.Now()
+	w.must(w.net.Isolate("east"))
+	killReplicas(w.east)
+	w.east.killGateways()
+	w.east.pods.Kill()
+	w.eastFailsOver(began)
+	w.shows(w.west, "region east is out", "path to east is down")
+	w.shows(w.south, "region east is out")
+	w.reports(w.west, "region-out")
+	w.repair()
+}
+
+func (w *world) drill() {
+	began := time.Now()
+	w.run(w.west, "drill", "start", "--evacuate", "east", "--ramp", "0s", "--hold", "10m", "--return", "0s")
+	w.eastFailsOver(began)
+	w.reaches(began, w.flow("east grpc:checkout"), "south")
+	w.shows(w.west, "path to east is up", "region east is reachable")
+	w.prints(w.west, "(?i)drill", "status")
+	stopped := time.Now()
+	w.run(w.west, "drill", "stop")
+	w.recovers(stopped)
+	for _, f := range w.flows {
+		for _, c := range w.finished(began, f) {
+			if c.Error != "" {
+				w.Errorf("%v: %v", f, c)
+			}
+		}
+	}
+}
+
+func killReplicas(regions ...*region) {
+	for _, r := range regions {
+		for _, replica := range r.replicas {
+			replica.Kill()
+		}
+	}
+}
+
+func (w *world) replicasKilled() {
+	began, pods := time.Now(), w.east.podAddresses()
+	killReplicas(w.east)
+	w.shows(w.west, "region east is control-plane-lost", "path to east is up")
+	w.reports(w.west, "region-control-plane-lost")
+
+	w.Log("west finds an unhealthy pod of east through the gateways")
+	w.must(get(w.east.client, "http://"+pods[0]+":8080/fail"))
+	w.usesPods(time.Now(), pods[1:]...)
+	w.must(get(w.east.client, "http://"+pods[0]+":8080/recover"))
+	w.usesPods(time.Now(), pods...)
+
+	w.Log("all replicas of all regions are down")
+	killReplicas(w.west, w.south)
+	w.divides(time.Now(), w.flow("west grpc:cart"), byRegion, cartWeights())
+	w.repair()
+	w.undisturbed(began, w.flows...)
+}

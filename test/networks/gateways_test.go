@@ -1,0 +1,89 @@
+package networks
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const gatewayIdentity = "federator-system/federator-gateway"
+
+// gateway is one Envoy of a region's pool.
+type gateway struct {
+	*daemon
+	name, address, advertised string
+}
+
+// startGateways starts a pool of two, which share a certificate.
+func (w *world) startGateways(r *region) {
+	ports := []string{"tcp dport 7445"}
+	if r == w.east {
+		w.balancer = w.startBalancer(w.publicHost(r, "balancer", balancerHost, ports...), r.private(firstGateway), r.private(firstGateway+1))
+		ports = nil
+	}
+	for i := range 2 {
+		g := &gateway{name: fmt.Sprint(r.name, "-gateway-", i), address: r.private(firstGateway + i)}
+		h := w.publicHost(r, g.name, firstGateway+i, ports...)
+		if g.advertised = h.Address() + ":7445"; r == w.east {
+			g.advertised = w.balancer.host.Address() + ":7445"
+		}
+		if i == 0 {
+			w.renewSVID(r, h, gatewayIdentity)
+		}
+		config := w.Write(g.name+".yaml", w.run(r, "gateway", "bootstrap", "--svid", w.svidDir(r, gatewayIdentity), "--name", g.name, "--ip", g.address, "--advertise", g.advertised))
+		g.daemon = w.daemon(h, g.name, func() *exec.Cmd { return envoy(config, "--drain-time-s", "5", "--concurrency", "2") })
+		r.gateways = append(r.gateways, g)
+	}
+}
+
+func (r *region) killGateways() {
+	for _, g := range r.gateways {
+		g.Kill()
+	}
+}
+
+// rollingRestart drains, stops and starts the gateways of the regions, one of each region at a time.
+func (w *world) rollingRestart(regions ...*region) {
+	began := time.Now()
+	for i := range 2 {
+		var drains sync.WaitGroup
+		errs := make([]error, len(regions))
+		for n, r := range regions {
+			cmd := w.Command("gateway", "drain")
+			drains.Go(func() {
+				_, errs[n] = outputOn(r.gateways[i].host, cmd)
+				r.gateways[i].End(syscall.SIGTERM, patience)
+			})
+		}
+		w.Cleanup(drains.Wait)
+		for _, r := range regions {
+			w.shows(r, "gateway "+r.gateways[i].name+" is draining")
+		}
+		drains.Wait()
+		w.must(errors.Join(errs...))
+		w.start(w.daemons...)
+		w.healthy()
+	}
+	w.recovers(time.Now())
+	w.undisturbed(began, w.flows...)
+}
+
+// restartWithoutDraining is the negative control of rollingRestart.
+func (w *world) restartWithoutDraining() {
+	for _, r := range []*region{w.east, w.west} {
+		began := time.Now()
+		for _, g := range r.gateways {
+			g.Kill()
+			w.shows(r, "gateway "+g.name+" is unreachable")
+			w.start(g.daemon)
+			w.healthy()
+		}
+		if len(w.disruptions(began, w.flows...)) == 0 {
+			w.Errorf("no call failed when the gateways of %s were killed, so the rolling restarts prove nothing", r.name)
+		}
+	}
+	w.recovers(time.Now())
+}

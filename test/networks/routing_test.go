@@ -1,0 +1,161 @@
+package networks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/federator/federator/test/e2e/fleet"
+	"github.com/federator/federator/test/lab/network"
+)
+
+// connect opens and closes a TCP connection.
+func connect(from *network.Host, address string, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	conn, err := from.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+// noRoutesBetweenWorkloads checks the world itself. The other scenarios prove nothing without it.
+func (w *world) noRoutesBetweenWorkloads() {
+	for _, from := range w.regions() {
+		w.must(connect(from.client, from.private(firstPod)+":8080", patience))
+		for _, to := range w.regions() {
+			if from == to {
+				continue
+			}
+			targets := []string{to.replicas[0].Peer, to.gateways[0].advertised}
+			if from.subnet != to.subnet {
+				targets = append(targets, to.private(firstPod)+":8080")
+			}
+			for _, target := range targets {
+				if err := connect(from.client, target, patience); !errors.Is(err, syscall.ENETUNREACH) {
+					w.Errorf("%v should have no route to %s, but got: %v", from.client, target, err)
+				}
+			}
+		}
+	}
+	from, to := w.west.gateways[0].host, w.south.gateways[0].host
+	w.must(connect(from, to.Address()+":7445", patience))
+	for _, target := range []string{w.south.private(firstPod) + ":8080", w.south.replicas[0].HTTP, w.east.gateways[0].host.Address() + ":7445"} {
+		if connect(from, target, 500*time.Millisecond) == nil {
+			w.Errorf("%v should not reach %s", from, target)
+		}
+	}
+}
+
+func (w *world) remoteCalls() {
+	began := time.Now()
+	pods := percentages{}
+	for _, address := range w.east.podAddresses() {
+		pods["east/"+address] = 100.0 / 3
+	}
+	for _, f := range w.remoteFlows() {
+		w.divides(began, f, byPod, pods)
+	}
+	w.divides(began, w.flow("west grpc:cart"), byRegion, cartWeights())
+	w.divides(began, w.flow("east grpc:cart"), byRegion, cartWeights())
+	// The stranger has the address and port of an endpoint of checkout, whose mTLS policy must not apply to it.
+	const frontend = "spiffe://" + fleet.TrustDomain + "/ns/shop/sa/frontend"
+	for name, want := range map[string]string{"west grpc:checkout": frontend, "west envoy-grpc:checkout": frontend, "west grpc:stranger": ""} {
+		if found := shares(w.finished(began, w.flow(name)), func(c *call) string { return c.Caller }); len(found) != 1 || found[want] == 0 {
+			w.Errorf("%s: the servers should see the caller %q, but saw %v", name, want, found)
+		}
+	}
+	w.undisturbed(began, w.flows...)
+	if w.balancer.forwarded.Load() == 0 || w.balancer.leaked.Load() {
+		w.Errorf("the load balancer forwarded %d bytes; plaintext among them: %v", w.balancer.forwarded.Load(), w.balancer.leaked.Load())
+	}
+	w.Logf("status in west:\n%s", w.run(w.west, "status"))
+	w.Logf("resolve shop/checkout in west:\n%s", w.run(w.west, "resolve", "shop/checkout", "--port", "grpc"))
+}
+
+// usesPods waits until the calls of the remote flows reach exactly these pods of east.
+func (w *world) usesPods(event time.Time, addresses ...string) {
+	w.Helper()
+	for _, f := range w.remoteFlows() {
+		w.until(fmt.Sprint(f, " to reach ", addresses), func() error {
+			_, run, err := streak(f.since(event), func(c *call) bool { return c.Region == "east" && slices.Contains(addresses, c.Pod) })
+			if found := shares(run, byPod); err == nil && len(found) != len(addresses) {
+				err = fmt.Errorf("found %v", found)
+			}
+			return err
+		})
+	}
+}
+
+func (w *world) unhealthyRemotePod() {
+	began, pods := time.Now(), w.east.podAddresses()
+	w.must(get(w.east.client, "http://"+pods[0]+":8080/fail"))
+	w.usesPods(began, pods[1:]...)
+	w.must(get(w.east.client, "http://"+pods[0]+":8080/recover"))
+	w.usesPods(time.Now(), pods...)
+	w.undisturbed(began, w.flows...)
+}
+
+const route = `
+apiVersion: gateway.networking.k8s.io/v1
+kind: GRPCRoute
+metadata: {namespace: shop, name: cart}
+spec:
+  parentRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: cart}]
+  rules:
+    - backendRefs:
+        - {group: multicluster.x-k8s.io, kind: ServiceImport, name: cart, port: 9001, weight: 70}
+        - {group: multicluster.x-k8s.io, kind: ServiceImport, name: cart-v2, port: 9001, weight: 30}
+`
+
+func (w *world) splitAcrossNetworks() {
+	began, file := time.Now(), w.Write("route.yaml", route)
+	byVersion := func(c *call) string {
+		if c.Region == "east" && c.Pod == w.east.private(canaryPod) {
+			return "cart-v2"
+		}
+		return "cart in " + c.Region
+	}
+	w.run(w.west, "apply", "-f", file)
+	w.divides(began, w.flow("west grpc:cart"), byVersion, percentages{"cart-v2": 30, "cart in west": 14, "cart in east": 38.5, "cart in south": 17.5})
+	w.run(w.west, "delete", "-f", file)
+	w.until("cart-v2 to get no calls", func() error {
+		_, _, err := streak(w.flow("west grpc:cart").since(began), func(c *call) bool { return byVersion(c) != "cart-v2" })
+		return err
+	})
+	w.undisturbed(began, w.flows...)
+}
+
+func (w *world) dnsAnswers() {
+	lookup := func(from *region, name string) []string {
+		var found []string
+		w.until("an answer for "+name, func() (err error) {
+			found, err = fleet.LookupFrom(from.client, from.replicas[0].DNS, name)
+			return err
+		})
+		return found
+	}
+	for _, service := range []string{"shop/checkout", "shop/ledger", "shop/syslog"} {
+		for _, name := range []string{fleet.ServiceName(service), fleet.PinnedName(service, "east"), fleet.PinnedName(service, "south")} {
+			if found := lookup(w.west, name); len(found) > 0 {
+				w.Errorf("a client in west got %v for %s, which has no endpoint in its network", found, name)
+			}
+		}
+	}
+	// Most of the weight of cart is in other networks.
+	for _, service := range []string{"shop/checkout", "shop/ledger", "shop/syslog", "shop/cart"} {
+		for range 20 {
+			found := lookup(w.south, fleet.ServiceName(service))
+			if len(found) == 0 || slices.ContainsFunc(found, func(a string) bool { return !slices.Contains(w.south.podAddresses(), a) }) {
+				w.Fatalf("a client in south got %v for %s, instead of the pods of south", found, service)
+			}
+		}
+	}
+	for service, reason := range map[string]string{"shop/checkout": "DNS.*network", "shop/ledger": "(?i)headless.*(gateway|network)", "shop/syslog": "UDP.*(gateway|network)"} {
+		w.Logf("resolve %s in west:\n%s", service, w.prints(w.west, reason, "resolve", service))
+	}
+}
