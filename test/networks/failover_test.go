@@ -48,7 +48,7 @@ func (w *world) remotePoolKilled() {
 	w.shows(w.west, "path to east is down", "region east is reachable", "path to south is up")
 	w.shows(w.east, "path to west is no-local-gateway", "region west is reachable")
 	w.reports(w.west, "path-down")
-	w.reports(w.east, "no-local-gateway")
+	w.reports(w.east, "no-ready-gateway")
 	w.Logf("status in west:\n%s", w.run(w.west, "status"))
 	w.repair()
 	w.undisturbed(began, w.flow("east grpc:checkout"), w.flow("west grpc:stranger"))

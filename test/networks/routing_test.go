@@ -155,7 +155,7 @@ func (w *world) dnsAnswers() {
 			}
 		}
 	}
-	for service, reason := range map[string]string{"shop/checkout": "DNS.*network", "shop/ledger": "(?i)headless.*(gateway|network)", "shop/syslog": "UDP.*(gateway|network)"} {
+	for service, reason := range map[string]string{"shop/checkout": "only DNS cannot use a gateway", "shop/ledger": "headless service.*gateways cannot carry", "shop/syslog": "gateways carry only TCP"} {
 		w.Logf("resolve %s in west:\n%s", service, w.prints(w.west, reason, "resolve", service))
 	}
 }
