@@ -27,6 +27,8 @@ func (w *world) startGateways(r *region) {
 	for i := range 2 {
 		g := &gateway{name: fmt.Sprint(r.name, "-gateway-", i), address: r.private(firstGateway + i)}
 		h := w.publicHost(r, g.name, firstGateway+i, ports...)
+		// A gateway listens only on its private address, to which a cloud would translate the public one.
+		w.runOn(h, exec.Command("nft", fmt.Sprintf("table ip nat { chain prerouting { type nat hook prerouting priority -100; ip daddr %s dnat to %s; }; }", h.Address(), g.address)))
 		if g.advertised = h.Address() + ":7445"; r == w.east {
 			g.advertised = w.balancer.host.Address() + ":7445"
 		}
