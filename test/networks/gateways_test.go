@@ -35,7 +35,7 @@ func (w *world) startGateways(r *region) {
 		if i == 0 {
 			w.renewSVID(r, h, gatewayIdentity)
 		}
-		config := w.Write(g.name+".yaml", w.run(r, "gateway", "bootstrap", "--svid", w.svidDir(r, gatewayIdentity), "--name", g.name, "--address", g.address, "--advertise", g.advertised))
+		config := w.Write(g.name+".yaml", w.run(r, "gateway", "bootstrap", "--svid", w.svidDir(r, gatewayIdentity), "--name", g.name, "--ip", g.address, "--advertise", g.advertised))
 		g.daemon = w.daemon(h, g.name, func() *exec.Cmd { return envoy(config, "--drain-time-s", "5", "--concurrency", "2") })
 		r.gateways = append(r.gateways, g)
 	}

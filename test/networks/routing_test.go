@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -135,6 +136,9 @@ func (w *world) dnsAnswers() {
 		var found []string
 		w.until("an answer for "+name, func() (err error) {
 			found, err = fleet.LookupFrom(from.client, from.replicas[0].DNS, name)
+			if err != nil && strings.HasSuffix(err.Error(), "NXDOMAIN") {
+				return nil // the answer for a headless service without endpoints
+			}
 			return err
 		})
 		return found

@@ -252,6 +252,10 @@ func (w *world) restore() {
 			replica.Start()
 		}
 	}
+	// A grpc-go server that starts while no replica answers can stay NOT_SERVING for minutes.
+	for _, replica := range w.Replicas("") {
+		replica.Ready()
+	}
 	w.start(w.daemons...)
 	w.healthy()
 	w.recovers(began)
