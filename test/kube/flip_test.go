@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	flips = 200
-	// slowFlip is what 99 of 100 flips do not take on a busy machine either; the others
+	timedChanges = 200
+	// slowChange is what 99 of 100 health changes do not take on a busy machine either; the others
 	// take at most lostFlip.
-	slowFlip = 5 * time.Second
-	lostFlip = time.Minute
+	slowChange = 5 * time.Second
+	lostFlip   = time.Minute
 )
 
 // An endpoint of one cluster turns unready and ready again: how long until the
@@ -31,12 +31,12 @@ func TestAReadinessFlipReachesTheImportsOfAnotherCluster(t *testing.T) {
 	if controlplane.Wanted() && !slow() {
 		t.Skip("test/clusters measures it, too; FEDERATOR_E2E_SLOW=1 runs it here")
 	}
-	t.Logf("from a readiness change until another cluster's EndpointSlice shows it: %s", timely(t, timeHealthChanges(t, flips)))
+	t.Logf("from a readiness change until another cluster's EndpointSlice shows it: %s", timely(t, timeHealthChanges(t, timedChanges)))
 }
 
 func TestPerformanceKubernetesHealth(t *testing.T) {
 	result.Require(t)
-	took := timeHealthChanges(t, result.Size(flips, 4))
+	took := timeHealthChanges(t, result.Size(timedChanges, 4))
 	slices.Sort(took)
 	const what = "One Kubernetes readiness change until another cluster's EndpointSlice shows it"
 	result.Record(t, result.Row{Table: "changes", What: what, Unit: result.Seconds, Value: result.Median(took).Seconds()})
@@ -68,17 +68,17 @@ func timeHealthChanges(t *testing.T, n int) []time.Duration {
 	return took
 }
 
-// timely says how long flips took, and fails the test if more than one in a hundred, or
+// timely says how long health changes took, and fails the test if more than one in a hundred, or
 // more than one of fewer, was slow.
 func timely(t *testing.T, took []time.Duration) string {
 	t.Helper()
 	slices.Sort(took)
 	n := len(took)
 	p99 := took[n-1-max(n/100, 1)]
-	if p99 > slowFlip {
-		t.Errorf("expected at most one in a hundred flips to take more than %v, found %v", slowFlip, took[max(0, n-10):])
+	if p99 > slowChange {
+		t.Errorf("expected at most one in a hundred health changes to take more than %v, found %v", slowChange, took[max(0, n-10):])
 	}
-	return fmt.Sprintf("%d flips, p50 %v, p99 %v, slowest %v", n, took[n/2].Round(100*time.Microsecond), p99.Round(100*time.Microsecond), took[n-1].Round(100*time.Microsecond))
+	return fmt.Sprintf("%d health changes, p50 %v, p99 %v, slowest %v", n, took[n/2].Round(100*time.Microsecond), p99.Round(100*time.Microsecond), took[n-1].Round(100*time.Microsecond))
 }
 
 // turned waits until an address is listed with that readiness.

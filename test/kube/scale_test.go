@@ -118,14 +118,14 @@ func (s *stage) turnSome(t *testing.T, eu *mirror, c crowd, n int, long time.Dur
 		took = append(took, time.Since(at))
 	}
 	lasted := time.Since(begun)
-	t.Logf("readiness flip -> EndpointSlice of the import, endpoints one after another within %v: %s", lasted.Round(time.Millisecond), timely(t, took))
+	t.Logf("readiness change -> EndpointSlice of the import, endpoints one after another within %v: %s", lasted.Round(time.Millisecond), timely(t, took))
 	for _, r := range s.Replicas("") {
 		s.calm(r, long)
 	}
 	after := s.used()
 	for _, r := range s.Replicas("") {
 		all := slices.DeleteFunc(s.asked(r.Region, begun), func(a asking) bool { return !a.writes() || a.resource == "leases" })
-		t.Logf("%s wrote for %d flips: %s; %v of CPU a flip", r.Region, n, counted(all, true),
+		t.Logf("%s wrote for %d health changes: %s; %v of CPU for each", r.Region, n, counted(all, true),
 			((after[r.Region].cpu - before[r.Region].cpu) / time.Duration(n)).Round(100*time.Microsecond))
 	}
 }
