@@ -22,6 +22,9 @@ const (
 	membersFor = time.Second
 	// skipFailedFor is how long a replica is skipped after a failed call. One request then tries it again.
 	skipFailedFor = 2 * time.Second
+	// slowFor is how long all calls to a replica must time out before it is skipped. While it is skipped its limits
+	// count from zero elsewhere, which is too much for one slow call.
+	slowFor = time.Second
 )
 
 // Region has the other replicas of the region.
@@ -46,8 +49,8 @@ type sibling struct {
 	replica catalog.Replica
 	client  ratelimitpb.CountersClient
 	closer  io.Closer
-	// skipUntil is zero while its calls succeed.
-	skipUntil time.Time
+	// failingSince and skipUntil are zero while its calls succeed.
+	failingSince, skipUntil time.Time
 }
 
 // before returns the replicas that rank above this one for a policy, the highest first. With rendezvous hashing, a
@@ -117,10 +120,15 @@ func (o *owners) noteResult(now time.Time, s *sibling, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if err == nil {
-		s.skipUntil = time.Time{}
+		s.failingSince, s.skipUntil = time.Time{}, time.Time{}
 		return
 	}
-	s.skipUntil = now.Add(skipFailedFor)
+	if s.failingSince.IsZero() {
+		s.failingSince = now
+	}
+	if status.Code(err) != codes.DeadlineExceeded || now.Sub(s.failingSince) >= slowFor {
+		s.skipUntil = now.Add(skipFailedFor)
+	}
 	if status.Code(err) == codes.Unavailable {
 		s.disconnect() // the next call then does not wait for gRPC's backoff
 	}

@@ -187,22 +187,39 @@ func TestACallerCannotUseUpTheLimitsOfOthers(t *testing.T) {
 }
 
 func TestTheNextReplicaCountsWhileTheOwnerFails(t *testing.T) {
-	for _, failure := range []codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.Unimplemented} {
+	// Each of the two other replicas calls the owner until it has given up.
+	for failure, tries := range map[codes.Code]int64{codes.Unavailable: 2, codes.Unimplemented: 2, codes.DeadlineExceeded: 8} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newTestRegion()
 			owner, others := r.owner("shop/p0")
 			owner.failure = failure
-			if got := admitted(t, others, publicGateway, about("shop/p0")); got != 5 || owner.calls.Load() != 2 {
-				t.Errorf("%s: expected 5 requests, and one call of each replica to the owner, found %d and %d", failure, got, owner.calls.Load())
+			if got := admitted(t, others, publicGateway, about("shop/p0")); got != 5 || owner.calls.Load() != tries {
+				t.Errorf("%s: expected 5 requests and %d calls to the owner, found %d and %d", failure, tries, got, owner.calls.Load())
 			}
 			owner.failure = codes.OK
 			time.Sleep(skipFailedFor)
 			admitted(t, others, publicGateway, about("shop/p0"))
-			if calls := owner.calls.Load(); calls != 2+12 {
-				t.Errorf("%s: expected the owner to get all 12 calls again, found %d", failure, calls-2)
+			if calls := owner.calls.Load() - tries; calls != 12 {
+				t.Errorf("%s: expected the owner to get all 12 calls again, found %d", failure, calls)
 			}
 		})
 	}
+}
+
+func TestOneSlowCallDoesNotMoveTheCounters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestRegion()
+		owner, others := r.owner("shop/p0")
+		admitted(t, others, publicGateway, about("shop/p0"))
+		owner.failure = codes.DeadlineExceeded
+		if _, err := others[0].shouldRateLimit(t.Context(), publicGateway, about("shop/p0")); err != nil {
+			t.Error(err)
+		}
+		owner.failure = codes.OK
+		if got := admitted(t, others, publicGateway, about("shop/p0")); got != 0 {
+			t.Errorf("expected no request, found %d", got)
+		}
+	})
 }
 
 func TestACallerThatHangsUpDoesNotMoveTheCounters(t *testing.T) {
@@ -211,10 +228,12 @@ func TestACallerThatHangsUpDoesNotMoveTheCounters(t *testing.T) {
 		owner, others := r.owner("shop/p0")
 		admitted(t, others, publicGateway, about("shop/p0"))
 		owner.failure = codes.DeadlineExceeded
-		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		defer cancel()
-		if _, err := others[0].shouldRateLimit(ctx, publicGateway, about("shop/p0")); err == nil {
-			t.Error("expected an error")
+		for range 20 {
+			ctx, cancel := context.WithTimeout(t.Context(), ownerTimeout/2)
+			if _, err := others[0].shouldRateLimit(ctx, publicGateway, about("shop/p0")); err == nil {
+				t.Error("expected an error")
+			}
+			cancel()
 		}
 		owner.failure = codes.OK
 		if got := admitted(t, others, publicGateway, about("shop/p0")); got != 0 {

@@ -243,7 +243,7 @@ func TestRegionalLimitsWithoutReplicas(t *testing.T) {
 	g.http.expect(t, "a", "http://public/")
 	stats, err := g.envoy.Status("/stats/prometheus")
 	ok(t, err)
-	if !regexp.MustCompile(`_ratelimit_failure_mode_allowed{.*} [1-9]`).MatchString(stats) {
+	if !regexp.MustCompile(`\nenvoy_cluster_ratelimit_failure_mode_allowed{.*} [1-9]`).MatchString(stats) {
 		t.Errorf("Envoy counts no unchecked request: %s", regexp.MustCompile(`\n.*ratelimit.*`).FindAllString(stats, -1))
 	}
 }
