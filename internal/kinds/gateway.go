@@ -31,6 +31,7 @@ func gatewayAPIKind[T any](info Info, check func(namespace string, spec *T) gate
 			if d.OK() {
 				d.reportProblems(check(namespaceOf(d.Name), &spec))
 			}
+			gatewayapi.DropIgnored(&spec)
 			return spec
 		},
 	})

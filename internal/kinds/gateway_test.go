@@ -86,3 +86,32 @@ func TestAChartsObjectsForGatewaysAreReadOnlyBesideOneOfOurClass(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatAGatewayOnAMachineIgnoresIsNotStored(t *testing.T) {
+	l := load(ingressDocument("Gateway", "gatewayClassName: federator, infrastructure: {labels: {ignored: a}}, "+
+		"listeners: [{name: a, port: 443, protocol: TLS, tls: {mode: Passthrough, options: {ignored: a}}}]"))
+	if len(l.Objects) != 1 || len(l.Warnings) != 2 || strings.Contains(string(l.Objects[0].Spec), "ignored") {
+		t.Errorf("expected two warnings, found %v and the mistakes %v", l.Warnings, l.Mistakes)
+	}
+}
+
+// FuzzLoadGateway checks that the agent accepts every object for Gateways that was loaded, and that printing it
+// loses nothing.
+func FuzzLoadGateway(f *testing.F) {
+	const selector = "namespaces: {from: Selector, selector: {matchLabels: {a: b}, matchExpressions: [{key: c, operator: In, values: [d]}]}}"
+	const toWeb = "backendRefs: [{name: web, namespace: b, port: 80, weight: 2}]"
+	f.Add(gatewayListening("protocol: HTTPS, hostname: '*.a.com', tls: {certificateRefs: [{name: a, namespace: b}], options: {a: b}}, " +
+		"allowedRoutes: {kinds: [{kind: HTTPRoute}], " + selector + "}"))
+	f.Add(ingressDocument("Gateway", "gatewayClassName: federator, addresses: [{type: Hostname, value: a}], allowedListeners: {"+selector+"}, "+
+		"listeners: [{name: a, port: 1, protocol: TCP}], tls: {backend: {clientCertificateRef: {name: a}}, frontend: {default: {}, "+
+		"perPort: [{port: 1, tls: {validation: {mode: AllowValidOnly, caCertificateRefs: [{group: '', kind: ConfigMap, name: a}]}}}]}}"))
+	f.Add(ingressDocument("ListenerSet", "parentRef: {name: a}, listeners: [{name: a, port: 1, protocol: TLS, tls: {mode: Passthrough}}]"))
+	f.Add(ingressDocument("TLSRoute", "parentRefs: [{name: a, port: 1}], hostnames: [a.com], rules: [{name: a, "+toWeb+"}]"))
+	f.Add(ingressDocument("TCPRoute", "parentRefs: [{kind: ListenerSet, name: a, sectionName: b}], rules: [{"+toWeb+"}]"))
+	f.Add(ingressDocument("HTTPRoute", "parentRefs: [{name: a, namespace: b}, {group: '', kind: Service, name: a}], hostnames: [a.com], rules: [{"+toWeb+
+		", filters: [{type: CORS, cors: {allowOrigins: ['https://*.a.com'], allowMethods: [GET], allowHeaders: [a], allowCredentials: true, maxAge: 1}}]}]"))
+	f.Add(ingressDocument("ReferenceGrant", "from: [{group: gateway.networking.k8s.io, kind: Gateway, namespace: b}], to: [{group: '', kind: Secret, name: a}]"))
+	f.Add(ingressDocument("BackendTLSPolicy", "targetRefs: [{group: '', kind: Service, name: a, sectionName: b}], "+
+		"validation: {hostname: a, wellKnownCACertificates: System, subjectAltNames: [{type: URI, uri: 'spiffe://a/b'}]}"))
+	f.Fuzz(checkRoundTrip)
+}

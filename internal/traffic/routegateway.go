@@ -36,6 +36,8 @@ func (p GatewayParent) String() string {
 	return name
 }
 
+func (r *Route) onlyForGateways() bool { return len(r.Parents) == 0 && len(r.Gateways) > 0 }
+
 // IsHostname reports whether a name is a DNS name in lower case, which may start with "*.", and not an IP address.
 func IsHostname(name string) bool {
 	_, err := netip.ParseAddr(name)

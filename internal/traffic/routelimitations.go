@@ -4,7 +4,7 @@ import "fmt"
 
 // Limitations returns the settings of a route that some clients do not obey.
 func (r *Route) Limitations() (l Limitations) {
-	if len(r.Parents) == 0 {
+	if r.onlyForGateways() {
 		return l // a Gateway obeys all of them
 	}
 	for i := range r.Rules {

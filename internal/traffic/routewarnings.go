@@ -27,7 +27,7 @@ func (r *Route) Warnings() (warnings []error) {
 				"no backend has a weight above 0, so every request that matches this rule fails with status 500 or UNAVAILABLE; add a backend with a weight"))
 		}
 	}
-	if !catchAll && len(r.Parents) > 0 {
+	if !catchAll && !r.onlyForGateways() {
 		warnings = append(warnings, FieldErrorf("rules", "every rule has matches, so other requests fail with status 404 or UNAVAILABLE "+
 			"unless another route of the service matches them; to serve them, add a rule without matches"))
 	}

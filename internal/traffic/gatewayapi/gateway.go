@@ -65,6 +65,28 @@ func ValidateListenerSet(spec *gateway.ListenerSetSpec) Problems {
 	return c.Problems
 }
 
+// DropIgnored removes the fields of which the validation warns that they are ignored. spec points to any spec.
+func DropIgnored(spec any) {
+	dropOptions := func(tls *gateway.ListenerTLSConfig) {
+		if tls != nil {
+			tls.Options = nil
+		}
+	}
+	switch spec := spec.(type) {
+	case *gateway.GatewaySpec:
+		spec.Infrastructure, spec.DefaultScope = nil, ""
+		for _, l := range spec.Listeners {
+			dropOptions(l.TLS)
+		}
+	case *gateway.ListenerSetSpec:
+		for _, l := range spec.Listeners {
+			dropOptions(l.TLS)
+		}
+	case *gateway.BackendTLSPolicySpec:
+		spec.Options = nil
+	}
+}
+
 // ValidateListener returns what is wrong with a listener of a supported protocol, apart from its references.
 func ValidateListener(l *gateway.Listener) []error {
 	var c converter
@@ -148,14 +170,15 @@ func (c *converter) namespaces(at string, written *gateway.FromNamespaces, selec
 	switch from := valueOr(written, gateway.NamespacesFromSame); from {
 	case gateway.NamespacesFromAll, gateway.NamespacesFromSame, gateway.NamespacesFromNone:
 	case gateway.NamespacesFromSelector:
-		_, err := metav1.LabelSelectorAsSelector(selector)
 		if selector == nil {
 			c.fail(at+".selector", "from: Selector requires this field")
-		} else if err != nil {
-			c.fail(at+".selector", "%.300v", err)
 		}
 	default:
 		c.fail(at+".from", "expected All, Same, Selector or None, found %.100q", from)
+	}
+	// The library reports any one of several invalid labels, and a status must be the same on every replica.
+	if _, err := metav1.LabelSelectorAsSelector(selector); err != nil {
+		c.fail(at+".selector", "expected valid names and values of labels, and the operators In, NotIn, Exists or DoesNotExist")
 	}
 }
 
