@@ -72,6 +72,7 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 	}
 	for start := time.Now(); !r.gateways.Settled() && time.Since(start) < startupWait && wait.For(ctx, 20*time.Millisecond); {
 	}
+	r.applied.Sync()
 	return r.xds.Run(ctx)
 }
 

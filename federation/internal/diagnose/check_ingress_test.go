@@ -12,9 +12,11 @@ import (
 type ingressVerdicts struct {
 	reports  []compile.Report
 	expiries []compile.Expiry
+	waiting  bool
 }
 
-func (ingressVerdicts) Ready() bool                             { return true }
+func (v ingressVerdicts) Ready() bool                           { return !v.waiting }
+func (v ingressVerdicts) WaitsForCluster() bool                 { return v.waiting }
 func (v ingressVerdicts) Reports(traffic.Kind) []compile.Report { return v.reports }
 func (v ingressVerdicts) Expiries() []compile.Expiry            { return v.expiries }
 
@@ -37,6 +39,8 @@ func withExpiry(in time.Duration) func(*View) {
 }
 
 var _ = provoke(
+	problemCase{"the cluster's Gateways have not been read", withIngress(ingressVerdicts{waiting: true}),
+		"warning ingress-not-ready ingress gateways", "the ingress controller"},
 	problemCase{"a Gateway is rejected", withFinding(compile.Gateway, "", compile.Rejected),
 		"error ingress-rejected gateway/shop/a", "federator get gateway shop/a -o yaml"},
 	problemCase{"a Gateway's route is rejected", withFinding(compile.TLSRoute, "west-1", compile.Rejected),

@@ -27,6 +27,7 @@ type Gateways struct {
 // Source has the verdicts; see [compile.Store].
 type Source interface {
 	Ready() bool
+	WaitsForCluster() bool
 	Reports(traffic.Kind) []compile.Report
 	Expiries() []compile.Expiry
 }
@@ -39,6 +40,9 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	e := feature.Examination{Name: "ingress gateways", Area: feature.Services}
 	if !s.Source.Ready() {
 		e.Skipped = true
+		if s.Source.WaitsForCluster() {
+			e.Problems = []feature.Problem{notReady()}
+		}
 		return []feature.Examination{e}
 	}
 	reports := s.Source.Reports("")
@@ -52,6 +56,17 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		}
 	}
 	return []feature.Examination{e}
+}
+
+func notReady() feature.Problem {
+	return feature.Problem{
+		Severity: feature.Warning,
+		Code:     "ingress-not-ready",
+		Subject:  "ingress gateways",
+		Expected: "the Gateways of the cluster and their Secrets have been read",
+		Found:    "they have not, so no Gateway gets a configuration; running gateways keep theirs",
+		Action:   "if this lasts, look at the CRDs and the ingress controller with: federator check --context CONTEXT",
+	}
 }
 
 // problemsOf returns one problem for each effect of a report's findings.

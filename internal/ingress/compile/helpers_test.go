@@ -52,7 +52,15 @@ func keyNamed(written string) Key {
 	return Key{traffic.Kind(kind), nameOf(name)}
 }
 
+// knownSpecs has the specs that have been read, because reading them takes longer than compiling them.
+var knownSpecs sync.Map
+
 func specOf[T any](written string) (spec T) {
+	key := fmt.Sprintf("%T %s", spec, written)
+	if known, ok := knownSpecs.Load(key); ok {
+		return known.(T)
+	}
+	defer func() { knownSpecs.Store(key, spec) }()
 	if err := yaml.UnmarshalStrict([]byte("{"+written+"}"), &spec); err != nil {
 		panic(fmt.Sprintf("%s: %v", written, err))
 	}

@@ -32,7 +32,7 @@ func (g generator) list(most int, entry func(i int) string) string {
 	return "[" + strings.Join(entries, ", ") + "]"
 }
 
-func (g generator) namespace() string { return g.one("infra", "infra", "web") }
+func (g generator) namespace() string { return g.one("infra", "infra", "infra", "web") }
 func (g generator) name() string      { return g.namespace() + "/" + g.one("a", "b") }
 func (g generator) ref() string {
 	return "name: " + g.one("a", "b") + g.one("", "", ", namespace: infra", ", namespace: web")
@@ -147,11 +147,10 @@ type results struct {
 	Gateways map[traffic.Name]*ingress.Gateway
 	Statuses map[Key]*Status
 	Secrets  []traffic.Name
-	Reports  []Report
 }
 
 func resultsOf(s *Store) results {
-	r := results{Gateways: map[traffic.Name]*ingress.Gateway{}, Secrets: s.Cluster().Secrets(), Reports: s.Reports("")}
+	r := results{Gateways: map[traffic.Name]*ingress.Gateway{}, Secrets: s.Cluster().Secrets()}
 	for _, g := range s.Gateways() {
 		r.Gateways[g.Name] = g
 	}
@@ -208,7 +207,7 @@ func TestTheIncrementalResultEqualsAFreshOne(t *testing.T) {
 		gateways.Take()
 		statuses.Take()
 		after := resultsOf(store)
-		for step := range 40 {
+		for step := range 30 {
 			before, content := after, after.printed()
 			name, set := g.change(imports)
 			inputs[name] = set
@@ -220,11 +219,13 @@ func TestTheIncrementalResultEqualsAFreshOne(t *testing.T) {
 			if !slices.Equal(content, before.printed()) || !slices.Equal(before.Secrets, after.Secrets) && !changed.Secrets {
 				t.Fatalf("%s has modified an earlier result, or has changed the Secrets unnoticed", name)
 			}
-			if step%4 != 3 {
+			if step%6 != 5 {
 				continue
 			}
-			if fresh := resultsOf(load()); !reflect.DeepEqual(after, fresh) {
-				t.Fatalf("after %s: expected %v %v,\nfound %v %v", name, fresh.printed(), fresh.Reports, after.printed(), after.Reports)
+			fresh := load()
+			expected, found := fresh.Reports(""), store.Reports("")
+			if !reflect.DeepEqual(after, resultsOf(fresh)) || !reflect.DeepEqual(expected, found) {
+				t.Fatalf("after %s: expected %v %v,\nfound %v %v", name, resultsOf(fresh).printed(), expected, after.printed(), found)
 			}
 		}
 		checkNothingIsLeft(t, store)

@@ -34,6 +34,11 @@ func TestRequestsMeetTheRuleThatTheSpecificationPrescribes(t *testing.T) {
 			objects(gatewayWith(plainHTTP+", hostname: '*.a.com'"), on("r", "'*.com', b.org", "/r"), on("s", "x.y.a.com, a.com", "/s")),
 			expect{"x.a.com:80/r": "r", "x.y.a.com:80/r": "r", "x.y.a.com:80/s": "s", "x.a.com:80/s": "404", "a.com:80/s": "refused", "b.org:80/r": "refused"},
 		},
+		"a listener that changes its protocol takes the other routes": {
+			objects(gatewayWith(passthrough), "TLSRoute r: parentRefs: [{name: gw}], "+toA, on("short", "", "/"), on("long", "", "/a"),
+				"TLSRoute s: parentRefs: [{name: gw}], "+toA, gatewayWith("name: tls, port: 443, protocol: HTTP")),
+			expect{"x:443/a": "long", "x:443/b": "short"},
+		},
 		"listeners are isolated": {
 			objects(gatewayWith(plainHTTP, "name: narrow, port: 80, protocol: HTTP, hostname: '*.a.com'"),
 				httpRoute("r", "name: gw, sectionName: http", "hostnames: [x.a.com, '*.com'], "+toA)),
@@ -158,6 +163,9 @@ func TestOnlyKeyPairsThatEnvoyLoadsAreValid(t *testing.T) {
 
 func TestARenewalChangesOnlyTheKeyPair(t *testing.T) {
 	w := newWorld(gatewayWith(httpsWith("name: cert")), httpRoute("r", "name: gw", toA))
+	if found := w.Expiries(); len(found) != 1 || !found[0].At.Equal(epoch.AddDate(1, 0, 0)) {
+		t.Errorf("expected the end of one certificate, found %v", found)
+	}
 	before, pair, watch, statuses := w.gateway(), w.KeyPair(nameOf("cert")), w.Watch(), w.Cluster().Watch()
 	watch.Take()
 	statuses.Take()

@@ -118,6 +118,13 @@ func (s *Store) Ready() bool {
 	return s.isReady()
 }
 
+// WaitsForCluster reports whether the store is not ready only because its cluster has not been read.
+func (s *Store) WaitsForCluster() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.operator.loaded && !s.isReady()
+}
+
 // Gateway implements [ingress.Directory]. An operator's Gateway hides the cluster's Gateway of the same name.
 func (s *Store) Gateway(name traffic.Name) *ingress.Gateway {
 	s.lockUpToDate()
