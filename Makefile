@@ -102,6 +102,9 @@ failover-time: envoy ## how long failover on errors takes, with grpc-go and Envo
 	FEDERATOR_FAILOVER_TIME=1 go test -count=1 -v -run TimeOfFailoverOnErrors ./test/traffic
 	FEDERATOR_FAILOVER_TIME=1 go test -count=1 -v -run SimulatedRates ./federation/internal/errorfailover
 
+e2e-global-failover: envoy ## ingress gateways and public DNS in three regions, while backends, replicas and gateways are killed
+	FEDERATOR_GLOBAL_FAILOVER=1 go test -count=1 -v ./test/globalfailover
+
 e2e-dependencies: ## the agent with each of its dependencies missing, slow and blocked; Linux with ip
 	FEDERATOR_TEST_THOROUGH=1 go test -count=1 -timeout 30m -v -run SurvivesFaultsOfItsDependencies ./cmd/federator
 

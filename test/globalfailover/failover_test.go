@@ -1,0 +1,123 @@
+package globalfailover
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/xdsserver"
+)
+
+func TestGlobalFailover(t *testing.T) {
+	if os.Getenv("FEDERATOR_GLOBAL_FAILOVER") == "" {
+		t.Skip("run make e2e-global-failover")
+	}
+	if xdsserver.Envoy() == "" {
+		t.Fatal(xdsserver.NoEnvoy)
+	}
+	w := newWorld(t)
+	w.awaitNormal()
+	w.onlyThePublicZoneIsServed()
+	for _, step := range []func(){w.killBackends, w.drill, w.refuseARegion, w.restartReplicas} {
+		step()
+		w.awaitNormal()
+	}
+	w.killGateways()
+}
+
+// awaitNormal returns when each region answers with its own gateways, and those use its own backends.
+func (w *world) awaitNormal() {
+	w.Helper()
+	for _, r := range w.regions() {
+		w.Until(patience, r.name+" to serve its own clients", func() error { return errors.Join(r.answers(r.gateways...), r.sendsTo(r)) })
+	}
+}
+
+func (w *world) onlyThePublicZoneIsServed() {
+	replica := w.west.replicas[0]
+	if found, err := fleet.LookupAt(publicAddress(replica), fleet.ServiceName("shop/checkout")); err == nil || !strings.Contains(err.Error(), "REFUSED") {
+		w.Errorf("an internal name on the public socket: expected REFUSED, found %v, %v", found, err)
+	}
+	w.Log(replica.CLI("resolve", "federator-public/www", "--from", "eu-central").OK(w).Out)
+	w.Log(replica.CLI("check").Out)
+}
+
+func (w *world) killBackends() {
+	l := w.startLoad(w.west)
+	w.awaitMore(l, 200)
+	killed := time.Now()
+	for _, server := range w.west.backends {
+		w.must(server.Close())
+	}
+	w.awaitMore(l, 2000)
+	l.stop()
+	w.Logf("all backends of a region are killed: %d of %d requests fail", len(l.failures), l.requests)
+	for _, sent := range l.failures {
+		if after := sent.Sub(killed); after > 3*time.Second {
+			w.Fatalf("a request failed %s after the backends were killed", after)
+		}
+	}
+	w.must(errors.Join(w.west.sendsTo(w.central), w.west.answers(w.west.gateways...)))
+	for i, server := range w.west.backends {
+		w.west.backends[i] = w.serve(w.west, server.Addr)
+	}
+}
+
+func (w *world) drill() {
+	replica, l := w.west.replicas[0], w.startLoad(w.west)
+	replica.CLI("drill", "start", "--evacuate", "us-west", "--ramp", "0s", "--hold", "5m", "--return", "0s", "--reason", "test").OK(w)
+	w.Until(patience, "the drill to move requests and answers", func() error {
+		return errors.Join(w.west.sendsTo(w.central), w.west.answers(w.central.gateways...))
+	})
+	replica.CLI("drill", "stop").OK(w)
+	w.awaitNormal()
+	l.stop()
+	if len(l.failures) > 0 {
+		w.Errorf("%d of %d requests failed during the drill", len(l.failures), l.requests)
+	}
+}
+
+func (w *world) refuseARegion() {
+	w.west.replicas[0].CLI("export-rule", "apply", "-f", w.Write("rules.yaml", w.sample("kind: ExportRule")), "--force").OK(w)
+	w.Until(patience, "the export rule to take effect", func() error { return w.east.answers(w.west.gateways...) })
+	for _, rule := range []string{"public-zone", "www"} {
+		w.west.replicas[0].CLI("export-rule", "delete", rule).OK(w)
+	}
+}
+
+// restartReplicas must not change the answer for a region's clients, because its gateways keep serving.
+func (w *world) restartReplicas() {
+	for _, r := range w.west.replicas {
+		r.Kill()
+	}
+	for _, r := range w.west.replicas {
+		w.startWithZone(r)
+	}
+	w.Until(patience, "every Envoy to connect again", func() error {
+		for _, r := range w.west.replicas {
+			if err := r.IsReady(); err != nil {
+				return err
+			}
+			if found, err := fleet.LookupAt(publicAddress(r), host+"."); err == nil && len(found) > 0 {
+				w.must((&region{replicas: []*fleet.Replica{r}}).answers(w.west.gateways...))
+			}
+		}
+		clients := w.west.replicas[0].CLI("xds", "clients").Out
+		if strings.Count(clients, "web-gateway") < len(w.west.gateways) {
+			return errors.New(clients)
+		}
+		return nil
+	})
+}
+
+func (w *world) killGateways() {
+	for i, remaining := range [][]*gateway{w.west.gateways[1:], w.central.gateways} {
+		killed := time.Now()
+		w.west.gateways[i].Kill()
+		w.Until(5*time.Second, "a killed gateway to leave public DNS", func() error { return w.west.answers(remaining...) })
+		w.Logf("a killed gateway leaves public DNS after %s", time.Since(killed).Round(time.Millisecond))
+	}
+}
