@@ -123,7 +123,8 @@ func TestExplainingAURL(t *testing.T) {
 
 func TestARouteWorksForAServiceAndAGatewayAndSaysWhereItDoesNot(t *testing.T) {
 	w := newWorld(t).withGateways()
-	both := shopObject("HTTPRoute", "cart", "{parentRefs: [{group: '', kind: Service, name: cart}, {name: public}], rules: [{backendRefs: [{name: cart-v2}]}]}")
+	both := shopObject("HTTPRoute", "cart", "{parentRefs: [{group: '', kind: Service, name: cart}, {name: public}], "+
+		"rules: [{backendRefs: [{name: cart-v2}]}]}")
 	if warnings := w.applyDocuments(cartVersions+both, false); !strings.Contains(warnings, "not in effect: gateway/shop/public does not exist") {
 		t.Errorf("expected a warning of the missing Gateway, found %q", warnings)
 	}
@@ -131,8 +132,8 @@ func TestARouteWorksForAServiceAndAGatewayAndSaysWhereItDoesNot(t *testing.T) {
 		t.Errorf("found %s", found)
 	}
 	w.applyDocuments(publicGateway, false)
-	if outside, inside := w.explainURL("https://a.example.com"), w.explain(&routespb.ExplainRequest{}); !strings.Contains(outside, "shop/cart-v2=10000") ||
-		!strings.Contains(inside, "shop/cart-v2=10000") {
+	outside, inside := w.explainURL("https://a.example.com"), w.explain(&routespb.ExplainRequest{})
+	if !strings.Contains(outside, "shop/cart-v2=10000") || !strings.Contains(inside, "shop/cart-v2=10000") {
 		t.Errorf("expected both to reach cart-v2, found %s and %s", outside, inside)
 	}
 	_, err := w.objectsService().Delete(w.as(), w.changeRequest(both))

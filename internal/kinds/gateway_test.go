@@ -21,30 +21,32 @@ func TestMistakesInTheObjectsOfGateways(t *testing.T) {
 	policy := func(validation string) string {
 		return ingressDocument("BackendTLSPolicy", "targetRefs: [{group: '', kind: Service, name: web}], validation: {hostname: a, "+validation+"}")
 	}
-	for text, want := range map[string]string{
-		ingressDocument("Gateway", "gatewayClassName: istio, listeners: []"):                                                       "gatewayClassName: expected federator",
-		ingressDocument("Gateway", "gatewayClassName: federator, listeners: []"):                                                   "listeners: expected at least one",
-		gatewayListening("protocol: UDP"):                                                                                          "listeners[0].protocol: expected HTTP",
-		gatewayListening("protocol: HTTP, hostnam: a"):                                                                             "hostnam",
-		gatewayListening("protocol: HTTP, hostname: 192.0.2.1"):                                                                    "listeners[0].hostname: expected a host name",
-		gatewayListening("protocol: TCP, hostname: a"):                                                                             "a TCP listener has no host name",
-		gatewayListening("protocol: HTTPS"):                                                                                        "listeners[0].tls: a listener of protocol HTTPS requires",
-		gatewayListening("protocol: HTTPS, tls: {mode: Passthrough}"):                                                              "an HTTPS listener terminates TLS",
-		gatewayListening("protocol: HTTPS, tls: {certificateRefs: [{name: ../key}]}"):                                              "certificateRefs[0].name: expected the name of an object",
-		gatewayListening("protocol: HTTP}, {name: a, port: 80, protocol: HTTP"):                                                    "another listener is already named",
-		gatewayListening("protocol: HTTP}, {name: b, port: 443, protocol: TCP"):                                                    "already has this port and host name",
-		gatewayListening("protocol: HTTP, allowedRoutes: {namespaces: {from: Selector}}"):                                          "from: Selector requires this field",
-		ingressDocument("ListenerSet", "listeners: [{name: a, port: 80, protocol: HTTP}]"):                                         "parentRef.name: expected the name",
-		ingressDocument("TCPRoute", "parentRefs: [{group: '', kind: Service, name: a}], "+toWeb):                                   "expected a Gateway or a ListenerSet",
-		ingressDocument("TCPRoute", "parentRefs: [{name: a}], rules: [{}]"):                                                        "backendRefs: expected at least one",
-		ingressDocument("TLSRoute", "parentRefs: [{name: a}], hostnames: [A.com], "+toWeb):                                         "hostnames[0]: expected a host name",
-		ingressDocument("HTTPRoute", "parentRefs: [{name: a}], hostnames: ['*'], "+toWeb):                                          "hostnames[0]: expected a host name",
-		ingressDocument("HTTPRoute", "parentRefs: [{name: a}], rules: [{filters: [{type: CORS, cors: {allowOrigins: [a.com]}}]}]"): "allowOrigins[0]",
-		policy(""): "expected either caCertificateRefs or wellKnownCACertificates",
-		policy("caCertificateRefs: [{group: '', kind: Secret, name: ca}]"): "expected a ConfigMap",
+	for _, c := range []struct{ text, want string }{
+		{ingressDocument("Gateway", "gatewayClassName: istio, listeners: []"), "gatewayClassName: expected federator"},
+		{ingressDocument("Gateway", "gatewayClassName: federator, listeners: []"), "listeners: expected at least one"},
+		{gatewayListening("protocol: UDP"), "listeners[0].protocol: expected HTTP"},
+		{gatewayListening("protocol: HTTP, hostnam: a"), "hostnam"},
+		{gatewayListening("protocol: HTTP, hostname: 192.0.2.1"), "listeners[0].hostname: expected a host name"},
+		{gatewayListening("protocol: TCP, hostname: a"), "a TCP listener has no host name"},
+		{gatewayListening("protocol: HTTPS"), "listeners[0].tls: a listener of protocol HTTPS requires"},
+		{gatewayListening("protocol: HTTPS, tls: {mode: Passthrough}"), "an HTTPS listener terminates TLS"},
+		{gatewayListening("protocol: HTTPS, tls: {certificateRefs: [{name: ../key}]}"),
+			"certificateRefs[0].name: expected the name of an object"},
+		{gatewayListening("protocol: HTTP}, {name: a, port: 80, protocol: HTTP"), "another listener is already named"},
+		{gatewayListening("protocol: HTTP}, {name: b, port: 443, protocol: TCP"), "already has this port and host name"},
+		{gatewayListening("protocol: HTTP, allowedRoutes: {namespaces: {from: Selector}}"), "from: Selector requires this field"},
+		{ingressDocument("ListenerSet", "listeners: [{name: a, port: 80, protocol: HTTP}]"), "parentRef.name: expected the name"},
+		{ingressDocument("TCPRoute", "parentRefs: [{group: '', kind: Service, name: a}], "+toWeb), "expected a Gateway or a ListenerSet"},
+		{ingressDocument("TCPRoute", "parentRefs: [{name: a}], rules: [{}]"), "backendRefs: expected at least one"},
+		{ingressDocument("TLSRoute", "parentRefs: [{name: a}], hostnames: [A.com], "+toWeb), "hostnames[0]: expected a host name"},
+		{ingressDocument("HTTPRoute", "parentRefs: [{name: a}], hostnames: ['*'], "+toWeb), "hostnames[0]: expected a host name"},
+		{ingressDocument("HTTPRoute", "parentRefs: [{name: a}], rules: [{filters: [{type: CORS, cors: {allowOrigins: [a.com]}}]}]"),
+			"allowOrigins[0]"},
+		{policy(""), "expected either caCertificateRefs or wellKnownCACertificates"},
+		{policy("caCertificateRefs: [{group: '', kind: Secret, name: ca}]"), "expected a ConfigMap"},
 	} {
-		if found := fmt.Sprint(load(text).Mistakes); !strings.Contains(found, want) {
-			t.Errorf("expected %q, found %s in:\n%s", want, found, text)
+		if found := fmt.Sprint(load(c.text).Mistakes); !strings.Contains(found, c.want) {
+			t.Errorf("expected %q, found %s in:\n%s", c.want, found, c.text)
 		}
 	}
 }
@@ -109,8 +111,10 @@ func FuzzLoadGateway(f *testing.F) {
 	f.Add(ingressDocument("TLSRoute", "parentRefs: [{name: a, port: 1}], hostnames: [a.com], rules: [{name: a, "+toWeb+"}]"))
 	f.Add(ingressDocument("TCPRoute", "parentRefs: [{kind: ListenerSet, name: a, sectionName: b}], rules: [{"+toWeb+"}]"))
 	f.Add(ingressDocument("HTTPRoute", "parentRefs: [{name: a, namespace: b}, {group: '', kind: Service, name: a}], hostnames: [a.com], rules: [{"+toWeb+
-		", filters: [{type: CORS, cors: {allowOrigins: ['https://*.a.com'], allowMethods: [GET], allowHeaders: [a], allowCredentials: true, maxAge: 1}}]}]"))
-	f.Add(ingressDocument("ReferenceGrant", "from: [{group: gateway.networking.k8s.io, kind: Gateway, namespace: b}], to: [{group: '', kind: Secret, name: a}]"))
+		", filters: [{type: CORS, cors: {allowOrigins: ['https://*.a.com'], allowMethods: [GET], allowHeaders: [a], "+
+		"allowCredentials: true, maxAge: 1}}]}]"))
+	f.Add(ingressDocument("ReferenceGrant", "from: [{group: gateway.networking.k8s.io, kind: Gateway, namespace: b}], "+
+		"to: [{group: '', kind: Secret, name: a}]"))
 	f.Add(ingressDocument("BackendTLSPolicy", "targetRefs: [{group: '', kind: Service, name: a, sectionName: b}], "+
 		"validation: {hostname: a, wellKnownCACertificates: System, subjectAltNames: [{type: URI, uri: 'spiffe://a/b'}]}"))
 	f.Fuzz(checkRoundTrip)

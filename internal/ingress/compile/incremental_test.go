@@ -79,7 +79,8 @@ func (g generator) spec(kind string) string {
 	case "ListenerSet":
 		return "parentRef: {" + g.ref() + "}, " + g.listeners()
 	case "ReferenceGrant":
-		_, spec, _ := strings.Cut(grant("", g.one("Gateway", "ListenerSet", "HTTPRoute", "TLSRoute"), g.namespace(), g.one("Service", "Secret", "ConfigMap"), ""), ": ")
+		from, to := g.one("Gateway", "ListenerSet", "HTTPRoute", "TLSRoute"), g.one("Service", "Secret", "ConfigMap")
+		_, spec, _ := strings.Cut(grant("", from, g.namespace(), to, ""), ": ")
 		return spec
 	case "BackendTLSPolicy":
 		return "targetRefs: [{group: '', kind: Service, " + target + g.one("", ", sectionName: https") + "}], " +

@@ -87,7 +87,7 @@ func (s *Source) insertEntries(p *plan) {
 	for _, at := range p.placements {
 		var entries []*entry
 		for i, rule := range p.rules[at.gateway] {
-			entries = append(entries, &entry{route: p.object, position: i, rule: rule})
+			entries = append(entries, &entry{route: p.object, position: i, weight: p.weight(rule.Index), rule: rule})
 		}
 		for _, host := range at.hosts {
 			if p.isStream() {

@@ -10,6 +10,9 @@ const (
 	// MaxInheritedMatches limits the matches that the hosts of one listener take from its wildcard hosts, all together.
 	MaxInheritedMatches = 1 << 18
 
+	// A match counts once more for each of these bytes of its rule.
+	bytesPerWeight = 1 << 10
+
 	maxKeyPairBytes   = 64 << 10
 	maxAuthorityBytes = 512 << 10
 	// maxAncestors is the most entries that the status of a policy can have.

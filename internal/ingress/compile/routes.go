@@ -24,7 +24,7 @@ type plan struct {
 	converted  *gatewayapi.GatewayRoute
 	refs       []reference
 	placements []placement
-	// cost is its number of entries in all tables.
+	// cost is the weight of its entries in all tables.
 	cost int
 
 	// invalid says why the route is not accepted, and dropped which rules of an accepted route are invalid.
@@ -58,6 +58,9 @@ type placement struct {
 }
 
 func (p *plan) isStream() bool { return p.key.Kind == TLSRoute || p.key.Kind == TCPRoute }
+
+// weight is what one match of a rule counts towards the limits.
+func (p *plan) weight(rule int) int { return 1 + p.converted.Rules[rule].BytesPerMatch/bytesPerWeight }
 
 func parentRefs(o *object) []gateway.ParentReference {
 	switch spec := o.value.(type) {
@@ -122,8 +125,12 @@ func (r reader) newPlan(o *object, old plan) *plan {
 	} else {
 		r.buildRules(p, rules, old.rules)
 	}
+	perHost := 0
+	for i, rule := range p.converted.Rules {
+		perHost += len(rule.Matches) * p.weight(i)
+	}
 	for _, at := range p.placements {
-		p.cost += len(at.hosts) * max(1, len(p.rules[at.gateway]))
+		p.cost += len(at.hosts) * perHost
 	}
 	return p
 }

@@ -50,7 +50,8 @@ func TestRequestsMeetTheRuleThatTheSpecificationPrescribes(t *testing.T) {
 // Envoy refuses a configuration that has a domain or a server name twice.
 func TestAHostNameIsOnOnlyOneListenerOfAPort(t *testing.T) {
 	w := newWorld(
-		gatewayWith(httpsWith("name: cert")+", hostname: x.a.com", passthrough, "name: narrow, port: 443, protocol: TLS, hostname: '*.a.com', tls: {mode: Passthrough}"),
+		gatewayWith(httpsWith("name: cert")+", hostname: x.a.com", passthrough,
+			"name: narrow, port: 443, protocol: TLS, hostname: '*.a.com', tls: {mode: Passthrough}"),
 		httpRoute("r", "name: gw", toA),
 		"TLSRoute r: parentRefs: [{name: gw}], hostnames: [x.a.com, y.a.com, '*.a.com', b.com], "+toA,
 		"TLSRoute s: parentRefs: [{name: gw}], hostnames: [b.com], "+toA,
@@ -300,6 +301,15 @@ func TestANamespacePastItsLimitLosesOnlyItsNewestRoutes(t *testing.T) {
 	}
 }
 
+func TestALargeRuleCountsForItsSize(t *testing.T) {
+	headers := numbered("{name: h%d, value: "+strings.Repeat("a", 4096)+"}", 0, 16)
+	filter := "filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [" + strings.Join(headers, ", ") + "]}}], backendRefs"
+	w := newWorld(gatewayWith(openHTTP), strings.Replace(wideRoute("web/r", numbered("h%d", 0, 16)...), "backendRefs", filter, 1))
+	if found := w.status("HTTPRoute web/r"); found != "gw Accepted=False/LimitExceeded" {
+		t.Errorf("expected a route that would take 64 MiB in Envoy to be refused, found %s", found)
+	}
+}
+
 func TestWildcardRoutesCannotMultiplyWithoutLimit(t *testing.T) {
 	w := newWorld(gatewayWith(openHTTP))
 	for i := range 64 {
@@ -336,7 +346,8 @@ func TestReportsSayWhySomethingIsNotInEffect(t *testing.T) {
 	w := newWorld(gatewayWith(plainHTTP, httpsWith("name: broken"), plainTCP),
 		httpRoute("first", "name: gw, port: 80", toA), httpRoute("second", "name: gw, port: 80", toA), httpRoute("dark", "name: gw, port: 443", toA),
 		httpRoute("lost", "name: gw, port: 81", toA), httpRoute("theirs", "name: other", toA),
-		httpRoute("failing", "name: gw, port: 80", "hostnames: [a], rules: ["+pathTo("/a", "name: missing, port: 80")+", "+pathTo("/b", "name: a, port: 0")+"]"),
+		httpRoute("failing", "name: gw, port: 80",
+			"hostnames: [a], rules: ["+pathTo("/a", "name: missing, port: 80")+", "+pathTo("/b", "name: a, port: 0")+"]"),
 		"TCPRoute older: parentRefs: [{name: gw}], "+toA,
 		"TCPRoute newer: parentRefs: [{name: gw}], rules: [{backendRefs: [{name: a, port: 80}, {name: missing, port: 80, weight: 0}]}]")
 	want := map[string][]Finding{

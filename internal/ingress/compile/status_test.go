@@ -174,7 +174,8 @@ func TestStatusesOfGateways(t *testing.T) {
 		"GatewayInvalidFrontendClientCertificateValidation, kind":  {validating("kind: Service, name: ca", ""), noCA("InvalidCACertificateKind")},
 		"GatewayInvalidFrontendClientCertificateValidation, grant": {validating("kind: ConfigMap, name: ca, namespace: web", ""), noCA("RefNotPermitted")},
 		"listeners of one Gateway that conflict all lose": {
-			objects(gatewayWith(plainHTTP, "name: tcp, port: 80, protocol: TCP", httpsWith("name: cert"), passthrough, "name: fine, port: 81, protocol: HTTP")),
+			objects(gatewayWith(plainHTTP, "name: tcp, port: 80, protocol: TCP", httpsWith("name: cert"), passthrough,
+				"name: fine, port: 81, protocol: HTTP")),
 			expect{
 				"Gateway gw": someListenerBad, "x:80": "refused", "x:443": "refused", "x:81": "404",
 				"Gateway gw:http": "[HTTP GRPC] 0 " + conflicted("Protocol"), "Gateway gw:tcp": "[TCP] 0 " + conflicted("Protocol"),
@@ -272,7 +273,8 @@ func TestStatusesOfRoutes(t *testing.T) {
 			expect{"TCPRoute newer": "gw ok", "Gateway gw:tcp": "[TCP] 2 ok", "x:9000": "older"},
 		},
 		"TLSRouteMixedTerminationSameNamespace, TLSRouteListenerTerminateSupportedKinds": {
-			objects(gatewayWith(passthrough+", hostname: a.com", "name: ends, port: 443, protocol: TLS, hostname: b.com, tls: {certificateRefs: [{name: cert}]}"),
+			objects(gatewayWith(passthrough+", hostname: a.com",
+				"name: ends, port: 443, protocol: TLS, hostname: b.com, tls: {certificateRefs: [{name: cert}]}"),
 				"TLSRoute a: parentRefs: [{name: gw}], hostnames: [a.com], "+toA, "TLSRoute b: parentRefs: [{name: gw}], hostnames: [b.com], "+toA),
 			expect{"Gateway gw:tls": "[TLS] 1 ok", "Gateway gw:ends": "[TLS] 1 ok", "a.com:443": "a", "b.com:443": "b"},
 		},
@@ -329,7 +331,10 @@ func TestStatusesOfListenerSets(t *testing.T) {
 		},
 		"ListenerSetProtocolConflict": {
 			objects(allowing("from: All"), set("z", "name: tcp, port: 80, protocol: TCP"), set("yy", on("later"))),
-			expect{"Gateway gw": "ok, 1 sets", "ListenerSet z": noValidListener, "ListenerSet z:tcp": "[TCP] 0 " + conflicted("Protocol"), "ListenerSet yy": "ok"},
+			expect{
+				"Gateway gw": "ok, 1 sets", "ListenerSet z": noValidListener, "ListenerSet yy": "ok",
+				"ListenerSet z:tcp": "[TCP] 0 " + conflicted("Protocol"),
+			},
 		},
 		"ListenerSetReferenceGrant": {
 			objects(allowing("from: All"), grant("web/g", "ListenerSet", "infra", "Secret", ""), grant("web/h", "Gateway", "third", "Secret", ""),
@@ -351,7 +356,8 @@ func TestStatusesOfListenerSets(t *testing.T) {
 }
 
 func tlsPolicy(name, target, validation string) string {
-	return fmt.Sprintf("BackendTLSPolicy %s: targetRefs: [{group: '', kind: Service, %s}], validation: {hostname: %s.com, %s}", name, target, name, validation)
+	return fmt.Sprintf("BackendTLSPolicy %s: targetRefs: [{group: '', kind: Service, %s}], validation: {hostname: %s.com, %s}",
+		name, target, name, validation)
 }
 
 const trustCA = "caCertificateRefs: [{group: '', kind: ConfigMap, name: ca}]"

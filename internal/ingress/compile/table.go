@@ -15,6 +15,7 @@ type entry struct {
 	route *object
 	// position orders the entries of one route.
 	position int
+	weight   int
 	rule     *ingress.Rule
 	stream   *ingress.Stream
 }
@@ -144,13 +145,14 @@ func (t *table) newHost(name string, old *ingress.Host) *ingress.Host {
 // inherit appends the rules of the wider host names, as far as a request can reach them. Past the quota it leaves out
 // the last rules, whose requests then match no rule.
 func (t *table) inherit(name string, rules []*ingress.Rule) []*ingress.Rule {
-	most := len(rules) + t.quota
+	left := t.quota
 	for wide := range wider(name) {
 		if last := rules[len(rules)-1]; last.Origin.Kind == traffic.HTTPRoute && last.Match.All() {
 			break
 		}
 		for _, e := range t.entries[wide] {
-			if len(rules) == most {
+			left -= e.weight
+			if left < 0 {
 				t.truncated.add(name)
 				return rules
 			}

@@ -91,7 +91,7 @@ func (c *converter) filters(at string, written []gateway.HTTPRouteFilter) (out t
 			if c.forGateways {
 				cors = convertCORS(f.CORS)
 			} else {
-				c.warn(at, "ignored, because federator does not answer CORS requests")
+				c.warn(at, "ignored, because only a Gateway answers CORS requests")
 			}
 		default: // it may authorize requests, so it must not be skipped
 			c.fail(at, "filters of type %s are not supported; remove it, or give the service a route of its own", f.Type)

@@ -2,6 +2,7 @@ package gatewayapi
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
@@ -33,6 +34,8 @@ type GatewayRule struct {
 	traffic.RouteRule
 	// Errors make the rule invalid. It then has only its name and its matches.
 	Errors []error
+	// BytesPerMatch is about what a proxy needs for each match, which repeats the rule's filters and backends.
+	BytesPerMatch int
 }
 
 // AllErrors returns the errors of the route and of its rules.
@@ -154,7 +157,16 @@ func (r *GatewayRoute) add(c *converter, kind traffic.Kind, rule traffic.RouteRu
 	if len(written) == 0 {
 		rule.Matches = []traffic.Match{{}}
 	}
-	r.Rules = append(r.Rules, GatewayRule{rule, c.Errors})
+	r.Rules = append(r.Rules, GatewayRule{rule, c.Errors, bytesPerMatch(rule)})
+}
+
+func bytesPerMatch(rule traffic.RouteRule) int {
+	// Rules have only values that can be encoded.
+	matches, _ := json.Marshal(rule.Matches)
+	count := max(1, len(rule.Matches))
+	rule.Matches = nil
+	rest, _ := json.Marshal(rule)
+	return len(matches)/count + len(rest)
 }
 
 func (r *GatewayRoute) addStream(namespace string, name *gateway.SectionName, backends []gateway.BackendRef) {
