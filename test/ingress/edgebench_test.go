@@ -30,7 +30,9 @@ func TestPerformanceLatencyOfARegionalLimit(t *testing.T) {
 			}
 		}
 	}
-	percentile := func(url string, p int) float64 { return slices.Sorted(slices.Values(samples[url]))[len(samples[url])*p/100] }
+	percentile := func(url string, p int) float64 {
+		return slices.Sorted(slices.Values(samples[url]))[len(samples[url])*p/100]
+	}
 	record := func(what string, p int) {
 		result.Record(t, result.Row{
 			Table: rateLimitTable, What: what, Unit: result.Seconds,
