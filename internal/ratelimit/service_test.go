@@ -181,7 +181,8 @@ func TestACallerCannotUseUpTheLimitsOfOthers(t *testing.T) {
 		request := &ratelimitpb.EnvoyRequest{Domain: descriptor.GatewayDomain, Descriptors: []*ratelimitpb.EnvoyDescriptor{describe("shop/p0", index)}}
 		admitted(t, r.replicas, publicGateway, request)
 	}
-	if gateway, server := admitted(t, r.replicas, publicGateway, about("shop/p0")), admitted(t, r.replicas, checkout, ofService); gateway != 5 || server != 2 {
+	gateway, server := admitted(t, r.replicas, publicGateway, about("shop/p0")), admitted(t, r.replicas, checkout, ofService)
+	if gateway != 5 || server != 2 {
 		t.Errorf("expected 5 and 2 requests, found %d and %d", gateway, server)
 	}
 }

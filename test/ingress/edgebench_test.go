@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/test/performance/result"
 )
 
-const rateLimitTable = "ratelimits"
+const rateLimitTable = "ingress"
 
 // The requests alternate between a rule with a limit and one without, so that both see the same load of the machine.
 func TestPerformanceLatencyOfARegionalLimit(t *testing.T) {

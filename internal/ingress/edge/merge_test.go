@@ -97,8 +97,9 @@ func TestMerge(t *testing.T) {
 		{"an exemption needs the Gateway's permission", []string{onGateway + jwt, onRoute + "exempt: [jwt]"}, "token:a note:b"},
 		{"a permitted exemption", []string{onGateway + jwt + addresses + "routesMay: {exempt: [jwt]}", onRule + "exempt: [jwt, clientAddresses]"},
 			"addresses:a note:b"},
-		{"a permission covers only its own policy", []string{onGateway + jwt + "routesMay: {exempt: [jwt]}", onGateway + jwt, onRoute + "exempt: [jwt]"},
-			"token:b note:c"},
+		{"a permission covers only its own policy", []string{
+			onGateway + jwt + "routesMay: {exempt: [jwt]}", onGateway + jwt, onRoute + "exempt: [jwt]",
+		}, "token:b note:c"},
 		{"a rule is exempt from its route", []string{onRoute + jwt, onRule + "exempt: [jwt]\n" + keys}, "key:b"},
 		{"an exemption does not reach its own level", []string{onRoute + jwt, onRoute + "exempt: [jwt]"}, "token:a"},
 		{"an exempt rule still loses forged claims", []string{
@@ -153,7 +154,8 @@ func TestAPolicyThatCannotBeDecodedFails(t *testing.T) {
 }
 
 func TestAnInvalidPolicyKeepsTheListenersAsTheyAre(t *testing.T) {
-	ofGateway, _ := resolveAll(t, []string{onGateway + "jwt: {}\nloadBalancer: {proxyProtocol: true}", onGateway + "loadBalancer: {trustedHops: 1}"})
+	const invalid = onGateway + "jwt: {}\nloadBalancer: {proxyProtocol: true}"
+	ofGateway, _ := resolveAll(t, []string{invalid, onGateway + "loadBalancer: {trustedHops: 1}"})
 	if g := MergeGateway(ofGateway); g.LoadBalancer != (LoadBalancer{ProxyProtocol: true}) || g.Default.Failure == "" {
 		t.Errorf("expected the PROXY protocol and a failure, found %+v", g)
 	}

@@ -19,6 +19,8 @@ type Resolved struct {
 	Spec *Policy
 	// Keys are in order of their digests.
 	Keys []Key
+	// KeySets has the result of [JWKS.PublicKeys] for each provider, or "" for one with a URL.
+	KeySets []string
 	// Invalid says why the policy cannot be applied.
 	Invalid string
 	// Warnings describe the keys that are ignored.
@@ -39,6 +41,12 @@ func Resolve(o *traffic.Object, secrets SecretLookup) *Resolved {
 	err := errors.Join(r.Spec.Validate()...)
 	if err == nil && r.Spec.APIKeys != nil {
 		r.Keys, r.Warnings, err = readKeys(r.Spec.APIKeys.Sources, secrets)
+	}
+	if err == nil && r.Spec.JWT != nil {
+		for _, provider := range r.Spec.JWT.Providers {
+			keys, _ := provider.JWKS.PublicKeys()
+			r.KeySets = append(r.KeySets, keys)
+		}
 	}
 	if err != nil {
 		r.Invalid = fmt.Sprintf("%.1000s", strings.ReplaceAll(err.Error(), "\n", "; "))

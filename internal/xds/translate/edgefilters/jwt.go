@@ -74,7 +74,7 @@ func addProviders(config *jwtv3.JwtAuthentication, p *edge.Resolved) *jwtv3.JwtR
 	for i, provider := range p.Spec.JWT.Providers {
 		name := p.ID() + "#" + strconv.Itoa(i)
 		if config.Providers[name] == nil {
-			config.Providers[name] = jwtProvider(provider, p.ID())
+			config.Providers[name] = jwtProvider(provider, p.ID(), p.KeySets[i])
 		}
 		choices = append(choices, &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}})
 	}
@@ -86,7 +86,7 @@ func addProviders(config *jwtv3.JwtAuthentication, p *edge.Resolved) *jwtv3.JwtR
 	}
 }
 
-func jwtProvider(p edge.Provider, policy string) *jwtv3.JwtProvider {
+func jwtProvider(p edge.Provider, policy, inlineKeys string) *jwtv3.JwtProvider {
 	out := &jwtv3.JwtProvider{
 		Issuer:    p.Issuer,
 		Audiences: p.Audiences,
@@ -103,8 +103,7 @@ func jwtProvider(p edge.Provider, policy string) *jwtv3.JwtProvider {
 		out.FromCookies = []string{p.Cookie}
 	}
 	if p.JWKS.URL == "" {
-		keys, _ := p.JWKS.PublicKeys() // the policy is valid
-		out.JwksSourceSpecifier = &jwtv3.JwtProvider_LocalJwks{LocalJwks: inline(keys)}
+		out.JwksSourceSpecifier = &jwtv3.JwtProvider_LocalJwks{LocalJwks: inline(inlineKeys)}
 		return out
 	}
 	out.JwksSourceSpecifier = &jwtv3.JwtProvider_RemoteJwks{RemoteJwks: &jwtv3.RemoteJwks{
