@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -80,6 +81,7 @@ func (f *federation) runGatewaySuite(t *testing.T, c *cluster, flags ...string) 
 		"-cleanup-base-resources=false", "-test.parallel", "4",
 	}, flags...)...)
 	suite.Env = append(os.Environ(), "KUBECONFIG="+c.real.Kubeconfig)
+	suite.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // after a timeout too
 	suite.Stdout, suite.Stderr = os.Stdout, os.Stderr
 	if err := suite.Run(); err != nil {
 		t.Fatalf("the suite: %v\n%s", err, space{t, c, "gateway-conformance-infra"}.diagnosis(t.Context()))

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -23,10 +24,7 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-const (
-	httpListener  = `{name: http, protocol: HTTP, port: 80}`
-	httpsListener = `{name: https, protocol: HTTPS, port: 443, tls: {certificateRefs: [{name: web}]}}`
-)
+const shopHost = "shop.example.com"
 
 // ingressStory is an installation with the Gateway public, in a namespace with the Service web.
 type ingressStory struct {
@@ -55,10 +53,17 @@ func TestIngressFromInstallationToRemoval(t *testing.T) {
 	}
 }
 
-func (s *ingressStory) applyGateway(name string, listeners ...string) {
+// applyExample applies the first example of a section of the manual.
+func (s *ingressStory) applyExample(heading string) {
 	s.Helper()
-	s.apply(`{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: %s},
-  spec: {gatewayClassName: federator, listeners: [%s]}}`, name, strings.Join(listeners, ", "))
+	page, err := os.ReadFile(root + "/docs/ingress-kubernetes.md")
+	ok(s.T, err)
+	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
+	_, example, _ := strings.Cut(section, "```yaml\n")
+	example, _, _ = strings.Cut(example, "```")
+	for object := range strings.SplitSeq(example, "---\n") {
+		ok(s.T, s.tryApply(object))
+	}
 }
 
 func (s *ingressStory) kubectl(args ...string) string {
@@ -95,10 +100,9 @@ func (s *ingressStory) start() {
 	ok(s.T, s.installGatewayAPI(s.Context(), "standard"))
 	s.useSmallGateways(s.T)
 	(&shop{s.T, s.f, s.namespace}).run(s.cluster, "web", 1)
-	s.kubectl("label", "namespace", s.namespace, "pod-security.kubernetes.io/enforce=baseline")
-	s.applyGateway("public", httpListener)
-	s.apply(`{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: web},
-  spec: {parentRefs: [{name: public}], rules: [{backendRefs: [{name: web, port: 80}]}]}}`)
+	s.kubectl("rollout", "status", "deployment/web-"+s.name, "--timeout=2m")
+	s.kubectl("label", "namespace", s.namespace, "pod-security.kubernetes.io/enforce=restricted")
+	s.applyExample("Serve a Service")
 	s.address = s.programmed("public")
 	answeredBy(s.T, "http://"+s.address, "web-")
 	for _, right := range [][2]string{{"get", "secrets"}, {"create", "deployments"}} {
@@ -114,16 +118,16 @@ func (s *ingressStory) gatewayPods() string {
 	return s.kubectl("get", "pods", "-l", gateway.GatewayNameLabelKey+"=public", "-o", "jsonpath={.items[*].metadata.uid}")
 }
 
-// issue writes the Secret web, as cert-manager would.
+// issue writes the listener's Secret, as cert-manager would.
 func (s *ingressStory) issue(serial int64) {
 	key, err := identity.NewKey()
 	ok(s.T, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(serial), DNSNames: []string{"shop.example"}, NotAfter: time.Now().Add(time.Hour)}
+	template := &x509.Certificate{SerialNumber: big.NewInt(serial), DNSNames: []string{shopHost}, NotAfter: time.Now().Add(time.Hour)}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	ok(s.T, err)
 	der, err := identity.MarshalKey(key)
 	ok(s.T, err)
-	s.apply(`{apiVersion: v1, kind: Secret, type: %s, metadata: {name: web}, stringData: {tls.crt: %q, tls.key: %q}}`,
+	s.apply(`{apiVersion: v1, kind: Secret, type: %s, metadata: {name: shop-example-com}, stringData: {tls.crt: %q, tls.key: %q}}`,
 		corev1.SecretTypeTLS, identity.PEM(certificate), identity.KeyPEM(der))
 }
 
@@ -133,7 +137,7 @@ func (s *ingressStory) serves(serial int64) {
 	eventually(s.T, time.Minute, fmt.Sprint("certificate ", serial), func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
-		conn, err := (&tls.Dialer{Config: &tls.Config{ServerName: "shop.example", InsecureSkipVerify: true}}).DialContext(ctx, "tcp", s.address+":443")
+		conn, err := (&tls.Dialer{Config: &tls.Config{ServerName: shopHost, InsecureSkipVerify: true}}).DialContext(ctx, "tcp", s.address+":443")
 		if err != nil {
 			return err
 		}
@@ -147,8 +151,10 @@ func (s *ingressStory) serves(serial int64) {
 
 func (s *ingressStory) addHTTPS() {
 	before := s.gatewayPods()
+	s.applyExample("HTTPS with cert-manager")
+	s.prints("InvalidCertificateRef", "get", "gateway", "public", "-o", "jsonpath={.status.listeners}")
+	answeredBy(s.T, "http://"+s.address, "web-")
 	s.issue(1)
-	s.applyGateway("public", httpListener, httpsListener)
 	s.serves(1)
 	s.issue(2)
 	s.serves(2)
@@ -179,7 +185,8 @@ func (s *ingressStory) policies() {
 
 func (s *ingressStory) conflict() {
 	s.kubectl("create", "serviceaccount", "other-gateway")
-	s.applyGateway("other", httpListener)
+	s.apply(`{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: other},
+  spec: {gatewayClassName: federator, listeners: [{name: http, protocol: HTTP, port: 80}]}}`)
 	s.gatewayWith("other", gateway.GatewayConditionProgrammed, gateway.GatewayReasonNoResources)
 	s.reports("gateway-not-programmed")
 	if _, err := s.Core.AppsV1().Deployments(s.namespace).Get(s.Context(), "other-gateway", metav1.GetOptions{}); !apierrors.IsNotFound(err) {

@@ -200,13 +200,16 @@ func TestAGatewayIsProgrammedOnceItHasAnAddressAndAPod(t *testing.T) {
 		h.editService(func(s *corev1.Service) {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example"}}
 		})
-		h.expectState("[lb.example] Pending")
+		h.expectState("[] Pending")
 		h.editDeployment(func(d *appsv1.Deployment) {
 			d.Status.Conditions = []appsv1.DeploymentCondition{{Type: appsv1.DeploymentReplicaFailure, Status: "True", Message: "exceeded quota"}}
 		})
 		h.expectState("NoResources: Deployment web-gateway cannot create pods: exceeded quota")
 		h.becomeReady("10.0.0.1")
 		h.expectState("[10.0.0.1] : ")
+		h.SetStatus("Gateway", "web", h.Parse(`{addresses: [{value: 10.0.0.1}]}`))
+		h.editDeployment(func(d *appsv1.Deployment) { d.Status = appsv1.DeploymentStatus{} })
+		h.expectState("[10.0.0.1] Pending")
 		h.writes()
 		h.Pass(time.Minute)
 		h.expectWrites()
@@ -427,4 +430,21 @@ func TestEveryGatewayNameGivesValidAndDistinctNames(t *testing.T) {
 		}
 		seen[object] = true
 	}
+}
+
+func FuzzParameters(f *testing.F) {
+	for key := range new(defaultParameters()).setters() {
+		f.Add(key, "1")
+	}
+	f.Add("memoryLimit", "999999999999.999Gi")
+	f.Add("nodeSelector", "a=b,example.com/c=d")
+	f.Fuzz(func(t *testing.T, key, value string) {
+		p := defaultParameters()
+		if p.read(map[string]string{key: value}) != nil {
+			return
+		}
+		if p.concurrency < 1 || p.drainSeconds < 1 || p.resources.Requests.Cpu().Sign() < 0 || p.resources.Limits.Memory().Sign() < 0 {
+			t.Errorf("%s=%q gives %+v", key, value, p)
+		}
+	})
 }

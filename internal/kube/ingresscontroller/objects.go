@@ -78,6 +78,8 @@ func (b *blueprint) metadata() metav1.ObjectMeta {
 		for key, value := range infrastructure.Annotations {
 			meta.Annotations[string(key)] = string(value)
 		}
+		// Kubernetes would change these back again and again.
+		maps.DeleteFunc(meta.Annotations, func(key, _ string) bool { return strings.HasPrefix(key, "deployment.kubernetes.io/") })
 	}
 	maps.Copy(meta.Labels, b.selector())
 	meta.Labels[gateway.GatewayClassNameLabelKey] = labelValue(string(b.gateway.Spec.GatewayClassName))

@@ -183,7 +183,12 @@ func (p *provisioner) write(ctx context.Context, b *blueprint) (state compile.De
 	if err != nil {
 		return state, err
 	}
-	return stateOf(b.staticAddresses(), service, deployment), nil
+	state = stateOf(b.staticAddresses(), service, deployment)
+	// DNS records follow the status, so an address first appears there when it works. After that it stays.
+	if deployment.Status.AvailableReplicas == 0 && len(b.gateway.Status.Addresses) == 0 {
+		state.Addresses = nil
+	}
+	return state, nil
 }
 
 func (p *provisioner) existingAddresses(g *gateway.Gateway) []string {

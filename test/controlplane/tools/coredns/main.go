@@ -17,6 +17,7 @@ import (
 	_ "github.com/coredns/coredns/plugin/reload"
 	_ "github.com/coredns/coredns/plugin/rewrite"
 	_ "github.com/coredns/coredns/plugin/template"
+	_ "github.com/coredns/coredns/plugin/whoami" // for the pod of the Gateway API's conformance suite
 )
 
 func main() { coremain.Run() }
