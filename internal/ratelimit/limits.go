@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/federator/federator/identity"
@@ -43,11 +42,7 @@ func (s *Service) findOfGateway(caller identity.ID, ref reference) (limit, bool)
 	if !isGateway {
 		return limit{}, false
 	}
-	g := s.Gateways.Gateway(traffic.Name{Namespace: caller.Namespace, Name: name})
-	if g == nil {
-		return limit{}, false
-	}
-	p := s.policies.of(g)[ref.policy]
+	p := s.policies.find(time.Now(), traffic.Name{Namespace: caller.Namespace, Name: name}, ref.policy)
 	index, err := strconv.Atoi(ref.limit)
 	if p == nil || err != nil || index < 0 || index >= len(p.Spec.RateLimits) {
 		return limit{}, false
@@ -76,46 +71,4 @@ func (s *Service) findOfService(caller identity.ID, ref reference) (limit, bool)
 		}
 	}
 	return limit{}, false
-}
-
-// policyIndex has the policies with rate limits of each Gateway that has asked, so that a request does not walk the rules.
-type policyIndex struct {
-	mu        sync.Mutex
-	byGateway map[traffic.Name]gatewayPolicies
-}
-
-type gatewayPolicies struct {
-	version *ingress.Gateway
-	byID    map[string]*edge.Resolved
-}
-
-func (x *policyIndex) of(g *ingress.Gateway) map[string]*edge.Resolved {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if known := x.byGateway[g.Name]; known.version == g {
-		return known.byID
-	}
-	distinct := map[*edge.Resolved]bool{}
-	for e := range g.EdgePolicies {
-		for _, b := range e.Limits {
-			distinct[b.Policy] = true
-		}
-	}
-	byID := map[string]*edge.Resolved{}
-	for p := range distinct {
-		byID[p.ID()] = p
-	}
-	x.byGateway[g.Name] = gatewayPolicies{g, byID}
-	return byID
-}
-
-// prune forgets the Gateways that have changed or are gone.
-func (x *policyIndex) prune(gateways Gateways) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for name, known := range x.byGateway {
-		if gateways.Gateway(name) != known.version {
-			delete(x.byGateway, name)
-		}
-	}
 }

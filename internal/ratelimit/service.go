@@ -54,14 +54,14 @@ type Service struct {
 	ratelimitpb.UnimplementedCountersServer
 	counters *counters
 	owners   owners
-	policies policyIndex
+	policies *policyIndex
 	metrics  *metrics
 }
 
 // New returns a service that is ready to be registered.
 func New(c Config) *Service {
 	s := &Service{Config: c, counters: newCounters(maxCounters), owners: owners{self: c.Self, region: c.Region}}
-	s.policies.byGateway = map[traffic.Name]gatewayPolicies{}
+	s.policies = &policyIndex{gateways: c.Gateways, byGateway: map[traffic.Name]*gatewayPolicies{}}
 	s.metrics = newMetrics(c.Metrics, s.counters)
 	return s
 }
@@ -71,7 +71,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer s.owners.close()
 	for wait.Poll(ctx, time.Second) {
 		s.counters.expire(time.Now())
-		s.policies.prune(s.Gateways)
+		s.policies.prune(time.Now())
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (s *Service) shouldRateLimit(ctx context.Context, caller identity.ID, r *ra
 	if n := len(r.GetDescriptors()); n > maxDescriptors {
 		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d descriptors, found %d", maxDescriptors, n)
 	}
-	if r.GetDomain() == descriptor.GatewayDomain && !s.Gateways.Ready() {
+	if r.GetDomain() == descriptor.GatewayDomain && !s.policies.ready() {
 		return nil, status.Error(codes.Unavailable, "this replica has not read the Gateways yet")
 	}
 	batches := s.batches(caller, r)

@@ -38,6 +38,8 @@ type testRegion struct {
 	replicas []*testReplica
 	gateways map[traffic.Name]*ingress.Gateway
 	unready  bool
+	// compiling blocks the readers of the Gateways until it is closed. It may be nil.
+	compiling chan struct{}
 }
 
 type testReplica struct {
@@ -48,8 +50,14 @@ type testReplica struct {
 	calls   atomic.Int64
 }
 
-func (r *testRegion) Ready() bool                                { return !r.unready }
-func (r *testRegion) Gateway(name traffic.Name) *ingress.Gateway { return r.gateways[name] }
+func (r *testRegion) Ready() bool { return !r.unready }
+
+func (r *testRegion) Gateway(name traffic.Name) *ingress.Gateway {
+	if r.compiling != nil {
+		<-r.compiling
+	}
+	return r.gateways[name]
+}
 
 func (r *testReplica) Invoke(ctx context.Context, _ string, request, response any, _ ...grpc.CallOption) error {
 	r.calls.Add(1)
@@ -239,6 +247,25 @@ func TestACallerThatHangsUpDoesNotMoveTheCounters(t *testing.T) {
 		owner.failure = codes.OK
 		if got := admitted(t, others, publicGateway, about("shop/p0")); got != 0 {
 			t.Errorf("expected no request, found %d", got)
+		}
+	})
+}
+
+func TestOnlyOneRequestWaitsForAChangeOfTheGateways(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestRegion()
+		one := r.replicas[:1]
+		admitted(t, one, publicGateway, about("shop/p0"))
+		time.Sleep(policiesFor)
+		r.compiling = make(chan struct{})
+		go func() { _, _ = one[0].shouldRateLimit(t.Context(), publicGateway, about("shop/p0")) }()
+		synctest.Wait()
+		during := admitted(t, one, publicGateway, about("shop/p0"))
+		clear(r.gateways)
+		close(r.compiling)
+		synctest.Wait()
+		if after := admitted(t, one, publicGateway, about("shop/p0")); during != 0 || after != 12 {
+			t.Errorf("expected 0 requests during the change and 12 after it, found %d and %d", during, after)
 		}
 	})
 }
