@@ -75,6 +75,8 @@ type Server struct {
 	warnings *rate.Limiter
 	readers  sync.WaitGroup
 
+	fallbackWarning sync.Once
+
 	loads         *lrs.Server
 	gatewayEvents *inbox
 	ingressEvents *inbox

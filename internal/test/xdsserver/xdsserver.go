@@ -5,7 +5,6 @@ package xdsserver
 import (
 	"context"
 	"encoding/json"
-	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
@@ -77,7 +76,7 @@ func With(t testing.TB, d *Domain, c *catalog.Catalog, complete func(*xds.Config
 	s := &Server{Domain: d, Registry: prometheus.NewRegistry(), records: map[string]map[catalog.RecordKey]catalog.Record{}}
 	config := xds.Config{
 		Self: catalog.Replica{Name: "a", Region: region, Cluster: region + "-1"}, TrustDomain: TrustDomain, Zone: "clusterset.local",
-		Catalog: c, Log: slog.New(slog.DiscardHandler), Metrics: s.Registry, GatewayNamespace: "federator-system",
+		Catalog: c, Log: d.logger(), Metrics: s.Registry, GatewayNamespace: "federator-system",
 	}
 	complete(&config)
 	s.Server = xds.New(config)
