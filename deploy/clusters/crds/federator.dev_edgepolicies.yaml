@@ -297,7 +297,7 @@ spec:
               maxBodyBytes:
                 description: MaxBodyBytes limits the body of a request. A larger one
                   gets status 413.
-                format: int64
+                format: int32
                 minimum: 1
                 type: integer
               rateLimits:
