@@ -28,7 +28,7 @@ import (
 )
 
 // The kinds of client, which name the golden files.
-const proxyless, envoy, eastWest, transparentSidecar = "grpc", "envoy", "eastwest", "sidecar"
+const proxyless, envoy, eastWest, transparentSidecar, ingressGateway = "grpc", "envoy", "eastwest", "sidecar", "ingress"
 
 // result is all that a client gets.
 type result struct {
@@ -36,6 +36,8 @@ type result struct {
 	routes    []*routev3.RouteConfiguration
 	clusters  []*clusterv3.Cluster
 	endpoints []*endpointv3.ClusterLoadAssignment
+	// Only an ingress gateway gets these.
+	filters, secrets []proto.Message
 
 	kind      string
 	bootstrap *bootstrap.Config
@@ -51,6 +53,9 @@ var (
 func (c *goldenCase) play(t *testing.T, kind string) result {
 	if kind == transparentSidecar {
 		return c.translateForSidecar(t)
+	}
+	if kind == ingressGateway {
+		return c.translateForIngress(t)
 	}
 	replica := xdsserver.Over(t, c.catalog(t))
 	r := result{kind: kind}

@@ -83,6 +83,8 @@ func (r result) render(t *testing.T) []byte {
 	}
 	add("listeners", messages(r.listeners))
 	add("routes", messages(r.routes))
+	add("filters", r.filters)
+	add("secrets", r.secrets)
 	add("clusters", messages(r.clusters))
 	add("endpoints", messages(r.endpoints))
 	var text bytes.Buffer

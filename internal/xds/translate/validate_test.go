@@ -27,7 +27,7 @@ func TestEnvoyAcceptsEveryResult(t *testing.T) {
 		t.Skip(xdsserver.NoEnvoy)
 	}
 	eachResult(t, func(t *testing.T, _ string, r result) {
-		if r.kind == proxyless {
+		if r.kind == proxyless || r.kind == ingressGateway { // whose tables and filters cannot be inlined; see test/ingress
 			return
 		}
 		static := r.printed["static_resources"].(bootstrap.Document)
