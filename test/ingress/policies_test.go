@@ -6,12 +6,16 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/xds/lrs"
 )
 
 func TestPoliciesAndFailoverOfAServiceApply(t *testing.T) {
@@ -70,4 +74,56 @@ func TestPoliciesAndFailoverOfAServiceApply(t *testing.T) {
 func requiringSVID(r *ingresstest.Replica, workload string) *tls.Config {
 	own := xdsserver.Showing(r.SVID(workload, time.Now()))
 	return &tls.Config{Certificates: own.Certificates, ClientAuth: tls.RequireAnyClientCert}
+}
+
+func TestChangesOfAServicesPolicyReachItsRoutes(t *testing.T) {
+	t.Parallel()
+	r := ingresstest.NewReplica(t)
+	r.Export(ingresstest.HTTPSet("shop/b", "west", newBackend(t, "b", nil).address))
+	r.Apply(gateway(httpListener) + padding())
+	c := newClient(t, r.StartEnvoy("shop/edge").At(8080), nil)
+	c.expect(t, "500", "http://app.test/pad/7")
+	r.Export(ingresstest.HTTPSet("shop/h2c", "west", newBackend(t, "h2c", nil).address))
+	c.await(t, "h2c", "http://app.test/pad/7")
+
+	policy := func(name, target, settings string) {
+		r.Apply("{apiVersion: federator.dev/v1alpha1, kind: TrafficPolicy, metadata: {namespace: shop, name: " + name + "}, " +
+			"spec: {targetRefs: [{" + target + "}], " + settings + "}}")
+	}
+	policy("service", "kind: Service, name: h2c", "fault: {abort: {httpStatus: 418, percentage: 100}, duration: 1h}")
+	c.await(t, "418", "http://app.test/pad/7")
+	policy("service", "kind: Service, name: h2c", "rateLimits: [{requests: 1, unit: Hour}]")
+	c.await(t, "429", "http://app.test/pad/7")
+	c.await(t, "429", "http://app.test/pad/58") // in another table
+
+	// Nothing is written when a fault expires. A busy machine may take longer than that to apply it.
+	ingresstest.Until(t, "a fault", func() bool {
+		policy("route", "kind: HTTPRoute, name: host-7", "fault: {abort: {httpStatus: 418, percentage: 100}, duration: 1s}")
+		return fleet.Await(time.Second, func() error { return expected("418", c.outcome("http://app-7.test/")) }) == nil
+	})
+	c.await(t, "b", "http://app-7.test/")
+}
+
+func TestLoadReportsTellPlainServicesFromFederatedOnes(t *testing.T) {
+	t.Parallel()
+	var local, federated atomic.Bool
+	r := ingresstest.NewReplica(t, func(c *xds.Config) {
+		c.Reported = func(report lrs.Report) {
+			for _, l := range report.Loads {
+				local.CompareAndSwap(false, l.Local && l.Service.Name == "plain")
+				federated.CompareAndSwap(false, !l.Local && l.Service.Name == "imported")
+			}
+		}
+	})
+	a := newBackend(t, "a", nil)
+	r.CreateService("shop/plain", "", a.address)
+	r.Export(ingresstest.HTTPSet("shop/imported", "west", a.address))
+	const imported = "backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: imported, port: 80}]"
+	r.Create(gateway(httpListener) + route("both", "", at("/plain")+to("plain"), imported))
+	c := newClient(t, r.StartEnvoy("shop/edge").At(8080), nil)
+	ingresstest.Until(t, "reports of both", func() bool {
+		c.expect(t, "a", "http://any/plain")
+		c.expect(t, "a", "http://any/")
+		return local.Load() && federated.Load()
+	})
 }

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/internal/test/xdsserver"
@@ -186,12 +187,14 @@ func (c client) expect(t testing.TB, want, line string, headers ...string) {
 
 func (c client) await(t testing.TB, want, line string) {
 	t.Helper()
-	ingresstest.Eventually(t, line, func() error {
-		if got := c.outcome(line); got != want {
-			return fmt.Errorf("got %s, want %s", got, want)
-		}
-		return nil
-	})
+	ingresstest.Eventually(t, line, func() error { return expected(want, c.outcome(line)) })
+}
+
+func expected(want, got string) error {
+	if got != want {
+		return fmt.Errorf("got %s, want %s", got, want)
+	}
+	return nil
 }
 
 func (c client) must(t testing.TB, line string, headers ...string) answer {
@@ -313,4 +316,10 @@ func (l *link) cut(meanwhile func()) {
 	}
 	l.open = nil
 	meanwhile()
+}
+
+func builtBinary(t *testing.T) string {
+	binary, err := fleet.Binary("../..", t.TempDir())
+	ok(t, err)
+	return binary
 }

@@ -94,12 +94,7 @@ func (g *routedGateway) request(documents string) *kindspb.ChangeRequest {
 func (g *routedGateway) timeNewRoute(n int) float64 {
 	host, path := g.layout.of(n)
 	await := func(want string) time.Time {
-		return performance.Poll(g.t, "route "+host+path, func() error {
-			if got := g.client.outcome("http://" + host + path); got != want {
-				return fmt.Errorf("got %s, want %s", got, want)
-			}
-			return nil
-		})
+		return performance.Poll(g.t, "route "+host+path, func() error { return expected(want, g.client.outcome("http://"+host+path)) })
 	}
 	request := g.request(g.route(n))
 	_, err := g.objects.Delete(g.t.Context(), request)

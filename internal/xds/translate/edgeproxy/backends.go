@@ -34,11 +34,13 @@ type backend struct {
 	tls *upstreamTLS
 	// clusters are those that have been built, by name.
 	clusters map[string]*translate.Resource
+	// hop is nil until a rule needs it.
+	hop *hop
 }
 
 // backend returns the current state of a port.
 func (b *build) backend(key ingress.BackendPort) *backend {
-	if known := b.backends[key]; known != nil {
+	if known := b.current[key]; known != nil {
 		return known
 	}
 	name := catalog.ServiceName(key.Service)
@@ -55,12 +57,7 @@ func (b *build) backend(key ingress.BackendPort) *backend {
 	} else {
 		to.service = s // so that the next comparison is quick
 	}
-	if to.needsHop() {
-		for _, collector := range envoy.SidecarCollector(b.view, b.memo, s, b.zone, b.node.Secrets) {
-			b.add(item{translate.CDS, collector})
-		}
-	}
-	b.backends[key] = to
+	b.current[key] = to
 	return to
 }
 

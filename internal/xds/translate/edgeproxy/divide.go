@@ -10,6 +10,8 @@ const (
 	maxRoutes, minRoutes = 48, 8
 	// maxCopies limits how many times as many routes the parts may have together as the whole.
 	maxCopies = 4
+	// maxChanges is the most entries whose change updates only their own regions.
+	maxChanges = 16
 )
 
 // entry is a virtual host or a rule, as [divide] sees it.
@@ -29,6 +31,97 @@ type region struct {
 	excluded []string
 	// parts are those of all entries that can match one of its texts, in their original order.
 	parts []*part
+	// limit is the number of routes beyond which the division is made anew.
+	limit int
+	// table is nil until it has been built for the parts.
+	table *table
+}
+
+// holds reports whether an entry can match one of the region's texts.
+func (r *region) holds(e entry) bool {
+	if e.open && strings.HasPrefix(r.prefix, e.key) {
+		return true
+	}
+	return strings.HasPrefix(e.key, r.prefix) && !slices.ContainsFunc(r.excluded, func(p string) bool { return strings.HasPrefix(e.key, p) })
+}
+
+// division keeps the regions of a list of entries while the list changes a little, so that a change costs one table.
+type division struct {
+	entries []entry
+	// regions has only one element if the entries are not divided.
+	regions []*region
+	// size is the number of entries for which the regions were chosen.
+	size int
+	// directory is nil until the table, or the routes, that lead to the regions have been built.
+	directory *table
+}
+
+func (d *division) update(entries []entry) {
+	start, end := sameEnds(d.entries, entries)
+	changed := slices.Concat(d.entries[start:len(d.entries)-end], entries[start:len(entries)-end])
+	d.entries = entries
+	if d.regions != nil && len(changed) == 0 {
+		return
+	}
+	if len(d.regions) > 1 && len(changed) <= maxChanges && len(entries) > d.size/2 && d.refill(changed) {
+		return
+	}
+	before := map[string]*region{}
+	for _, r := range d.regions {
+		before[r.prefix] = r
+	}
+	d.regions, d.size, d.directory = divide(entries), len(entries), nil
+	if d.regions == nil {
+		d.regions = []*region{{}}
+		d.regions[0].fill(entries)
+	}
+	for _, r := range d.regions {
+		r.limit = 2 * max(maxRoutes, r.routes())
+		if old := before[r.prefix]; old != nil && slices.Equal(old.excluded, r.excluded) && slices.Equal(old.parts, r.parts) {
+			r.table = old.table
+		}
+	}
+}
+
+// refill updates the regions that some entries belong to, and reports whether all are within their limits.
+func (d *division) refill(changed []entry) bool {
+	for _, r := range d.regions {
+		if !slices.ContainsFunc(changed, r.holds) {
+			continue
+		}
+		r.fill(d.entries)
+		if r.routes() > r.limit {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *region) fill(entries []entry) {
+	r.parts, r.table = nil, nil
+	for _, e := range entries {
+		if r.holds(e) {
+			r.parts = append(r.parts, e.part)
+		}
+	}
+}
+
+func (r *region) routes() (n int) {
+	for _, p := range r.parts {
+		n += p.routes
+	}
+	return n
+}
+
+// sameEnds returns how many elements two lists have in common at their start, and then at their end.
+func sameEnds[T comparable](a, b []T) (start, end int) {
+	for start < min(len(a), len(b)) && a[start] == b[start] {
+		start++
+	}
+	for start+end < min(len(a), len(b)) && a[len(a)-1-end] == b[len(b)-1-end] {
+		end++
+	}
+	return start, end
 }
 
 // divide returns regions in order of their prefixes, of which the first is empty. It returns nil if the entries are

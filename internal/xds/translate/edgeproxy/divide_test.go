@@ -71,3 +71,37 @@ func TestThousandsOfRoutesBecomeSmallTables(t *testing.T) {
 		t.Errorf("got %d tables with 1,000 wildcards in each", len(regions))
 	}
 }
+
+func TestADivisionThatIsUpdatedHasTheSameEntriesAsANewOne(t *testing.T) {
+	text := rapid.StringOfN(rapid.RuneFrom([]rune("ab")), 0, 5, -1)
+	rapid.Check(t, func(t *rapid.T) {
+		var d division
+		var entries []entry
+		for range 60 {
+			at := rapid.IntRange(0, len(entries)).Draw(t, "at")
+			if entries = slices.Clone(entries); at < len(entries) && rapid.IntRange(0, 3).Draw(t, "delete") == 0 {
+				entries = slices.Delete(entries, at, at+1)
+			} else {
+				routes := rapid.IntRange(1, 12).Draw(t, "routes")
+				entries = slices.Insert(entries, at, entry{part: &part{routes: routes}, key: text.Draw(t, "key"), open: routes == 3})
+			}
+			d.update(entries)
+			for _, r := range d.regions {
+				fresh := region{prefix: r.prefix, excluded: r.excluded}
+				fresh.fill(entries)
+				if !slices.Equal(r.parts, fresh.parts) {
+					t.Fatalf("the region %q has %d entries, want %d", r.prefix, len(r.parts), len(fresh.parts))
+				}
+				if r.table != nil && !slices.Equal(r.table.tables, describe(r)) {
+					t.Fatalf("the region %q has kept the table %v", r.prefix, r.table.tables)
+				}
+				r.table = &table{part: part{tables: describe(r)}}
+			}
+		}
+	})
+}
+
+// describe returns all that the table of a region depends on.
+func describe(r *region) []string {
+	return []string{r.prefix, fmt.Sprint(r.excluded), fmt.Sprint(r.parts)}
+}

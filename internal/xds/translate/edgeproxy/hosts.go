@@ -3,7 +3,6 @@ package edgeproxy
 import (
 	"net/http"
 	"slices"
-	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
@@ -15,108 +14,163 @@ import (
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
-// hostKey is a host name on a port.
+// hostKey is one version of a host name on a port.
 type hostKey struct {
-	port   uint16
+	name string
+	// source is nil for the host name of a listener that has no routes for it.
+	source *ingress.Host
 	scheme string
-	name   string
 	// listener is the domain of the listener that owns it, if the port has several certificates to choose from.
 	listener string
 }
 
-// host is a virtual host.
-type host struct {
-	part
-	// source is nil for the host name of a listener that has no routes for it.
-	source *ingress.Host
-	rules  map[*ingress.Rule]*part
-	// paths are the tables among which its rules are divided, if they are many.
-	paths []*table
+// list has the entries that were made of some keys: the hosts of a port, or the rules of a host.
+type list[K comparable] struct {
+	keys []K
+	division
 }
 
-// hostsOf returns the virtual hosts of a port. Each listener has one for its own host name, so that its requests never
+// follow brings a list up to date. It makes only the entries whose key is new, or whose part is not current.
+func follow[K comparable](b *build, l *list[K], keys []K, newEntry func(K) entry) {
+	start, end := sameEnds(l.keys, keys)
+	moved := map[K]entry{}
+	for i := start; i < len(l.keys)-end; i++ {
+		moved[l.keys[i]] = l.entries[i]
+	}
+	entries := make([]entry, len(keys))
+	copy(entries, l.entries[:start])
+	copy(entries[len(keys)-end:], l.entries[len(l.keys)-end:])
+	for i := start; i < len(keys)-end; i++ {
+		entries[i] = moved[keys[i]]
+	}
+	for i, e := range entries {
+		if e.part == nil || !b.isCurrent(e.part) {
+			entries[i] = newEntry(keys[i])
+		}
+	}
+	l.keys = keys
+	l.update(entries)
+}
+
+// portRoutes is what a plan keeps of the routes of a port.
+type portRoutes struct {
+	hosts list[hostKey]
+	// rules are those of each host, by its key without the source.
+	rules map[hostKey]*list[*ingress.Rule]
+}
+
+// hostKeys returns the hosts of a port. Each listener has one for its own host name, so that its requests never
 // get the routes of a wider listener.
-func (b *build) hostsOf(port *ingress.Port) (entries []entry) {
+func hostKeys(port *ingress.Port) (keys []hostKey) {
 	for _, l := range port.Listeners {
-		key := hostKey{port: port.Number, scheme: "http"}
+		key := hostKey{scheme: "http"}
 		if l.Protocol != ingress.HTTP {
 			key.scheme = "https"
 			if len(port.Listeners) > 1 {
 				key.listener = domainOf(l.Hostname)
 			}
 		}
-		add := func(name string, source *ingress.Host) {
-			key.name = name
-			e := entry{part: &b.host(key, source).part, open: name == "" || strings.HasPrefix(name, "*")}
-			if !e.open {
-				e.key = name[:len(name)-1] // the * in a domain stands for at least one character
-			}
-			entries = append(entries, e)
-		}
+		keys = slices.Grow(keys, len(l.Hosts)+1)
+		hasOwn := false
 		for _, source := range l.Hosts {
-			add(source.Name, source)
+			key.name, key.source = source.Name, source
+			keys, hasOwn = append(keys, key), hasOwn || source.Name == l.Hostname
 		}
-		if !slices.ContainsFunc(l.Hosts, func(h *ingress.Host) bool { return h.Name == l.Hostname }) {
-			add(l.Hostname, nil)
+		if !hasOwn {
+			key.name, key.source = l.Hostname, nil
+			keys = append(keys, key)
 		}
 	}
-	return entries
+	return keys
 }
 
-// host adds a virtual host to the plan, with all that it leads to.
-func (b *build) host(key hostKey, source *ingress.Host) *host {
-	h := b.previous.hosts[key]
-	if h == nil || h.source != source || !b.isCurrent(&h.part) {
-		h = b.newHost(key, source, h)
-	}
-	b.hosts[key] = h
-	b.add(h.needs...)
-	for _, t := range h.paths {
-		b.addTable(t)
-	}
-	b.Expires = earliest(b.Expires, h.expires)
-	return h
+func (key hostKey) anyVersion() hostKey {
+	key.source = nil
+	return key
 }
 
-func (b *build) newHost(key hostKey, source *ingress.Host, previous *host) *host {
-	h := &host{source: source}
-	var entries []entry
-	if source != nil {
-		h.rules = make(map[*ingress.Rule]*part, len(source.Rules))
-		for _, rule := range source.Rules {
-			var p *part
-			if previous != nil {
-				p = previous.rules[rule]
-			}
-			if p == nil || !b.isCurrent(p) {
-				p = b.rule(ruleKey{rule, key.port, key.scheme})
-			}
-			h.rules[rule], entries = p, append(entries, entryOf(&rule.Match, p))
+// followHosts brings the virtual hosts of a port up to date.
+func (b *build) followHosts(port *ingress.Port) *division {
+	p := b.previous.ports[port.Number]
+	if p == nil {
+		p = &portRoutes{rules: map[hostKey]*list[*ingress.Rule]{}}
+	}
+	b.ports[port.Number] = p
+	keys := hostKeys(port)
+	p.forgetAllBut(keys)
+	follow(b, &p.hosts, keys, func(key hostKey) entry {
+		if p.rules[key.anyVersion()] == nil {
+			p.rules[key.anyVersion()] = &list[*ingress.Rule]{}
+		}
+		e := entry{part: b.virtualHost(port, key, p.rules[key.anyVersion()]), open: key.name == "" || key.name[0] == '*'}
+		if !e.open {
+			e.key = key.name[:len(key.name)-1] // the * in a domain stands for at least one character
+		}
+		return e
+	})
+	return &p.hosts.division
+}
+
+// forgetAllBut drops the rules of the hosts that are gone. No later change of a backend would reach their parts.
+func (p *portRoutes) forgetAllBut(keys []hostKey) {
+	before := p.hosts.keys
+	start, end := sameEnds(before, keys)
+	remaining := map[hostKey]bool{}
+	for _, key := range keys[start : len(keys)-end] {
+		remaining[key.anyVersion()] = true
+	}
+	for _, key := range before[start : len(before)-end] {
+		if !remaining[key.anyVersion()] {
+			delete(p.rules, key.anyVersion())
 		}
 	}
+}
+
+// virtualHost has the routes of a host's rules or, if these are many, routes to the tables of their paths.
+func (b *build) virtualHost(port *ingress.Port, key hostKey, rules *list[*ingress.Rule]) *part {
+	var sources []*ingress.Rule
+	if key.source != nil {
+		sources = key.source.Rules
+	}
+	follow(b, rules, sources, func(rule *ingress.Rule) entry {
+		return entryOf(&rule.Match, b.rule(ruleKey{rule, port.Number, key.scheme}))
+	})
 	head := &routev3.VirtualHost{Name: domainOf(key.name), Domains: []string{domainOf(key.name)}}
 	if key.listener != "" {
 		head.Routes = []*routev3.Route{misdirected(key.listener)}
 	}
-	var routes []byte
-	regions := divide(entries)
-	for _, e := range entries {
-		if regions == nil {
-			h.include(e.part)
-			routes = append(routes, e.encoded...)
-		} else {
-			h.dependOn(e.part)
+	var host *part
+	if len(rules.regions) == 1 {
+		host = join(rules.regions[0].parts)
+	} else {
+		host, head.TypedPerFilterConfig = b.dividedByPath(port, key.name, &rules.division), b.translator.enabling
+	}
+	host.routes = max(1, host.routes)
+	host.encoded = asVirtualHost(translate.Pack(head).GetValue(), host.encoded)
+	return host
+}
+
+// dividedByPath returns the routes that lead to the tables of a host's paths.
+func (b *build) dividedByPath(port *ingress.Port, host string, d *division) *part {
+	var tables []*part
+	for _, r := range d.regions {
+		if r.table == nil {
+			rules := join(r.parts)
+			rules.encoded = asVirtualHost(translate.Pack(&routev3.VirtualHost{Name: "*", Domains: []string{"*"}}).GetValue(), rules.encoded)
+			r.table = newTable(tableName(port, "paths", r, host), rules)
 		}
+		tables = append(tables, &r.table.part)
 	}
-	for _, r := range slices.Backward(regions) { // the longer prefixes first
-		t := b.pathTable(tableName(key.port, "paths", r, key.name), r.parts)
-		h.paths, h.tables = append(h.paths, t), append(h.tables, t.name)
-		head.Routes = append(head.Routes, toTable(byPath, r.prefix, t.name))
-		head.TypedPerFilterConfig = enablingFilters()
+	if d.directory == nil {
+		var routes []*routev3.Route
+		for _, r := range slices.Backward(d.regions) { // the longer prefixes first
+			routes = append(routes, toTable(byPath, r.prefix, r.table.name))
+		}
+		d.directory = &table{part: part{encoded: translate.Pack(&routev3.VirtualHost{Routes: routes}).GetValue()}}
 	}
-	h.routes = max(1, h.routes+len(h.paths))
-	h.encoded = asVirtualHost(translate.Pack(head).GetValue(), routes)
-	return h
+	all := join(tables)
+	all.encoded, all.routes = d.directory.encoded, len(tables)
+	return all
 }
 
 // entryOf returns what the paths that a rule can match start with.
@@ -143,6 +197,6 @@ func misdirected(listener string) *routev3.Route {
 }
 
 // tableName identifies a region, so that a table is complete for its requests in each of its versions.
-func tableName(port uint16, kind string, r *region, host string) string {
-	return portName(&ingress.Port{Number: port}) + "/" + kind + "-" + ir.Digest(append([]string{host, r.prefix}, r.excluded...)...)
+func tableName(port *ingress.Port, kind string, r *region, host string) string {
+	return portName(port) + "/" + kind + "-" + ir.Digest(append([]string{host, r.prefix}, r.excluded...)...)
 }

@@ -136,7 +136,7 @@ func (b *build) tlsChains(port *ingress.Port, l *ingress.Listener, manager *anyp
 func (b *build) httpManager(port *ingress.Port) *hcmv3.HttpConnectionManager {
 	m := envoy.ClientHTTPManager("")
 	m.StatPrefix, m.RouteSpecifier = portName(port), tablesBy(tableHeader)
-	m.HttpFilters = httpFilterChain()
+	m.HttpFilters = b.translator.filters
 
 	m.RequestHeadersTimeout = durationpb.New(requestHeadersTimeout)
 	m.StreamIdleTimeout = durationpb.New(requestIdleTimeout)

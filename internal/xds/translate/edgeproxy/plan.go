@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
-// Plan has the resources of an Envoy at one moment, except its endpoints. It is never changed.
+// Plan has the resources of an Envoy at one moment, except its endpoints. They are never changed.
 type Plan struct {
 	// Exists is false if the directory has no such Gateway.
 	Exists bool
@@ -20,10 +20,9 @@ type Plan struct {
 	Expires time.Time
 
 	resources [translate.Kinds]map[string]*translate.Resource
-	// The next plan reuses those of these parts that have not changed.
+	// The next plan takes these over, and updates what has changed.
 	backends map[ingress.BackendPort]*backend
-	hosts    map[hostKey]*host
-	tables   map[string]*table
+	ports    map[uint16]*portRoutes
 }
 
 // item is a resource with its kind.
@@ -59,6 +58,10 @@ type build struct {
 	now      time.Time
 	gateway  *ingress.Gateway
 	node     *ingress.Node
+	// current has the backends that this build has looked up.
+	current map[ingress.BackendPort]*backend
+	// outdated is true if a backend of the previous plan has changed, or a part of it has expired.
+	outdated bool
 	// rules are those that this build has translated. The rules of a wildcard belong to many hosts.
 	rules map[ruleKey]*part
 }
@@ -72,6 +75,7 @@ func (p planner) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 		b := &build{
 			planner: p, Plan: newPlan(previous), previous: previous, view: v, memo: m, now: time.Now(),
 			gateway: t.directory.Gateway(t.name), node: t.node, rules: map[ruleKey]*part{},
+			current: make(map[ingress.BackendPort]*backend, len(previous.backends)),
 		}
 		b.addGateway()
 		return b.Plan
@@ -83,8 +87,7 @@ func (p planner) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 func newPlan(like *Plan) *Plan {
 	p := &Plan{
 		backends: make(map[ingress.BackendPort]*backend, len(like.backends)),
-		hosts:    make(map[hostKey]*host, len(like.hosts)),
-		tables:   make(map[string]*table, len(like.tables)),
+		ports:    map[uint16]*portRoutes{},
 	}
 	for k := range translate.Kinds {
 		p.resources[k] = make(map[string]*translate.Resource, len(like.resources[k]))
@@ -98,6 +101,10 @@ func (b *build) addGateway() {
 		return
 	}
 	b.Exists = true
+	b.outdated = !b.previous.Expires.IsZero() && !b.now.Before(b.previous.Expires)
+	for key, to := range b.previous.backends {
+		b.outdated = b.backend(key) != to || b.outdated
+	}
 	for _, port := range b.gateway.Ports {
 		if port.Number != b.node.StatusPort {
 			b.addPort(port)

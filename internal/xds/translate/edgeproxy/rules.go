@@ -25,40 +25,6 @@ const weightUnit = 100_000_000
 // failureBody says nothing about the cause, because anybody can read it.
 const failureBody = "this route has an invalid backend or policy; its status has the reason"
 
-// part is a piece of a route table that has been encoded: the routes of a rule, or a virtual host.
-type part struct {
-	encoded []byte
-	routes  int
-	// clusters, tables and incomplete become those of the table's resource.
-	clusters, tables []string
-	incomplete       bool
-	// needs are the resources that it leads to.
-	needs []item
-	// It is valid while its backends keep their pointers, and until it expires.
-	backends []*backend
-	expires  time.Time
-}
-
-// include makes a part lead to, and depend on, all that another one does.
-func (p *part) include(other *part) {
-	p.routes += other.routes
-	p.clusters = append(p.clusters, other.clusters...)
-	p.tables = append(p.tables, other.tables...)
-	p.incomplete = p.incomplete || other.incomplete
-	p.dependOn(other)
-}
-
-func (p *part) dependOn(other *part) {
-	p.needs = append(p.needs, other.needs...)
-	p.backends = append(p.backends, other.backends...)
-	p.expires = earliest(p.expires, other.expires)
-}
-
-func (b *build) isCurrent(p *part) bool {
-	changed := func(to *backend) bool { return b.backend(to.key) != to }
-	return (p.expires.IsZero() || b.now.Before(p.expires)) && !slices.ContainsFunc(p.backends, changed)
-}
-
 // use returns the backend that a part refers to, or why it cannot be used with a protocol.
 func (b *build) use(p *part, written traffic.Backend, protocol string) (to *backend, problem string) {
 	if written.Problem != "" {

@@ -72,4 +72,5 @@ func (b *build) addStream(name, statPrefix string, s *ingress.Stream, protocol s
 	r := translate.Encode(name, &corev3.TypedExtensionConfig{Name: name, TypedConfig: translate.Pack(proxy)})
 	r.Clusters, r.Incomplete = sortedSet(p.clusters), p.incomplete
 	b.add(item{translate.ECDS, r})
+	b.addNeeds(&p)
 }

@@ -37,11 +37,10 @@ const byHost, byPath = "table_by_host", "table_by_path"
 // tablesName names the scopes, and the listener of [build.tablesListener].
 const tablesName = "tables"
 
-// table is a route configuration with its scope.
+// table is a route configuration. As a part, it is what a route that leads to it needs.
 type table struct {
-	name          string
-	parts         []*part
-	routes, scope item
+	name string
+	part
 }
 
 // tablesBy selects among all tables by a header.
@@ -92,9 +91,9 @@ func tableFilters() (filters []*hcmv3.HttpFilter) {
 
 // enablingFilters is for the routes that lead to another table. The first route of a request decides which filters
 // exist, and the last one configures them. All filters do nothing unless a route configures them.
-func enablingFilters() map[string]*anypb.Any {
+func enablingFilters(filters []*hcmv3.HttpFilter) map[string]*anypb.Any {
 	enabled, configs := translate.Pack(&routev3.FilterConfig{Config: &anypb.Any{}}), map[string]*anypb.Any{}
-	for _, filter := range httpFilterChain() {
+	for _, filter := range filters {
 		if filter.GetDisabled() {
 			configs[filter.GetName()] = enabled
 		}
@@ -116,71 +115,54 @@ func toTable(step, prefix, table string) *routev3.Route {
 
 // addRoutes adds the tables of a port, and returns the name of the first.
 func (b *build) addRoutes(port *ingress.Port) string {
-	name, entries := portName(port), b.hostsOf(port)
-	regions := divide(entries)
-	if regions == nil {
-		var parts []*part
-		for _, e := range entries {
-			parts = append(parts, e.part)
+	name, d := portName(port), b.followHosts(port)
+	for _, r := range d.regions {
+		switch {
+		case r.table != nil:
+		case len(d.regions) == 1:
+			r.table = newTable(name, join(r.parts))
+		default:
+			r.table = newTable(tableName(port, "hosts", r, ""), join(r.parts))
 		}
-		b.addTable(b.hostTable(name, parts))
+		b.addNeeds(&r.table.part)
+	}
+	if len(d.regions) == 1 {
 		return name
 	}
-	var tables []string
-	for _, r := range regions {
-		t := b.hostTable(tableName(port.Number, "hosts", r, ""), r.parts)
-		b.addTable(t)
-		tables = append(tables, t.name)
+	if d.directory == nil {
+		d.directory = b.dividedByHost(name, d.regions)
 	}
-	if unchanged := b.previous.tables[name]; unchanged != nil && unchanged.parts == nil && slices.Equal(unchanged.routes.Tables, tables) {
-		b.addTable(unchanged)
-		return name
-	}
-	config := &routev3.RouteConfiguration{Name: name, IgnorePortInHostMatching: true, TypedPerFilterConfig: enablingFilters()}
-	for i, r := range regions {
-		config.VirtualHosts = append(config.VirtualHosts, &routev3.VirtualHost{
-			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: []*routev3.Route{toTable(byHost, "", tables[i])},
-		})
-	}
-	routes := translate.Encode(name, config)
-	routes.Tables = tables
-	b.addTable(&table{name: name, routes: item{translate.RDS, routes}, scope: scopeOf(name)})
+	b.addNeeds(&d.directory.part)
 	return name
 }
 
-func (b *build) addTable(t *table) {
-	b.tables[t.name] = t
-	b.add(t.routes, t.scope)
-}
-
-// hostTable returns a table of virtual hosts.
-func (b *build) hostTable(name string, hosts []*part) *table {
-	return b.table(name, hosts, translate.Itself)
-}
-
-// pathTable returns a table of rules, for any host.
-func (b *build) pathTable(name string, rules []*part) *table {
-	return b.table(name, rules, func(routes []byte) []byte {
-		return asVirtualHost(translate.Pack(&routev3.VirtualHost{Name: "*", Domains: []string{"*"}}).GetValue(), routes)
-	})
-}
-
-// table joins parts, unless the previous plan has done so. asHosts turns their encodings into virtual hosts.
-func (b *build) table(name string, parts []*part, asHosts func([]byte) []byte) *table {
-	if unchanged := b.previous.tables[name]; unchanged != nil && slices.Equal(unchanged.parts, parts) {
-		return unchanged
+// dividedByHost returns the table that leads to those of some regions.
+func (b *build) dividedByHost(name string, regions []*region) *table {
+	var directory part
+	config := &routev3.RouteConfiguration{TypedPerFilterConfig: b.translator.enabling}
+	for _, r := range regions {
+		directory.tables = append(directory.tables, r.table.name)
+		config.VirtualHosts = append(config.VirtualHosts, &routev3.VirtualHost{
+			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: []*routev3.Route{toTable(byHost, "", r.table.name)},
+		})
 	}
-	var all part
-	for _, p := range parts {
-		all.include(p)
-		all.encoded = append(all.encoded, p.encoded...)
-	}
+	directory.encoded = translate.Pack(config).GetValue()
+	return newTable(name, &directory)
+}
+
+// newTable returns the table that has some virtual hosts.
+func newTable(name string, hosts *part) *table {
 	head := translate.Pack(&routev3.RouteConfiguration{
 		Name: name, IgnorePortInHostMatching: true, RequestHeadersToRemove: []string{tableHeader, listenerHeader},
 	})
-	routes := translate.EncodeBytes(translate.RDS, name, append(head.GetValue(), asHosts(all.encoded)...))
-	routes.Clusters, routes.Tables, routes.Incomplete = sortedSet(all.clusters), sortedSet(all.tables), all.incomplete
-	return &table{name: name, parts: parts, routes: item{translate.RDS, routes}, scope: scopeOf(name)}
+	routes := translate.EncodeBytes(translate.RDS, name, append(head.GetValue(), hosts.encoded...))
+	routes.Clusters, routes.Tables, routes.Incomplete = sortedSet(hosts.clusters), sortedSet(hosts.tables), hosts.incomplete
+	return &table{name: name, part: part{
+		tables:   []string{name},
+		needs:    append(hosts.needs, item{translate.RDS, routes}, scopeOf(name)),
+		backends: hosts.backends,
+		expires:  hosts.expires,
+	}}
 }
 
 // asVirtualHost joins the encodings of two halves of a virtual host, as a field of a route configuration.

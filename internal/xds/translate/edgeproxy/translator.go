@@ -4,6 +4,9 @@ import (
 	"maps"
 	"slices"
 
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	"google.golang.org/protobuf/types/known/anypb"
+
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/xds/ir"
@@ -18,13 +21,18 @@ type Translator struct {
 	name      traffic.Name
 	node      *ingress.Node
 	plan      *Plan
+	// filters and enabling are the same for all Gateways, and slow to build.
+	filters  []*hcmv3.HttpFilter
+	enabling map[string]*anypb.Any
 	// respelled has the secrets whose directory is written with a dot at its end.
 	respelled map[string]bool
 }
 
 // New returns the translator for an Envoy that has proven the identity of a Gateway.
 func New(directory ingress.Directory, gateway traffic.Name, node *ingress.Node) *Translator {
-	return &Translator{directory: directory, name: gateway, node: node, plan: &Plan{}, respelled: map[string]bool{}}
+	t := &Translator{directory: directory, name: gateway, node: node, plan: &Plan{}, filters: httpFilterChain(), respelled: map[string]bool{}}
+	t.enabling = enablingFilters(t.filters)
+	return t
 }
 
 // Plan returns the latest result of a [Translator.Planner].

@@ -1,0 +1,719 @@
+listeners:
+  - name: observed/checkout.shop
+    stat_prefix: observed
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+              stat_prefix: observed
+              scoped_routes:
+                name: tables
+                scope_key_builder: {fragments: [{header_value_extractor: {name: x-federator-hop, index: 0}}]}
+                rds_config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
+                scoped_rds:
+                  scoped_rds_config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
+              http_filters:
+                - name: rate_limit
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                    stat_prefix: rate_limit
+                  disabled: true
+                - name: fault
+                  typed_config: {'@type': envoy.extensions.filters.http.fault.v3.HTTPFault}
+                  disabled: true
+                - name: retry_resets
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    xds_matcher:
+                      matcher_list:
+                        matchers:
+                          - predicate:
+                              not_matcher:
+                                or_matcher:
+                                  predicate:
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: GET}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: HEAD}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: OPTIONS}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: TRACE}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: PUT}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: DELETE}
+                            on_match:
+                              action:
+                                name: skip
+                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
+                    extension_config:
+                      name: retry_resets
+                      typed_config:
+                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+                        mutations:
+                          request_mutations:
+                            - append:
+                                header: {key: x-envoy-retry-on, value: reset}
+                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                - name: remove_backoff
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: router
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.router.v3.Router
+                    suppress_envoy_headers: true
+                    upstream_http_filters:
+                      - name: add_backoff
+                        typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                        disabled: true
+                      - name: codec
+                        typed_config: {'@type': envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec}
+              tracing:
+                custom_tags:
+                  - {tag: federator.caller, value: 'spiffe://acme.example/ns/shop/sa/edge-gateway'}
+                  - tag: federator.destination_region
+                    value: '%UPSTREAM_METADATA(federator:region)%'
+                  - {tag: federator.service, value: shop/checkout}
+                  - {tag: federator.side, value: client}
+                  - {tag: federator.source_region, value: west}
+                provider:
+                  name: envoy.tracers.opentelemetry
+                  typed_config:
+                    '@type': envoy.config.trace.v3.OpenTelemetryConfig
+                    grpc_service:
+                      envoy_grpc: {cluster_name: 'collector/10.1.0.99:4317', authority: '10.1.0.99:4317'}
+                    service_name: edge-gateway.shop
+                    sampler:
+                      name: envoy.tracers.opentelemetry.samplers.parent_based
+                      typed_config:
+                        '@type': envoy.extensions.tracers.opentelemetry.samplers.v3.ParentBasedSamplerConfig
+                        wrapped_sampler:
+                          name: envoy.tracers.opentelemetry.samplers.trace_id_ratio_based
+                          typed_config:
+                            '@type': envoy.extensions.tracers.opentelemetry.samplers.v3.TraceIdRatioBasedSamplerConfig
+                            sampling_percentage: {numerator: 100, denominator: TEN_THOUSAND}
+                operation: '%REQ(:METHOD)% shop/checkout'
+              common_http_protocol_options: {idle_timeout: 0s, max_headers_count: 10000}
+              http_protocol_options:
+                accept_http_10: true
+                default_host_for_http_10: localhost
+                header_key_format:
+                  stateful_formatter:
+                    name: preserve_case
+                    typed_config:
+                      '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                      forward_reason_phrase: true
+                enable_trailers: true
+                ignore_http_11_upgrade:
+                  - safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
+              http2_protocol_options:
+                max_concurrent_streams: 2147483647
+                override_stream_error_on_invalid_http_message: true
+                max_header_field_size_kb: 256
+              server_header_transformation: PASS_THROUGH
+              max_request_headers_kb: 1024
+              stream_idle_timeout: 0s
+              stream_flush_timeout: 300s
+              request_headers_timeout: 60s
+              delayed_close_timeout: 0s
+              generate_request_id: true
+              forward_client_cert_details: ALWAYS_FORWARD_ONLY
+              proxy_100_continue: true
+              upgrade_configs: [{upgrade_type: websocket}, {upgrade_type: spdy/3.1}, {upgrade_type: tcp}]
+              request_id_extension:
+                typed_config:
+                  '@type': envoy.extensions.request_id.uuid.v3.UuidRequestIdConfig
+                  pack_trace_reason: false
+                  use_request_id_for_trace_sampling: false
+              local_reply_config:
+                mappers:
+                  - filter:
+                      and_filter:
+                        filters:
+                          - {response_flag_filter: {flags: [UT]}}
+                          - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
+                    headers_to_add:
+                      - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+              strip_trailing_host_dot: true
+        name: federator
+    per_connection_buffer_limit_bytes: 65536
+    traffic_direction: OUTBOUND
+    internal_listener: {}
+  - name: port-80
+    address: {socket_address: {address: 0.0.0.0, port_value: 80}}
+    stat_prefix: port-80
+    filter_chains:
+      - filters:
+          - name: http
+            typed_config:
+              '@type': envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+              stat_prefix: port-80
+              scoped_routes:
+                name: tables
+                scope_key_builder: {fragments: [{header_value_extractor: {name: x-federator-table, index: 0}}]}
+                rds_config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
+                scoped_rds:
+                  scoped_rds_config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
+              http_filters:
+                - name: table_by_host
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: table_by_host_again
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.set_filter_state.v3.Config
+                    clear_route_cache: true
+                  disabled: true
+                - name: table_by_path
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: table_by_path_again
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.set_filter_state.v3.Config
+                    clear_route_cache: true
+                  disabled: true
+                - name: cors
+                  typed_config: {'@type': envoy.extensions.filters.http.cors.v3.Cors}
+                  disabled: true
+                - name: edge_request_id
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: edge_addresses
+                  typed_config: {'@type': envoy.extensions.filters.http.rbac.v3.RBAC}
+                  disabled: true
+                - name: edge_jwt
+                  config_discovery:
+                    config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
+                    type_urls: [envoy.extensions.filters.http.jwt_authn.v3.JwtAuthentication]
+                  disabled: true
+                - name: edge_identity
+                  config_discovery:
+                    config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
+                    type_urls: [envoy.extensions.filters.http.lua.v3.Lua]
+                  disabled: true
+                - name: edge_claims
+                  typed_config: {'@type': envoy.extensions.filters.http.rbac.v3.RBAC}
+                  disabled: true
+                - name: edge_flood
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                    stat_prefix: edge_flood
+                  disabled: true
+                - name: regional_limit
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.ratelimit.v3.RateLimit
+                    domain: service
+                    timeout: 0.500s
+                    rate_limited_as_resource_exhausted: true
+                    rate_limit_service:
+                      grpc_service:
+                        envoy_grpc:
+                          cluster_name: federator
+                          retry_policy:
+                            retry_back_off: {base_interval: 0.001s}
+                            num_retries: 2
+                            retry_on: connect-failure,refused-stream,reset,unavailable
+                            retry_host_predicate:
+                              - name: envoy.retry_host_predicates.previous_hosts
+                                typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                            host_selection_retry_max_attempts: "5"
+                      transport_api_version: V3
+                    status_on_error: {code: ServiceUnavailable}
+                    enable_retry_after_header: true
+                  disabled: true
+                - name: regional_limit_closed
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.ratelimit.v3.RateLimit
+                    domain: service
+                    timeout: 0.500s
+                    failure_mode_deny: true
+                    rate_limited_as_resource_exhausted: true
+                    rate_limit_service:
+                      grpc_service:
+                        envoy_grpc:
+                          cluster_name: federator
+                          retry_policy:
+                            retry_back_off: {base_interval: 0.001s}
+                            num_retries: 2
+                            retry_on: connect-failure,refused-stream,reset,unavailable
+                            retry_host_predicate:
+                              - name: envoy.retry_host_predicates.previous_hosts
+                                typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                            host_selection_retry_max_attempts: "5"
+                      transport_api_version: V3
+                    status_on_error: {code: ServiceUnavailable}
+                    enable_retry_after_header: true
+                  disabled: true
+                - name: edge_body
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    extension_config:
+                      name: edge_body
+                      typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
+                  disabled: true
+                - name: edge_brotli
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.compressor.v3.Compressor
+                    compressor_library:
+                      name: edge_brotli
+                      typed_config: {'@type': envoy.extensions.compression.brotli.compressor.v3.Brotli}
+                    response_direction_config:
+                      common_config:
+                        enabled: {default_value: false, runtime_key: edge_brotli}
+                        min_content_length: 256
+                      weaken_etag_on_compress: true
+                      uncompressible_response_codes: [206]
+                    choose_first: true
+                  disabled: true
+                - name: edge_gzip
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.compressor.v3.Compressor
+                    compressor_library:
+                      name: edge_gzip
+                      typed_config: {'@type': envoy.extensions.compression.gzip.compressor.v3.Gzip}
+                    response_direction_config:
+                      common_config:
+                        enabled: {default_value: false, runtime_key: edge_gzip}
+                        min_content_length: 256
+                      weaken_etag_on_compress: true
+                      uncompressible_response_codes: [206]
+                  disabled: true
+                - name: edge_cache
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    extension_config:
+                      name: edge_cache
+                      typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
+                  disabled: true
+                - name: rate_limit
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                    stat_prefix: rate_limit
+                  disabled: true
+                - name: fault
+                  typed_config: {'@type': envoy.extensions.filters.http.fault.v3.HTTPFault}
+                  disabled: true
+                - name: retry_resets
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    xds_matcher:
+                      matcher_list:
+                        matchers:
+                          - predicate:
+                              not_matcher:
+                                or_matcher:
+                                  predicate:
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: GET}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: HEAD}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: OPTIONS}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: TRACE}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: PUT}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: DELETE}
+                            on_match:
+                              action:
+                                name: skip
+                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
+                    extension_config:
+                      name: retry_resets
+                      typed_config:
+                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+                        mutations:
+                          request_mutations:
+                            - append:
+                                header: {key: x-envoy-retry-on, value: reset}
+                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                - name: remove_backoff
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: router
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.router.v3.Router
+                    suppress_envoy_headers: true
+                    upstream_http_filters:
+                      - name: add_backoff
+                        typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                        disabled: true
+                      - name: codec
+                        typed_config: {'@type': envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec}
+              common_http_protocol_options:
+                idle_timeout: 660s
+                max_headers_count: 256
+                headers_with_underscores_action: DROP_HEADER
+              http_protocol_options:
+                accept_http_10: true
+                default_host_for_http_10: localhost
+                header_key_format:
+                  stateful_formatter:
+                    name: preserve_case
+                    typed_config:
+                      '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                      forward_reason_phrase: true
+                enable_trailers: true
+                ignore_http_11_upgrade:
+                  - safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
+              http2_protocol_options:
+                max_concurrent_streams: 256
+                initial_stream_window_size: 262144
+                initial_connection_window_size: 1048576
+                override_stream_error_on_invalid_http_message: true
+              server_header_transformation: PASS_THROUGH
+              max_request_headers_kb: 64
+              stream_idle_timeout: 300s
+              stream_flush_timeout: 300s
+              request_headers_timeout: 30s
+              delayed_close_timeout: 0s
+              use_remote_address: true
+              early_header_mutation_extensions:
+                - name: verified
+                  typed_config:
+                    '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
+                    mutations: [{remove_on_match: {key_matcher: {prefix: x-verified-}}}]
+                - name: headers
+                  typed_config:
+                    '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
+                    mutations:
+                      - append:
+                          header: {key: x-federator-table, value: port-80}
+                          append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                      - {remove: x-federator-source-region}
+                      - {remove: forwarded}
+                      - {remove: x-forwarded-for}
+                      - {remove: x-forwarded-host}
+                      - {remove: x-forwarded-port}
+                      - {remove: x-real-ip}
+              generate_request_id: false
+              proxy_100_continue: true
+              upgrade_configs: [{upgrade_type: websocket}, {upgrade_type: spdy/3.1}, {upgrade_type: tcp}]
+              normalize_path: true
+              merge_slashes: true
+              path_with_escaped_slashes_action: UNESCAPE_AND_REDIRECT
+              local_reply_config:
+                mappers:
+                  - filter:
+                      and_filter:
+                        filters:
+                          - {response_flag_filter: {flags: [UT]}}
+                          - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
+                    headers_to_add:
+                      - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+              strip_trailing_host_dot: true
+        name: http
+    per_connection_buffer_limit_bytes: 262144
+    listener_filters_timeout: 10s
+    connection_balance_config: {exact_balance: {}}
+    enable_reuse_port: false
+routes:
+  - name: observed/checkout.shop/fd0a31d4453f4bd8
+    virtual_hosts:
+      - name: observed/checkout.shop/fd0a31d4453f4bd8
+        domains: ['*']
+        routes:
+          - match: {prefix: /}
+            route:
+              weighted_clusters:
+                clusters:
+                  - name: checkout.shop:8080/split-to-checkout.shop/ingress-http2
+                    weight: 80000000
+                  - name: checkout.shop:8080/split-to-checkout-v2.shop/ingress-http2
+                    weight: 20000000
+              timeout: 5s
+              retry_policy:
+                retry_on: connect-failure,refused-stream,reset-before-request
+                num_retries: 5
+                retry_priority:
+                  name: priorities
+                  typed_config:
+                    '@type': envoy.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig
+                    update_frequency: 1
+                retry_host_predicate:
+                  - name: hosts
+                    typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                host_selection_retry_max_attempts: "6"
+              max_stream_duration: {max_stream_duration: 5.100s}
+    request_headers_to_add:
+      - header: {key: x-federator-source-region, value: west}
+        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+        keep_empty_value: true
+    request_headers_to_remove: [x-federator-hop]
+  - name: port-80
+    virtual_hosts:
+      - name: '*'
+        domains: ['*']
+        routes:
+          - name: rule 1 of grpcroute/shop/calls
+            match: {prefix: /}
+            route:
+              cluster: observed/checkout.shop
+              timeout: 0s
+              retry_policy:
+                retry_on: connect-failure,refused-stream,reset-before-request
+                num_retries: 5
+                retry_priority:
+                  name: priorities
+                  typed_config:
+                    '@type': envoy.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig
+                    update_frequency: 1
+                retry_host_predicate:
+                  - name: hosts
+                    typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                host_selection_retry_max_attempts: "6"
+            request_headers_to_add:
+              - header: {key: x-federator-hop, value: observed/checkout.shop/fd0a31d4453f4bd8}
+                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                keep_empty_value: true
+    request_headers_to_remove: [x-federator-table, x-federator-listener]
+    ignore_port_in_host_matching: true
+clusters:
+  - name: checkout.shop:8080/split-to-checkout-v2.shop/ingress-http2
+    alt_stat_name: checkout_shop:8080/split-to-checkout-v2_shop/ingress-http2
+    type: EDS
+    eds_cluster_config: {eds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}}
+    connect_timeout: 0.900s
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options:
+          idle_timeout: 300s
+          max_connection_duration: 60s
+          max_headers_count: 10000
+          max_response_headers_kb: 1024
+        explicit_http_config:
+          http2_protocol_options:
+            connection_keepalive: {interval: 300s, timeout: 20s}
+            max_header_field_size_kb: 256
+    outlier_detection:
+      interval: 2s
+      base_ejection_time: 4s
+      max_ejection_percent: 100
+      enforcing_consecutive_5xx: 0
+      enforcing_success_rate: 0
+      split_external_local_origin_errors: true
+      consecutive_local_origin_failure: 2
+      enforcing_local_origin_success_rate: 0
+      max_ejection_time: 30s
+    common_lb_config:
+      healthy_panic_threshold: {value: 1}
+      locality_weighted_lb_config: {}
+      update_merge_window: 0s
+    upstream_connection_options:
+      tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
+    lrs_server: {self: {}}
+    lrs_report_endpoint_metrics: [named_metrics.latency_seconds]
+  - name: checkout.shop:8080/split-to-checkout.shop/ingress-http2
+    alt_stat_name: checkout_shop:8080/split-to-checkout_shop/ingress-http2
+    type: EDS
+    eds_cluster_config: {eds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}}
+    connect_timeout: 0.900s
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options:
+          idle_timeout: 300s
+          max_connection_duration: 60s
+          max_headers_count: 10000
+          max_response_headers_kb: 1024
+        explicit_http_config:
+          http2_protocol_options:
+            connection_keepalive: {interval: 300s, timeout: 20s}
+            max_header_field_size_kb: 256
+    outlier_detection:
+      interval: 2s
+      base_ejection_time: 4s
+      max_ejection_percent: 100
+      enforcing_consecutive_5xx: 0
+      enforcing_success_rate: 0
+      split_external_local_origin_errors: true
+      consecutive_local_origin_failure: 2
+      enforcing_local_origin_success_rate: 0
+      max_ejection_time: 30s
+    common_lb_config:
+      healthy_panic_threshold: {value: 1}
+      locality_weighted_lb_config: {}
+      update_merge_window: 0s
+    upstream_connection_options:
+      tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
+    lrs_server: {self: {}}
+    lrs_report_endpoint_metrics: [named_metrics.latency_seconds]
+  - name: collector/10.1.0.99:4317
+    connect_timeout: 2s
+    load_assignment:
+      cluster_name: collector/10.1.0.99:4317
+      endpoints:
+        - lb_endpoints:
+            - endpoint: {address: {socket_address: {address: 10.1.0.99, port_value: 4317}}}
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        explicit_http_config:
+          http2_protocol_options: {connection_keepalive: {interval: 300s, timeout: 20s}}
+    wait_for_warm_on_init: false
+  - name: observed/checkout.shop
+    alt_stat_name: observed/checkout_shop
+    connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 65536
+    load_assignment:
+      cluster_name: observed/checkout.shop
+      endpoints:
+        - lb_endpoints:
+            - endpoint:
+                address: {envoy_internal_address: {server_listener_name: observed/checkout.shop}}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options: {idle_timeout: 300s, max_headers_count: 10000, max_response_headers_kb: 1024}
+        use_downstream_protocol_config:
+          http_protocol_options:
+            header_key_format:
+              stateful_formatter:
+                name: preserve_case
+                typed_config:
+                  '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                  forward_reason_phrase: true
+            enable_trailers: true
+          http2_protocol_options:
+            connection_keepalive: {interval: 300s, timeout: 20s}
+            max_header_field_size_kb: 256
+endpoints:
+  - cluster_name: checkout.shop:8080/split-to-checkout-v2.shop/ingress-http2
+    endpoints:
+      - locality: {region: west, zone: a, sub_zone: west-1@shop/checkout-v2}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.1.0.21, port_value: 8080}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {region: west}}}
+        load_balancing_weight: 1000000
+      - locality: {region: west, zone: a, sub_zone: west-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.1.0.11, port_value: 8080}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {region: west}}}
+          - endpoint: {address: {socket_address: {address: 10.1.0.12, port_value: 8080}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {region: west}}}
+        load_balancing_weight: 800000
+        priority: 1
+      - locality: {region: east, zone: a, sub_zone: east-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.2.0.11, port_value: 8080}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {region: east}}}
+        load_balancing_weight: 1000000
+        priority: 2
+    policy: {overprovisioning_factor: 1000000}
+  - cluster_name: checkout.shop:8080/split-to-checkout.shop/ingress-http2
+    endpoints:
+      - locality: {region: west, zone: a, sub_zone: west-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.1.0.11, port_value: 8080}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {region: west}}}
+          - endpoint: {address: {socket_address: {address: 10.1.0.12, port_value: 8080}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {region: west}}}
+        load_balancing_weight: 1000000
+      - locality: {region: east, zone: a, sub_zone: east-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.2.0.11, port_value: 8080}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {region: east}}}
+        load_balancing_weight: 1000000
+        priority: 1
+      - locality: {region: west, zone: a, sub_zone: west-1@shop/checkout-v2}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.1.0.21, port_value: 8080}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {region: west}}}
+        load_balancing_weight: 200000
+        priority: 2
+    policy: {overprovisioning_factor: 1000000}
