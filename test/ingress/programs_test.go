@@ -17,7 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/internal/test/xdsserver"
@@ -316,10 +315,4 @@ func (l *link) cut(meanwhile func()) {
 	}
 	l.open = nil
 	meanwhile()
-}
-
-func builtBinary(t *testing.T) string {
-	binary, err := fleet.Binary("../..", t.TempDir())
-	ok(t, err)
-	return binary
 }

@@ -52,8 +52,9 @@ type division struct {
 	regions []*region
 	// size is the number of entries for which the regions were chosen.
 	size int
-	// directory is nil until the table, or the routes, that lead to the regions have been built.
-	directory *table
+	// directory has the routes, or the table, that lead to the tables with the names in targets.
+	directory *part
+	targets   []string
 }
 
 func (d *division) update(entries []entry) {
@@ -70,7 +71,7 @@ func (d *division) update(entries []entry) {
 	for _, r := range d.regions {
 		before[r.prefix] = r
 	}
-	d.regions, d.size, d.directory = divide(entries), len(entries), nil
+	d.regions, d.size = divide(entries), len(entries)
 	if d.regions == nil {
 		d.regions = []*region{{}}
 		d.regions[0].fill(entries)
@@ -81,6 +82,18 @@ func (d *division) update(entries []entry) {
 			r.table = old.table
 		}
 	}
+}
+
+// retarget records the names of the regions' tables, and reports whether the directory has to be built for them.
+func (d *division) retarget() bool {
+	if slices.EqualFunc(d.regions, d.targets, func(r *region, name string) bool { return r.table.name == name }) {
+		return false
+	}
+	d.targets = nil
+	for _, r := range d.regions {
+		d.targets = append(d.targets, r.table.name)
+	}
+	return true
 }
 
 // refill updates the regions that some entries belong to, and reports whether all are within their limits.

@@ -2,6 +2,7 @@ package edgeproxy
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 	"strings"
 	"testing"
@@ -104,4 +105,10 @@ func TestADivisionThatIsUpdatedHasTheSameEntriesAsANewOne(t *testing.T) {
 // describe returns all that the table of a region depends on.
 func describe(r *region) []string {
 	return []string{r.prefix, fmt.Sprint(r.excluded), fmt.Sprint(r.parts)}
+}
+
+func TestAFilterSetHasRoomForEveryFilter(t *testing.T) {
+	if n := len(httpFilterChain()); n > bits.OnesCount64(uint64(^filterSet(0))) {
+		t.Errorf("there are %d filters", n)
+	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -143,7 +142,7 @@ func (b *build) virtualHost(port *ingress.Port, key hostKey, rules *list[*ingres
 	if len(rules.regions) == 1 {
 		host = join(rules.regions[0].parts)
 	} else {
-		host, head.TypedPerFilterConfig = b.dividedByPath(port, key.name, &rules.division), b.translator.enabling
+		host = b.dividedByPath(port, key.name, &rules.division)
 	}
 	host.routes = max(1, host.routes)
 	host.encoded = asVirtualHost(translate.Pack(head).GetValue(), host.encoded)
@@ -157,19 +156,19 @@ func (b *build) dividedByPath(port *ingress.Port, host string, d *division) *par
 		if r.table == nil {
 			rules := join(r.parts)
 			rules.encoded = asVirtualHost(translate.Pack(&routev3.VirtualHost{Name: "*", Domains: []string{"*"}}).GetValue(), rules.encoded)
-			r.table = newTable(tableName(port, "paths", r, host), rules)
+			r.table = newTable(tableName(port, "paths", r, host, rules.filters), rules)
 		}
 		tables = append(tables, &r.table.part)
 	}
-	if d.directory == nil {
+	if d.retarget() {
 		var routes []*routev3.Route
 		for _, r := range slices.Backward(d.regions) { // the longer prefixes first
-			routes = append(routes, toTable(byPath, r.prefix, r.table.name))
+			routes = append(routes, b.toTable(byPath, r.prefix, r.table))
 		}
-		d.directory = &table{part: part{encoded: translate.Pack(&routev3.VirtualHost{Routes: routes}).GetValue()}}
+		d.directory = &part{encoded: translate.Pack(&routev3.VirtualHost{Routes: routes}).GetValue(), filters: b.filtersOf(routes...)}
 	}
 	all := join(tables)
-	all.encoded, all.routes = d.directory.encoded, len(tables)
+	all.encoded, all.routes, all.filters = d.directory.encoded, len(tables), d.directory.filters
 	return all
 }
 
@@ -194,9 +193,4 @@ func misdirected(listener string) *routev3.Route {
 	match := translate.AnyPath()
 	match.Headers = []*routev3.HeaderMatcher{other}
 	return envoy.DirectResponse(match, http.StatusMisdirectedRequest, "this host needs a connection of its own")
-}
-
-// tableName identifies a region, so that a table is complete for its requests in each of its versions.
-func tableName(port *ingress.Port, kind string, r *region, host string) string {
-	return portName(port) + "/" + kind + "-" + ir.Digest(append([]string{host, r.prefix}, r.excluded...)...)
 }

@@ -15,6 +15,8 @@ type part struct {
 	// clusters, tables and incomplete become those of the table's resource.
 	clusters, tables []string
 	incomplete       bool
+	// filters are those that its routes configure, also in the tables that they lead to.
+	filters filterSet
 	// needs are the resources that it leads to.
 	needs []item
 	// It is valid while its backends keep their pointers, and until it expires.
@@ -29,6 +31,7 @@ func join(parts []*part) *part {
 	for _, p := range parts {
 		all.encoded = append(all.encoded, p.encoded...)
 		all.routes += p.routes
+		all.filters |= p.filters
 		all.clusters, all.tables = append(all.clusters, p.clusters...), append(all.tables, p.tables...)
 		all.incomplete = all.incomplete || p.incomplete
 		all.needs, all.backends = appendNew(all.needs, p.needs, needed), appendNew(all.backends, p.backends, used)

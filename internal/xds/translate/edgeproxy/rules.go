@@ -68,7 +68,7 @@ func (b *build) rule(key ruleKey) *part {
 			host.Routes = []*routev3.Route{failing(translate.AnyPath())}
 		}
 	}
-	r.routes = len(host.GetRoutes())
+	r.routes, r.filters = len(host.GetRoutes()), b.filtersOf(host.GetRoutes()...)
 	r.clusters = translate.ClustersOf(&routev3.RouteConfiguration{VirtualHosts: []*routev3.VirtualHost{host}})
 	r.clusters = slices.DeleteFunc(r.clusters, func(name string) bool { return name == translate.MissingCluster })
 	r.encoded = translate.Pack(&routev3.VirtualHost{Routes: host.GetRoutes()}).GetValue()

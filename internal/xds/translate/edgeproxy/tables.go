@@ -2,6 +2,7 @@ package edgeproxy
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -25,14 +27,15 @@ import (
 // only prefixes of host names, and each sets the header to the table of those hosts. A filter then makes Envoy select
 // the route again. A host with many rules is divided by prefixes of paths in the same way.
 //
-// A table's name stands for the requests that reach it, and it has every route that these can match. When the division
-// changes, the tables that it affects get new names. So no mixture of old and new tables sends a request astray.
+// A table's name stands for the requests that reach it and for their filters, and it has every route that these can
+// match. When either changes, it gets a new name. So no mixture of old and new tables sends a request astray, or lets it
+// pass without a filter.
 
 // tableHeader names the table of a request. The listener overwrites it.
 const tableHeader = "x-federator-table"
 
-// The filters that set [tableHeader].
-const byHost, byPath = "table_by_host", "table_by_path"
+// The names of the filters that set [tableHeader]. With the suffix, they name those that select the route again.
+const byHost, byPath, again = "table_by_host", "table_by_path", "_again"
 
 // tablesName names the scopes, and the listener of [build.tablesListener].
 const tablesName = "tables"
@@ -82,35 +85,50 @@ func scopeOf(table string) item {
 func tableFilters() (filters []*hcmv3.HttpFilter) {
 	for _, step := range []string{byHost, byPath} {
 		set := translate.HTTPFilter(step, &headermutationv3.HeaderMutation{})
-		again := translate.HTTPFilter(step+"_again", &filterstatev3.Config{ClearRouteCache: true})
-		set.Disabled, again.Disabled = true, true
-		filters = append(filters, set, again)
+		reselect := translate.HTTPFilter(step+again, &filterstatev3.Config{ClearRouteCache: true})
+		set.Disabled, reselect.Disabled = true, true
+		filters = append(filters, set, reselect)
 	}
 	return filters
 }
 
-// enablingFilters is for the routes that lead to another table. The first route of a request decides which filters
-// exist, and the last one configures them. All filters do nothing unless a route configures them.
-func enablingFilters(filters []*hcmv3.HttpFilter) map[string]*anypb.Any {
-	enabled, configs := translate.Pack(&routev3.FilterConfig{Config: &anypb.Any{}}), map[string]*anypb.Any{}
-	for _, filter := range filters {
-		if filter.GetDisabled() {
-			configs[filter.GetName()] = enabled
+// filterSet has a bit for each filter of [httpFilterChain] that is disabled by default.
+type filterSet uint64
+
+func (b *build) filtersOf(routes ...*routev3.Route) (set filterSet) {
+	for _, route := range routes {
+		for i, filter := range b.translator.filters {
+			if filter.GetDisabled() && route.GetTypedPerFilterConfig()[filter.GetName()] != nil {
+				set |= 1 << i
+			}
 		}
 	}
-	return configs
+	return set
 }
 
 // toTable returns the route that passes the requests with a prefix of their path on to a table.
-func toTable(step, prefix, table string) *routev3.Route {
+//
+// The first route of a request decides which filters exist, and the last one configures them. So this route enables
+// all that the table uses. A filter does nothing unless the last route configures it.
+func (b *build) toTable(step, prefix string, t *table) *routev3.Route {
 	route := &routev3.Route{
 		Match:  &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: cmp.Or(prefix, "/")}},
 		Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{Status: http.StatusNotFound}},
 	}
+	for i, filter := range b.translator.filters {
+		if t.filters&(1<<i) != 0 || filter.GetName() == step+again {
+			translate.ConfigureFilter(&route.TypedPerFilterConfig, filter.GetName(), &routev3.FilterConfig{Config: &anypb.Any{}})
+		}
+	}
 	translate.ConfigureFilter(&route.TypedPerFilterConfig, step, &headermutationv3.HeaderMutationPerRoute{
-		Mutations: &headermutationv3.Mutations{RequestMutations: []*mutationv3.HeaderMutation{setHeader(tableHeader, table)}},
+		Mutations: &headermutationv3.Mutations{RequestMutations: []*mutationv3.HeaderMutation{setHeader(tableHeader, t.name)}},
 	})
 	return route
+}
+
+// tableName identifies a region of the hosts, or of one host's paths, and the filters that its requests have.
+func tableName(port *ingress.Port, kind string, r *region, host string, filters filterSet) string {
+	return portName(port) + "/" + kind + "-" + ir.Digest(append([]string{fmt.Sprint(filters), host, r.prefix}, r.excluded...)...)
 }
 
 // addRoutes adds the tables of a port, and returns the name of the first.
@@ -122,28 +140,29 @@ func (b *build) addRoutes(port *ingress.Port) string {
 		case len(d.regions) == 1:
 			r.table = newTable(name, join(r.parts))
 		default:
-			r.table = newTable(tableName(port, "hosts", r, ""), join(r.parts))
+			hosts := join(r.parts)
+			r.table = newTable(tableName(port, "hosts", r, "", hosts.filters), hosts)
 		}
 		b.addNeeds(&r.table.part)
 	}
 	if len(d.regions) == 1 {
 		return name
 	}
-	if d.directory == nil {
-		d.directory = b.dividedByHost(name, d.regions)
+	if d.retarget() {
+		d.directory = &b.dividedByHost(name, d.regions).part
 	}
-	b.addNeeds(&d.directory.part)
+	b.addNeeds(d.directory)
 	return name
 }
 
 // dividedByHost returns the table that leads to those of some regions.
 func (b *build) dividedByHost(name string, regions []*region) *table {
 	var directory part
-	config := &routev3.RouteConfiguration{TypedPerFilterConfig: b.translator.enabling}
+	config := &routev3.RouteConfiguration{}
 	for _, r := range regions {
 		directory.tables = append(directory.tables, r.table.name)
 		config.VirtualHosts = append(config.VirtualHosts, &routev3.VirtualHost{
-			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: []*routev3.Route{toTable(byHost, "", r.table.name)},
+			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: []*routev3.Route{b.toTable(byHost, "", r.table)},
 		})
 	}
 	directory.encoded = translate.Pack(config).GetValue()
@@ -159,6 +178,7 @@ func newTable(name string, hosts *part) *table {
 	routes.Clusters, routes.Tables, routes.Incomplete = sortedSet(hosts.clusters), sortedSet(hosts.tables), hosts.incomplete
 	return &table{name: name, part: part{
 		tables:   []string{name},
+		filters:  hosts.filters,
 		needs:    append(hosts.needs, item{translate.RDS, routes}, scopeOf(name)),
 		backends: hosts.backends,
 		expires:  hosts.expires,

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
-	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/traffic"
@@ -21,18 +20,15 @@ type Translator struct {
 	name      traffic.Name
 	node      *ingress.Node
 	plan      *Plan
-	// filters and enabling are the same for all Gateways, and slow to build.
-	filters  []*hcmv3.HttpFilter
-	enabling map[string]*anypb.Any
+	// filters are the same for all Gateways, and slow to build.
+	filters []*hcmv3.HttpFilter
 	// respelled has the secrets whose directory is written with a dot at its end.
 	respelled map[string]bool
 }
 
 // New returns the translator for an Envoy that has proven the identity of a Gateway.
 func New(directory ingress.Directory, gateway traffic.Name, node *ingress.Node) *Translator {
-	t := &Translator{directory: directory, name: gateway, node: node, plan: &Plan{}, filters: httpFilterChain(), respelled: map[string]bool{}}
-	t.enabling = enablingFilters(t.filters)
-	return t
+	return &Translator{directory: directory, name: gateway, node: node, plan: &Plan{}, filters: httpFilterChain(), respelled: map[string]bool{}}
 }
 
 // Plan returns the latest result of a [Translator.Planner].
