@@ -26,6 +26,9 @@ func TestGatewayConformance(t *testing.T) {
 	if options.GatewayClassName == flags.DefaultGatewayClassName {
 		options.GatewayClassName = "federator"
 	}
+	// The suite's parallel tests disturb each other. For example, ListenerSetReferenceGrant creates the very grant whose
+	// absence GatewaySecretMissingReferenceGrant tests.
+	options.DisableParallelTests = true
 	profiles := []suite.ConformanceProfile{
 		suite.GatewayHTTPConformanceProfile, suite.GatewayGRPCConformanceProfile,
 		suite.GatewayTLSConformanceProfile, suite.GatewayTCPConformanceProfile,
@@ -39,7 +42,13 @@ func TestGatewayConformance(t *testing.T) {
 		options.SkipTests = append(options.SkipTests, outside(profiles)...)
 	}
 	if *only != "" {
-		options.SkipTests = append(options.SkipTests, otherThan(t, strings.Split(*only, ","))...)
+		wanted := strings.Split(*only, ",")
+		options.SkipTests = append(options.SkipTests, otherThan(t, wanted)...)
+		options.Hook = func(result *testing.T, test suite.ConformanceTest, _ *suite.ConformanceTestSuite) {
+			if result.Skipped() && slices.Contains(wanted, test.ShortName) {
+				t.Errorf("%s was skipped, because the GatewayClass lacks one of the features %v", test.ShortName, test.Features)
+			}
+		}
 	}
 	conformance.RunConformanceWithOptions(t, options)
 }
