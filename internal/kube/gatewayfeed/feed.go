@@ -20,6 +20,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/ingress/edge"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
@@ -38,6 +39,17 @@ const (
 type API interface {
 	NewInformer(schema.GroupVersionResource) cache.SharedIndexInformer
 	Lacking(resource string) (since time.Time, err error)
+	State() (since time.Time, err error)
+}
+
+// Change is a new version of an object, or its deletion.
+type Change struct {
+	Key     compile.Key
+	Deleted bool
+	// Secrets are those that the version names, and for which it may wait.
+	Secrets []traffic.Name
+	// Apply gives it to the source.
+	Apply func()
 }
 
 // Config holds the dependencies of a [Feed].
@@ -48,8 +60,8 @@ type Config struct {
 	Source  *compile.Source
 	// Namespaces and ConfigMaps are run by the caller.
 	Namespaces, ConfigMaps cache.SharedIndexInformer
-	// Admit, if set, decides when a new version or the deletion of an object is applied. secrets are those that it names.
-	Admit func(key compile.Key, secrets []traffic.Name, apply func())
+	// Admit, if set, decides when a change is applied.
+	Admit func(Change)
 	// Changed is called after each event of an object of Kinds, also if only its status has changed.
 	Changed func(compile.Key)
 	Log     *slog.Logger
@@ -75,7 +87,7 @@ type awaited struct {
 func New(c Config) (*Feed, error) {
 	f := &Feed{Config: c, informers: map[traffic.Kind]cache.SharedIndexInformer{}, applied: map[compile.Key]generation{}}
 	if f.Admit == nil {
-		f.Admit = func(_ compile.Key, _ []traffic.Name, apply func()) { apply() }
+		f.Admit = func(c Change) { c.Apply() }
 	}
 	for _, k := range c.Kinds {
 		f.informers[k.Name] = c.API.NewInformer(k.Resource)
@@ -92,6 +104,13 @@ func New(c Config) (*Feed, error) {
 func (f *Feed) uninstalled(k Kind) bool {
 	since, err := f.API.Lacking(k.Resource.Resource)
 	return k.Resource.Group == gateway.GroupName && errors.Is(err, kube.ErrNotInstalled) && time.Since(since) > uninstalledAfter
+}
+
+// PoliciesAreStale reports whether the cluster may have EdgePolicies that the feed cannot see at the moment.
+func (f *Feed) PoliciesAreStale() bool {
+	_, outage := f.API.State()
+	_, unreadable := f.API.Lacking(edge.Plural)
+	return outage != nil || unreadable != nil
 }
 
 // Expect adds a condition to [Feed.Await].
@@ -185,24 +204,28 @@ func generationOf(object *unstructured.Unstructured) generation {
 
 func (f *Feed) objectHandler(k Kind) cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{
-		AddFunc: func(object any) { f.set(k, object.(*unstructured.Unstructured)) },
+		AddFunc: func(object any) { f.set(k, nil, object.(*unstructured.Unstructured)) },
 		UpdateFunc: func(before, after any) {
 			old, next := before.(*unstructured.Unstructured), after.(*unstructured.Unstructured)
 			// The generation alone would do, unless etcd has been restored.
 			if generationOf(old) == generationOf(next) && reflect.DeepEqual(old.Object["spec"], next.Object["spec"]) {
 				f.Changed(compile.Key{Kind: k.Name, Name: nameOf(next)})
 			} else {
-				f.set(k, next)
+				f.set(k, old, next)
 			}
 		},
 		DeleteFunc: func(object any) { f.remove(compile.Key{Kind: k.Name, Name: nameOf(object)}) },
 	}
 }
 
-func (f *Feed) set(k Kind, object *unstructured.Unstructured) {
+// set passes on a version of an object. old is nil for the first one.
+func (f *Feed) set(k Kind, old, object *unstructured.Unstructured) {
 	key := compile.Key{Kind: k.Name, Name: nameOf(object)}
 	if k.empty == nil {
 		policy, secrets := edgePolicy(f.Cluster, object)
+		if old == nil || !onlyKeySourcesDiffer(old, object) {
+			secrets = nil // its routes would be public while it waits
+		}
 		f.apply(key, generationOf(object), secrets, func() { f.Source.SetPolicy(policy) })
 		return
 	}
@@ -223,16 +246,17 @@ func (f *Feed) remove(key compile.Key) {
 
 // apply changes the source when [Config.Admit] allows it.
 func (f *Feed) apply(key compile.Key, next generation, secrets []traffic.Name, change func()) {
-	f.Admit(key, secrets, func() {
+	deleted := next == generation{}
+	f.Admit(Change{Key: key, Deleted: deleted, Secrets: secrets, Apply: func() {
 		change()
 		f.mu.Lock()
 		f.applied[key] = next
-		if next == (generation{}) {
+		if deleted {
 			delete(f.applied, key)
 		}
 		f.mu.Unlock()
 		f.Changed(key)
-	})
+	}})
 }
 
 func (f *Feed) setNamespace(name traffic.Name, namespace *corev1.Namespace) {

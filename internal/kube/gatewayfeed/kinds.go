@@ -3,6 +3,7 @@ package gatewayfeed
 import (
 	"bytes"
 	"encoding/json"
+	"reflect"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -78,6 +79,16 @@ func edgePolicy(cluster string, object *unstructured.Unstructured) (*traffic.Obj
 		secrets = append(secrets, traffic.Name{Namespace: policy.Namespace, Name: name})
 	}
 	return policy, secrets
+}
+
+// onlyKeySourcesDiffer reports whether two versions of an EdgePolicy are the same apart from their API keys.
+func onlyKeySourcesDiffer(a, b *unstructured.Unstructured) bool {
+	rest := func(policy *unstructured.Unstructured) map[string]any {
+		spec, _, _ := unstructured.NestedMap(policy.Object, "spec") // a copy, or nil
+		unstructured.RemoveNestedField(spec, "apiKeys", "sources")
+		return spec
+	}
+	return reflect.DeepEqual(rest(a), rest(b))
 }
 
 // namedSecrets returns the Secrets that an object names, whether or not it may use them.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edge"
+	"github.com/federator/federator/internal/kube/gatewayfeed"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/wait"
 )
@@ -15,11 +16,15 @@ import (
 // secretWait is how long the controller may take to report a Secret, before that counts as missing.
 const secretWait = 2 * time.Second
 
-// secretGate delays the version of an object that names a new Secret, until the controller has reported that Secret.
-// Otherwise a listener that changes to another certificate would be invalid for a moment, or for as long as the
-// controller is down. An EdgePolicy never waits longer than [secretWait], because it may restrict access.
-type secretGate struct {
-	controllerDown func() bool
+// gate delays the new version of an object in two cases.
+//
+// A version that names a new Secret waits until the controller has reported that Secret. Otherwise a listener that
+// changes to another certificate would be invalid for a moment, or for as long as the controller is down. An
+// EdgePolicy never waits longer than [secretWait], because it may also remove keys.
+//
+// The other kinds also wait while the EdgePolicies are stale, because a new route might be served without its policy.
+type gate struct {
+	controllerDown, policiesAreStale func() bool
 
 	mu      sync.Mutex
 	started bool
@@ -30,26 +35,30 @@ type secretGate struct {
 }
 
 type version struct {
-	secrets []traffic.Name
-	apply   func()
-	since   time.Time
+	gatewayfeed.Change
+	since time.Time
 }
 
-func newSecretGate(controllerDown func() bool) *secretGate {
-	return &secretGate{controllerDown: controllerDown, applied: map[compile.Key][]traffic.Name{}, waiting: map[compile.Key]version{}}
+func newGate(controllerDown, policiesAreStale func() bool) *gate {
+	return &gate{
+		controllerDown:   controllerDown,
+		policiesAreStale: policiesAreStale,
+		applied:          map[compile.Key][]traffic.Name{},
+		waiting:          map[compile.Key]version{},
+	}
 }
 
 // start ends the first listing, during which nothing waits.
-func (g *secretGate) start() {
+func (g *gate) start() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.started = true
 }
 
-func (g *secretGate) admit(key compile.Key, secrets []traffic.Name, apply func()) {
+func (g *gate) admit(change gatewayfeed.Change) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	next := version{secrets, apply, time.Now()}
+	key, next := change.Key, version{change, time.Now()}
 	if earlier, ok := g.waiting[key]; ok {
 		next.since = earlier.since
 	}
@@ -57,7 +66,7 @@ func (g *secretGate) admit(key compile.Key, secrets []traffic.Name, apply func()
 	g.release(key)
 }
 
-func (g *secretGate) setKnown(secrets map[traffic.Name]*compile.Secret) {
+func (g *gate) setKnown(secrets map[traffic.Name]*compile.Secret) {
 	g.mu.Lock()
 	g.known = secrets
 	g.mu.Unlock()
@@ -65,13 +74,13 @@ func (g *secretGate) setKnown(secrets map[traffic.Name]*compile.Secret) {
 }
 
 // run applies the versions that have waited long enough, until ctx ends.
-func (g *secretGate) run(ctx context.Context) {
+func (g *gate) run(ctx context.Context) {
 	for wait.Poll(ctx, secretWait/4) {
 		g.releaseAll()
 	}
 }
 
-func (g *secretGate) releaseAll() {
+func (g *gate) releaseAll() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for key := range g.waiting {
@@ -80,17 +89,20 @@ func (g *secretGate) releaseAll() {
 }
 
 // release applies a waiting version if it is due. The caller holds the lock.
-func (g *secretGate) release(key compile.Key) {
+func (g *gate) release(key compile.Key) {
 	v := g.waiting[key]
 	expected := func(name traffic.Name) bool { return g.known[name] == nil && !slices.Contains(g.applied[key], name) }
 	patient := time.Since(v.since) < secretWait || key.Kind != edge.Kind && g.controllerDown()
-	if g.started && patient && slices.ContainsFunc(v.secrets, expected) {
+	if g.started && patient && slices.ContainsFunc(v.Secrets, expected) {
+		return
+	}
+	if g.started && key.Kind != edge.Kind && !v.Deleted && g.policiesAreStale() {
 		return
 	}
 	delete(g.waiting, key)
 	delete(g.applied, key)
-	if len(v.secrets) > 0 {
-		g.applied[key] = v.secrets
+	if len(v.Secrets) > 0 {
+		g.applied[key] = v.Secrets
 	}
-	v.apply()
+	v.Apply()
 }

@@ -47,7 +47,7 @@ type Syncer struct {
 	Config
 	source   *compile.Source
 	feed     *gatewayfeed.Feed
-	gate     *secretGate
+	gate     *gate
 	statuses *statusWriter
 
 	hasPolicies atomic.Bool
@@ -59,10 +59,11 @@ type Syncer struct {
 // New returns a Syncer. Call it before the informers of Core run.
 func New(c Config) (*Syncer, error) {
 	s := &Syncer{Config: c, source: c.Store.Cluster()}
-	s.gate = newSecretGate(func() bool {
+	controllerDown := func() bool {
 		_, err := c.ControllerFault()
 		return err != nil
-	})
+	}
+	s.gate = newGate(controllerDown, func() bool { return s.feed.PoliciesAreStale() })
 	s.statuses = newStatusWriter(s)
 	core := c.Core.Core().V1()
 	configMaps := core.ConfigMaps().Informer()

@@ -45,6 +45,7 @@ type Cluster struct {
 	mu      sync.Mutex
 	started time.Time
 	missing map[string]bool
+	outage  error
 }
 
 // New returns a cluster with a namespace, and with all CRDs except the missing ones.
@@ -85,6 +86,20 @@ func (c *Cluster) Lacking(resource string) (time.Time, error) {
 		return c.started, kube.ErrNotInstalled
 	}
 	return time.Time{}, nil
+}
+
+// SetOutage sets the error of [Cluster.State]. The informers go on working.
+func (c *Cluster) SetOutage(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.outage = err
+}
+
+// State implements [gatewayfeed.API].
+func (c *Cluster) State() (time.Time, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.started, c.outage
 }
 
 // NewInformer implements [gatewayfeed.API].
