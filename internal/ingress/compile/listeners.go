@@ -25,6 +25,8 @@ type socket struct {
 	namespaces namespaceRule
 	// opaque is true if the gateway forwards the client's bytes, and so adds no TLS for the backend.
 	opaque bool
+	// asksClients is true if the listener asks its clients for a certificate.
+	asksClients bool
 }
 
 // listener is a listener with the verdicts on it.
@@ -219,6 +221,7 @@ func (r reader) validateClients(owner Key, p *port, frontend *gateway.FrontendTL
 		if l.protocol != ingress.HTTPS {
 			continue
 		}
+		l.asksClients = true
 		l.unresolved.or(found.problem)
 		if !found.found() {
 			l.refuse(problemf(gateway.ListenerReasonNoValidCACertificate, "no CA can validate client certificates: %s", found.problem.message))

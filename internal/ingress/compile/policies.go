@@ -48,7 +48,11 @@ func (r reader) mergeEdgePolicies(p *plan, gateway traffic.Name) (all []*edge.Ef
 	rule := edge.Rule{Route: r.origin(p.key)}
 	for _, written := range p.converted.Rules {
 		rule.Names = append(rule.Names, written.Name)
+		if written.LacksMatches {
+			rule.Incomplete = append(rule.Incomplete, written.Name)
+		}
 	}
+	rule.ClientCertificates = slices.ContainsFunc(p.placements, func(at placement) bool { return at.gateway == gateway && at.asksClients })
 	for _, rule.Name = range rule.Names {
 		merged := edge.Merge(ofGateway, ofRoute, rule)
 		all = append(all, merged)
@@ -64,6 +68,25 @@ func (r reader) mergeEdgePolicies(p *plan, gateway traffic.Name) (all []*edge.Ef
 		}
 	}
 	return all
+}
+
+// weighEdgePolicies counts the policies of a route towards the limit of its namespace. Those of a Gateway are not
+// counted, because the namespace does not choose them.
+func (r reader) weighEdgePolicies(p *plan) {
+	p.policyBytes = make([]int, len(p.converted.Rules))
+	if p.isStream() || len(p.placements) == 0 {
+		return
+	}
+	for _, policy := range r.edgePoliciesOf(p.key) {
+		for i, written := range p.converted.Rules {
+			if policy.Covers(edge.Rule{Route: r.origin(p.key), Name: written.Name}) {
+				p.policyBytes[i] += policy.BytesPerMatch
+			}
+		}
+		for i, keys := range policy.KeySets {
+			p.cost += 1 + (len(keys)+len(policy.Spec.JWT.Providers[i].JWKS.CACertificates))/bytesPerWeight
+		}
+	}
 }
 
 // policyFailure returns the problem of the condition [PolicyFailed]. merged may be nil.

@@ -26,6 +26,8 @@ type plan struct {
 	placements []placement
 	// cost is the weight of its entries in all tables.
 	cost int
+	// policyBytes has what the route's own edge policies add to each match of each rule.
+	policyBytes []int
 
 	// invalid says why the route is not accepted, and dropped which rules of an accepted route are invalid.
 	invalid, dropped, unresolved problem
@@ -53,14 +55,17 @@ type reference struct {
 type placement struct {
 	listener listenerID
 	gateway  traffic.Name
-	opaque   bool
 	hosts    []string
+	// These are the listener's.
+	opaque, asksClients bool
 }
 
 func (p *plan) isStream() bool { return p.key.Kind == TLSRoute || p.key.Kind == TCPRoute }
 
 // weight is what one match of a rule counts towards the limits.
-func (p *plan) weight(rule int) int { return 1 + p.converted.Rules[rule].BytesPerMatch/bytesPerWeight }
+func (p *plan) weight(rule int) int {
+	return 1 + (p.converted.Rules[rule].BytesPerMatch+p.policyBytes[rule])/bytesPerWeight
+}
 
 func parentRefs(o *object) []gateway.ParentReference {
 	switch spec := o.value.(type) {
@@ -125,6 +130,7 @@ func (r reader) newPlan(o *object, old plan) *plan {
 	} else {
 		r.buildRules(p, rules, old.rules)
 	}
+	r.weighEdgePolicies(p)
 	perHost := 0
 	for i, rule := range p.converted.Rules {
 		perHost += len(rule.Matches) * p.weight(i)
@@ -182,7 +188,7 @@ func (r reader) place(p *plan, ref traffic.GatewayParent, to *parent) problem {
 		hosts := intersect(l.hostname, p.converted.Hostnames)
 		matched = matched || len(hosts) > 0
 		if len(hosts) > 0 && !slices.ContainsFunc(p.placements, func(at placement) bool { return at.listener == l.id }) {
-			p.placements = append(p.placements, placement{l.id, to.gateway, l.opaque, hosts})
+			p.placements = append(p.placements, placement{l.id, to.gateway, hosts, l.opaque, l.asksClients})
 		}
 	}
 	switch {

@@ -64,6 +64,10 @@ type Rule struct {
 	// Name is the name of the rule, if it has one, and Names has those of all rules of the route.
 	Name  string
 	Names []string
+	// Incomplete has the names of the rules with an invalid match.
+	Incomplete []string
+	// ClientCertificates is true if a listener of the route asks its clients for a certificate.
+	ClientCertificates bool
 }
 
 type level int
@@ -106,7 +110,7 @@ func Merge(ofGateway, ofRoute []*Resolved, rule Rule) *Effective {
 	}
 	m.authentication()
 	m.restrictions()
-	m.options()
+	m.options(rule)
 	if m.Failure != "" {
 		return &Effective{Failure: m.Failure, Notes: m.Notes}
 	}
@@ -158,6 +162,9 @@ func (m *merger) attachToRoute(policies []*Resolved, rule Rule) {
 			case !slices.Contains(rule.Names, t.SectionName) && p.mayRestrict():
 				// Otherwise a rule would become public when it is renamed.
 				m.fail("%s restricts the rule %.100q, which %s does not have; correct its sectionName", p.Origin, t.SectionName, rule.Route)
+			case slices.Contains(rule.Incomplete, t.SectionName) && p.mayRestrict():
+				// Otherwise the requests that the match was written for would reach a rule without the policy.
+				m.fail("%s restricts the rule %.100q of %s, which has an invalid match; correct that match", p.Origin, t.SectionName, rule.Route)
 			}
 		}
 	}
@@ -268,7 +275,7 @@ func (m *merger) restrictions() {
 	}
 }
 
-func (m *merger) options() {
+func (m *merger) options(rule Rule) {
 	m.Compression = len(m.with(SectionCompression)) > 0
 	if p, ok := m.narrowest(SectionRequestID); ok {
 		m.RequestID = p.Spec.RequestID
@@ -276,7 +283,7 @@ func (m *merger) options() {
 	p, ok := m.narrowest(SectionCache)
 	switch {
 	case !ok:
-	case len(m.Tokens)+len(m.Keys) > 0:
+	case len(m.Tokens)+len(m.Keys) > 0 || rule.ClientCertificates:
 		m.note(p, "cache is refused on the rules that authenticate, because one client would get the responses of another")
 	case !slices.ContainsFunc(m.policies, attached.permitsCache):
 		m.note(p, "cache has no effect, because no policy of the Gateway sets routesMay.cache")

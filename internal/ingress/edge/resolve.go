@@ -2,6 +2,7 @@ package edge
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,6 +26,8 @@ type Resolved struct {
 	Invalid string
 	// Warnings describe the keys that are ignored.
 	Warnings []string
+	// BytesPerMatch is about what a proxy needs for each match that the policy covers.
+	BytesPerMatch int
 
 	// harmless is true for an invalid policy that is known to restrict nothing.
 	harmless bool
@@ -52,8 +55,27 @@ func Resolve(o *traffic.Object, secrets SecretLookup) *Resolved {
 		r.Invalid = fmt.Sprintf("%.1000s", strings.ReplaceAll(err.Error(), "\n", "; "))
 		sections := r.Spec.Sections()
 		r.harmless = len(sections) > 0 && !slices.ContainsFunc(sections, func(s Section) bool { return !s.optional() })
+		return r
 	}
+	r.BytesPerMatch = bytesPerMatch(r.Spec)
 	return r
+}
+
+// bytesPerMatch leaves out the API keys and the providers, which a gateway holds only once.
+func bytesPerMatch(p *Policy) int {
+	repeated := Policy{ClientAddresses: p.ClientAddresses, RateLimits: p.RateLimits}
+	if p.JWT != nil {
+		repeated.JWT = &JWT{Claims: p.JWT.Claims, Scopes: p.JWT.Scopes, ForwardClaims: p.JWT.ForwardClaims}
+	}
+	data, _ := json.Marshal(repeated) // a policy has only values that can be encoded
+	return len(data)
+}
+
+// Covers reports whether the policy targets a rule, or its whole route.
+func (r *Resolved) Covers(rule Rule) bool {
+	return slices.ContainsFunc(r.Spec.TargetRefs, func(t TargetRef) bool {
+		return t.Kind == string(rule.Route.Kind) && t.Name == rule.Route.Name && (t.SectionName == "" || t.SectionName == rule.Name)
+	})
 }
 
 // ID identifies the policy among those of a Gateway. Policies of one name in two clusters have the same ID, so that

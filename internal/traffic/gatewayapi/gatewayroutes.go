@@ -34,6 +34,8 @@ type GatewayRule struct {
 	traffic.RouteRule
 	// Errors make the rule invalid. It then has only its name and its matches.
 	Errors []error
+	// LacksMatches is true if some of its matches are invalid. Their requests go to other rules.
+	LacksMatches bool
 	// BytesPerMatch is about what a proxy needs for each match, which repeats the rule's filters and backends.
 	BytesPerMatch int
 }
@@ -157,7 +159,7 @@ func (r *GatewayRoute) add(c *converter, kind traffic.Kind, rule traffic.RouteRu
 	if len(written) == 0 {
 		rule.Matches = []traffic.Match{{}}
 	}
-	r.Rules = append(r.Rules, GatewayRule{rule, c.Errors, bytesPerMatch(rule)})
+	r.Rules = append(r.Rules, GatewayRule{rule, c.Errors, len(rule.Matches) < len(written), bytesPerMatch(rule)})
 }
 
 func bytesPerMatch(rule traffic.RouteRule) int {
