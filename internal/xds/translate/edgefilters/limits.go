@@ -118,11 +118,17 @@ func regionalLimits(policies []edge.Bound) (filter string, config *ratelimitv3.R
 	return envoy.RegionalLimitFilter(failClosed), config
 }
 
-// requests returns the lowest and the highest number of requests that the limit allows any tier.
+// requests returns the lowest number of requests that the limit allows any tier, and the highest that it allows one
+// of the values that it counts by. Tiers are counted separately, and only a consumer or a tier has just one.
 func (l limit) requests() (lowest, highest float64) {
 	lowest, highest = float64(l.Requests), float64(l.Requests)
 	for _, tier := range l.Tiers {
-		lowest, highest = min(lowest, float64(tier.Requests)), max(highest, float64(tier.Requests))
+		lowest = min(lowest, float64(tier.Requests))
+		if l.Per == edge.PerConsumer || l.Per == edge.PerTier {
+			highest = max(highest, float64(tier.Requests))
+		} else {
+			highest += float64(tier.Requests)
+		}
 	}
 	return lowest, highest
 }
