@@ -14,6 +14,10 @@ import (
 	"github.com/federator/federator/internal/traffic"
 )
 
+// maxNamespaceHosts limits the host names that the routes of one namespace publish from one cluster. Each is a
+// service in every replica of the federation.
+const maxNamespaceHosts = 1000
+
 // inputs are what the published sets depend on.
 type inputs struct {
 	zone, cluster string
@@ -35,23 +39,27 @@ type Refusal struct {
 // plan returns the sets of the cluster, ordered by service.
 func (in *inputs) plan() (sets []*catalog.EndpointSet, refusals []Refusal) {
 	claims := map[string][]*ingress.Gateway{}
+	tenants := map[string]string{}
 	endpoints := map[traffic.Name][]catalog.Endpoint{}
 	for _, g := range in.gateways {
 		endpoints[g.Name] = in.endpointsOf(g)
-		for _, host := range hostsOf(g) {
+		for host, namespace := range hostsOf(g) {
 			claims[host] = append(claims[host], g)
+			tenants[host] = cmp.Or(tenants[host], namespace)
 		}
 	}
-	for _, host := range slices.Sorted(maps.Keys(claims)) {
-		relative, inZone := publiczone.Relative(host, in.zone)
-		if !inZone {
-			continue
-		}
+	used := map[string]int{}
+	for _, host := range in.inZone(slices.Sorted(maps.Keys(claims))) {
+		relative, _ := publiczone.Relative(host, in.zone)
 		name, err := publiczone.ServiceOf(relative)
+		if err == nil && used[tenants[host]] == maxNamespaceHosts {
+			err = fmt.Errorf("the routes of namespace %s already have %d host names in the zone; use a wildcard", tenants[host], maxNamespaceHosts)
+		}
 		if err != nil {
 			refusals = append(refusals, Refusal{claims[host][0].Name, host, err.Error()})
 			continue
 		}
+		used[tenants[host]]++
 		published := in.published(name)
 		holder := cmp.Or(in.holderOf(published, claims[host]), claims[host][0].Name.Namespace)
 		set := &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: in.cluster, Service: name}, Source: publiczone.Source}
@@ -75,20 +83,40 @@ func (in *inputs) plan() (sets []*catalog.EndpointSet, refusals []Refusal) {
 	return sets, refusals
 }
 
-// hostsOf returns the host names for which a Gateway has a route. A region must not attract clients before that.
-func hostsOf(g *ingress.Gateway) (hosts []string) {
+// inZone returns the host names in the zone. Those that the cluster has published come first, so that no new one
+// displaces them.
+func (in *inputs) inZone(hosts []string) []string {
+	var published, others []string
+	isOwn := func(b catalog.Backend) bool { return b.Set.Cluster == in.cluster }
+	for _, host := range hosts {
+		relative, inZone := publiczone.Relative(host, in.zone)
+		if !inZone {
+			continue
+		}
+		if name, err := publiczone.ServiceOf(relative); err == nil && slices.ContainsFunc(in.published(name), isOwn) {
+			published = append(published, host)
+		} else {
+			others = append(others, host)
+		}
+	}
+	return append(published, others...)
+}
+
+// hostsOf returns the host names for which a Gateway has a route, with the namespace of that route. A region must not
+// attract clients before that.
+func hostsOf(g *ingress.Gateway) map[string]string {
+	hosts := map[string]string{}
 	for _, port := range g.Ports {
 		for _, l := range port.Listeners {
 			for _, h := range l.Hosts {
-				hosts = append(hosts, cmp.Or(h.Name, l.Hostname))
+				hosts[cmp.Or(h.Name, l.Hostname)] = h.Rules[0].Origin.Namespace
 			}
 			for _, s := range l.Streams {
-				hosts = append(hosts, cmp.Or(s.Hostname, l.Hostname))
+				hosts[cmp.Or(s.Hostname, l.Hostname)] = s.Origin.Namespace
 			}
 		}
 	}
-	slices.Sort(hosts)
-	return slices.Compact(hosts)
+	return hosts
 }
 
 // endpointsOf returns the public addresses of a Gateway of which an Envoy is known. The address of a load

@@ -3,6 +3,7 @@ package publicdns
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +19,8 @@ import (
 func (in *inputs) addGateway(namespace string, hosts []string, healthy ...bool) *ingress.Gateway {
 	listener := &ingress.Listener{Hostname: "*.app.example.com"}
 	for _, host := range hosts {
-		listener.Hosts = append(listener.Hosts, &ingress.Host{Name: host})
+		rule := &ingress.Rule{Origin: traffic.Origin{Namespace: namespace}}
+		listener.Hosts = append(listener.Hosts, &ingress.Host{Name: host, Rules: []*ingress.Rule{rule}})
 	}
 	g := &ingress.Gateway{Name: traffic.Name{Namespace: namespace, Name: "web"}, Ports: []*ingress.Port{{Listeners: []*ingress.Listener{listener}}}}
 	in.envoys[g.Name] = map[Envoy]envoyState{}
@@ -135,5 +137,30 @@ func TestWhatAClusterPublishes(t *testing.T) {
 				t.Error(diff)
 			}
 		})
+	}
+}
+
+func TestANamespacePastItsLimitLosesOnlyItsOwnNewHostNames(t *testing.T) {
+	in := &inputs{zone: "app.example.com", cluster: "west", envoys: map[traffic.Name]map[Envoy]envoyState{}}
+	in.published = func(name catalog.ServiceName) []catalog.Backend {
+		if name.Name != "old" {
+			return nil
+		}
+		return []catalog.Backend{published("west", time.Minute, "greedy/192.0.2.1", catalog.Healthy)}
+	}
+	hosts := []string{"old.app.example.com", "outside.example.com"}
+	for i := range maxNamespaceHosts {
+		hosts = append(hosts, fmt.Sprintf("new-%04d.app.example.com", i))
+	}
+	in.addGateway("greedy", hosts, true)
+	in.addGateway("shop", []string{"www.app.example.com"}, true)
+	sets, refusals := in.plan()
+	if len(refusals) != 1 || refusals[0].Host != hosts[len(hosts)-1] {
+		t.Errorf("expected the last new name to be refused, found %v", refusals)
+	}
+	for _, name := range []string{"old", "www"} {
+		if !slices.ContainsFunc(sets, func(s *catalog.EndpointSet) bool { return s.Service.Name == name }) {
+			t.Errorf("%s is not published", name)
+		}
 	}
 }
