@@ -294,6 +294,10 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 	if err := r.openPublicDNS(); err != nil {
 		return err
 	}
+	var servers drillrun.Tallies
+	if r.public.server != nil {
+		servers = append(servers, r.public.server)
+	}
 	listen := r.cfg.Listen.DNS
 	if len(listen) == 0 && r.info.Replica.DNSAddress != "" {
 		address, err := r.addrs.DNSAddress(ctx)
@@ -303,7 +307,7 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 		listen = []string{address}
 	}
 	if len(listen) == 0 {
-		r.drills.Sampler = drillrun.NewSampler(nil, r.catalog, r.load.Store)
+		r.drills.Sampler = drillrun.NewSampler(servers, r.catalog, r.load.Store)
 		return nil
 	}
 	config := dns.Config{
@@ -321,7 +325,7 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 	r.dns, err = dns.New(config, r.catalog)
 	if err == nil {
 		r.ready.DNS = r.dns
-		r.drills.Sampler = drillrun.NewSampler(r.dns, r.catalog, r.load.Store)
+		r.drills.Sampler = drillrun.NewSampler(append(servers, r.dns), r.catalog, r.load.Store)
 	}
 	return err
 }

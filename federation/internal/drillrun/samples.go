@@ -73,16 +73,37 @@ type recording struct {
 // drill.
 func (r *recording) byRegion() bool { return r.scope == catalog.Scope{Region: r.scope.Region} }
 
-// noDNS is the tally of a replica that does not serve DNS.
-type noDNS struct{}
+// Tallies adds up the answers of a replica's DNS servers.
+type Tallies []Tally
 
-func (noDNS) Tally() dns.Tally           { return dns.Tally{} }
-func (noDNS) Named(catalog.Scope) uint64 { return 0 }
+func (all Tallies) Tally() dns.Tally {
+	sum := dns.Tally{Named: map[string]uint64{}}
+	for _, server := range all {
+		t := server.Tally()
+		sum.Lookups += t.Lookups
+		sum.Failed += t.Failed
+		sum.Explicit += t.Explicit
+		for region, n := range t.Named {
+			sum.Named[region] += n
+		}
+		for i, n := range t.Latency {
+			sum.Latency[i] += n
+		}
+	}
+	return sum
+}
+
+func (all Tallies) Named(scope catalog.Scope) (sum uint64) {
+	for _, server := range all {
+		sum += server.Named(scope)
+	}
+	return sum
+}
 
 // NewSampler returns a sampler of DNS answers and of load reports. d is nil without DNS.
 func NewSampler(d Tally, c *catalog.Catalog, load *loadreport.Store) *sampler {
 	if d == nil {
-		d = noDNS{}
+		d = Tallies{}
 	}
 	return &sampler{dns: d, catalog: c, load: load, drills: map[string]*recording{}}
 }
