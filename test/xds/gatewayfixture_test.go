@@ -35,8 +35,10 @@ type networks struct {
 	flags      []string       // of Envoy
 }
 
-func newNetworks(t testing.TB) *networks {
-	n := &networks{t: t, west: xdsserver.New(t), flags: bootstrap.EnvoyFlags()}
+func newNetworks(t testing.TB) *networks { return newNetworksWith(t, xdsserver.New(t)) }
+
+func newNetworksWith(t testing.TB, west *xdsserver.Server) *networks {
+	n := &networks{t: t, west: west, flags: bootstrap.EnvoyFlags()}
 	n.east = xdsserver.In(t, n.west.Domain, catalog.New("east", "west"))
 	for _, region := range []string{"west", "east"} {
 		n.publish("west", catalog.Record{Region: &catalog.Region{Name: region, Epoch: 1, Clusters: []string{region + "-1", region + "-1b"}}})
