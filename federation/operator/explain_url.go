@@ -85,7 +85,7 @@ func (v *visit) noListener(wanted string, gateways, warnings []string) error {
 		v.server.Self.Name, v.protocols[0], v.host, v.port, advice)
 }
 
-var repeatedSlashes = regexp.MustCompile(`//+`)
+var repeatedSlashes, ambiguousPath = regexp.MustCompile(`//+`), regexp.MustCompile(ingress.AmbiguousPath)
 
 func (s *Server) newVisit(r *routespb.ExplainURLRequest) (v *visit, err error) {
 	parsed, err := url.Parse(r.GetUrl())
@@ -201,6 +201,11 @@ func (v *visit) explain(ctx context.Context, g *ingress.Gateway, l *ingress.List
 // chooseRule tries the rules in order, as the gateway does. It returns nil if none matches.
 func (v *visit) chooseRule(l *ingress.Listener, out *routespb.ExplainResponse) *ingress.Rule {
 	out.Method, out.Path = v.request.Method, v.request.Path
+	path, _, _ := strings.Cut(v.request.Path, "?")
+	if ambiguousPath.MatchString(path) {
+		out.Outcome = routespb.OutcomeAmbiguous
+		return nil
+	}
 	for _, rule := range l.Rules(v.host) {
 		conditions, unmet := rule.Match.Evaluate(&v.request)
 		out.Matches = append(out.Matches[max(0, len(out.Matches)+1-maxExplainedMatches):], &routespb.Match{
@@ -213,6 +218,10 @@ func (v *visit) chooseRule(l *ingress.Listener, out *routespb.ExplainResponse) *
 		})
 		if unmet == "" {
 			return rule
+		}
+		if slices.ContainsFunc(rule.AmbiguousPrefixes(), func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
+			out.Outcome = routespb.OutcomeAmbiguous
+			return nil
 		}
 	}
 	return nil

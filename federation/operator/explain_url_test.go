@@ -96,10 +96,12 @@ func TestExplainingAURL(t *testing.T) {
 		"https://SHOP.example.com/cart?a=b": "https|forward|shop/cart=7500|10.1.0.1|shop/cart-v2=2500|10.1.0.2|" + ofService,
 		"https://shop.example.com/cart/..//admin": "https|forward|edgepolicy/shop/office checks the client's address|" +
 			"shop/cart-v2=10000|10.1.0.2|retry of service|timeouts of route",
-		"https://shop.example.com/old":   "https|redirect",
-		"https://shop.example.com/":      "https|no-match",
-		"https://other.example.com/cart": "https|no-match",
-		"tcp://192.0.2.1:5432":           "db|forward|shop/cart=10000|10.1.0.1",
+		"https://shop.example.com/admin;a": "https|ambiguous-path",
+		"https://shop.example.com/;/cart":  "https|ambiguous-path",
+		"https://shop.example.com/old":     "https|redirect",
+		"https://shop.example.com/":        "https|no-match",
+		"https://other.example.com/cart":   "https|no-match",
+		"tcp://192.0.2.1:5432":             "db|forward|shop/cart=10000|10.1.0.1",
 	} {
 		if found := w.explainURL(url); found != want {
 			t.Errorf("%s:\nexpected %s\nfound    %s", url, want, found)

@@ -14,6 +14,8 @@ const (
 	OutcomeNoBackend = "no-backend"
 	// OutcomeFailure means that a gateway's rule or its edge policy is invalid.
 	OutcomeFailure = "failure"
+	// OutcomeAmbiguous means that a gateway refuses the semicolon in the path.
+	OutcomeAmbiguous = "ambiguous-path"
 )
 
 // The values of [Access.Decision].

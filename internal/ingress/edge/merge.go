@@ -47,6 +47,11 @@ type Effective struct {
 	Cache        bool
 }
 
+// Restricts reports whether some requests may be refused. e may be nil.
+func (e *Effective) Restricts() bool {
+	return e != nil && (e.Failure != "" || e.MaxBodyBytes > 0 || len(e.Tokens)+len(e.Keys)+len(e.Addresses)+len(e.Limits) > 0)
+}
+
 // Bound is a policy with the policies whose token and API key it reads. Either may be nil.
 type Bound struct {
 	Policy, Token, Key *Resolved

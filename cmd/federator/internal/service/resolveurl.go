@@ -88,6 +88,9 @@ func describeGatewayOutcome(g *routespb.GatewayRequest, isHTTP bool) string {
 	case isHTTP:
 		failure = "the request fails with status 500"
 	}
+	if outcome == routespb.OutcomeAmbiguous {
+		return "none, because the semicolon makes the path ambiguous, so the request fails with status 400"
+	}
 	if len(matches) == 0 {
 		return "none has this host name, so " + failure
 	}

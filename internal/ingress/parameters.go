@@ -1,0 +1,41 @@
+package ingress
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/federator/federator/internal/traffic"
+)
+
+// Servlet containers ignore each segment of a path from its first semicolon on, and other servers do not. A gateway
+// answers 400 where that difference could lead a request past a rule.
+
+// AmbiguousPath is a regular expression for the paths with parameters on a dot segment, or on an empty segment that
+// is not the last. Envoy's normalisation leaves some of them, such as /open/%2e%2e;/admin.
+const AmbiguousPath = `.*/(\.\.?;|;[^/]*/).*`
+
+// AmbiguousPrefixes returns how the paths start that only their parameters keep from matching a protected rule. For
+// /api/admin these are "/api;" and "/api/admin;". They are refused unless this rule or an earlier one matches.
+func (r *Rule) AmbiguousPrefixes() (prefixes []string) {
+	if r.Failure == "" && !r.Edge.Restricts() {
+		return nil
+	}
+	path := r.Match.Path
+	if r.Match.PathType == traffic.PathRegex {
+		expression, err := regexp.Compile(path)
+		if err != nil {
+			return nil
+		}
+		path, _ = expression.LiteralPrefix()
+	}
+	path = strings.TrimSuffix(path, "/")
+	for end := 1; end <= len(path) && len(prefixes) < maxAmbiguousPrefixes; end++ {
+		if end == len(path) || path[end] == '/' {
+			prefixes = append(prefixes, path[:end]+";")
+		}
+	}
+	return prefixes
+}
+
+// maxAmbiguousPrefixes limits the routes that one match adds to a proxy.
+const maxAmbiguousPrefixes = 8
