@@ -15,6 +15,8 @@ type part struct {
 	// clusters, tables and incomplete become those of the table's resource.
 	clusters, tables []string
 	incomplete       bool
+	// restricted is true if an edge policy may refuse some of its requests.
+	restricted bool
 	// filters are those that its routes configure, also in the tables that they lead to.
 	filters filterSet
 	// needs are the resources that it leads to.
@@ -34,6 +36,7 @@ func join(parts []*part) *part {
 		all.filters |= p.filters
 		all.clusters, all.tables = append(all.clusters, p.clusters...), append(all.tables, p.tables...)
 		all.incomplete = all.incomplete || p.incomplete
+		all.restricted = all.restricted || p.restricted
 		all.needs, all.backends = appendNew(all.needs, p.needs, needed), appendNew(all.backends, p.backends, used)
 		all.expires = earliest(all.expires, p.expires)
 	}

@@ -60,7 +60,7 @@ func (b *build) rule(key ruleKey) *part {
 		return done
 	}
 	r := ruleBuild{build: b, part: &part{}, from: key.Rule, policy: key.Policy.At(b.now), grpc: key.Origin.Kind == traffic.GRPCRoute}
-	r.expires = r.policy.FaultEnd()
+	r.expires, r.restricted = r.policy.FaultEnd(), key.Edge.Restricts()
 	host := &routev3.VirtualHost{Name: "rule", Domains: []string{"*"}, Routes: r.envoyRoutes(key)}
 	if translate.ValidateHost(host) != nil {
 		host.Routes = []*routev3.Route{failing(translate.EnvoyMatch(&key.Match))}

@@ -175,7 +175,9 @@ func newTable(name string, hosts *part) *table {
 		Name: name, IgnorePortInHostMatching: true, RequestHeadersToRemove: []string{tableHeader, listenerHeader},
 	})
 	routes := translate.EncodeBytes(translate.RDS, name, append(head.GetValue(), hosts.encoded...))
-	routes.Clusters, routes.Tables, routes.Incomplete = sortedSet(hosts.clusters), sortedSet(hosts.tables), hosts.incomplete
+	routes.Clusters, routes.Tables = sortedSet(hosts.clusters), sortedSet(hosts.tables)
+	// Envoy may keep its own copy of an incomplete table, which must not hold back a policy.
+	routes.Incomplete = hosts.incomplete && !hosts.restricted
 	return &table{name: name, part: part{
 		tables:   []string{name},
 		filters:  hosts.filters,

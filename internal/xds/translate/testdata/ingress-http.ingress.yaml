@@ -653,6 +653,12 @@ routes:
             direct_response:
               status: 421
               body: {inline_string: "federator: this host needs a connection of its own\n"}
+          - match:
+              safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
+              headers: [{name: ':path', string_match: {contains: ;}}]
+            direct_response:
+              status: 400
+              body: {inline_string: "federator: the semicolon makes this path ambiguous\n"}
           - name: rule 1 of httproute/shop/storefront
             match:
               path_separated_prefix: /api

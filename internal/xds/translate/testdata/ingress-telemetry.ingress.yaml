@@ -513,6 +513,12 @@ routes:
       - name: '*'
         domains: ['*']
         routes:
+          - match:
+              safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
+              headers: [{name: ':path', string_match: {contains: ;}}]
+            direct_response:
+              status: 400
+              body: {inline_string: "federator: the semicolon makes this path ambiguous\n"}
           - name: rule 1 of grpcroute/shop/calls
             match: {prefix: /}
             route:
