@@ -13,9 +13,14 @@ import (
 // that the resource leads to. That also holds for the first version, which other clients get at once. A cluster or a
 // table is removed when nothing that the gateway holds leads to it.
 
-// firstAckTimeout replaces [ackTimeout] until a gateway is configured. It has no traffic yet, and must not start with
-// routes that lead nowhere.
-const firstAckTimeout = time.Hour
+const (
+	// ingressAckTimeout is long, because an overloaded gateway that gets a table too early fails all requests to it.
+	ingressAckTimeout     = 30 * time.Second
+	ingressRemovalTimeout = 2 * ingressAckTimeout
+	// firstAckTimeout applies until a gateway is configured. It has no traffic yet, and must not start with routes
+	// that lead nowhere.
+	firstAckTimeout = time.Hour
+)
 
 // stageIngress returns the version that the gateway should hold now, and how long the latest one may wait.
 func (q *sequencer) stageIngress(k translate.Kind, name string, latest *translate.Resource) (*translate.Resource, time.Duration) {
@@ -25,7 +30,7 @@ func (q *sequencer) stageIngress(k translate.Kind, name string, latest *translat
 	case latest == nil || latest.Obsolete:
 		isTarget := k != translate.SDS && (k != translate.LDS || q.subscriptions[translate.CDS].held[name].version != "")
 		if isTarget && (held.inherited || held.resource != nil && !held.resource.Obsolete) && q.mayLeadTo(name) {
-			return current, ir.RemovalTimeout
+			return current, ingressRemovalTimeout
 		}
 	case k == translate.EDS && q.awaitsIdentities(held.resource, latest):
 		return current, ackTimeout
@@ -34,7 +39,7 @@ func (q *sequencer) stageIngress(k translate.Kind, name string, latest *translat
 		if !q.Configured {
 			return current, firstAckTimeout
 		}
-		return current, ackTimeout
+		return current, ingressAckTimeout
 	}
 	return latest, 0
 }
