@@ -45,6 +45,8 @@ func TestUpgrades(t *testing.T) {
 		if b.protocol >= state.RotationProtocol {
 			if b.protocol < state.TrafficProtocol {
 				t.Run("routes and networks wait for the last replica of "+r.name, b.routes)
+			} else {
+				t.Run("ingress gateways wait for the last replica of "+r.name, b.gateways)
 			}
 			t.Run("rotations complete together with a region of "+r.name, b.mixedRotation)
 			continue

@@ -86,7 +86,7 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 			enroll.ErrIncompatible, founder.Name, state.TrafficProtocol)
 	}
 	if inForce := a.Region.About().Protocol; inForce > state.NetworkProtocol && founder.MaxProtocol < inForce {
-		return nil, fmt.Errorf("%w: the federation uses access policies that replica %s cannot read; run a release that supports protocol %d",
+		return nil, fmt.Errorf("%w: the federation stores data that replica %s cannot read; run a release that supports protocol %d",
 			enroll.ErrIncompatible, founder.Name, inForce)
 	}
 	result, err := a.Region.Propose(ctx, meta, &state.RegisterRegion{
