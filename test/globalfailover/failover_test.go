@@ -1,12 +1,15 @@
 package globalfailover
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
@@ -72,12 +75,21 @@ func (w *world) drill() {
 	w.Until(patience, "the drill to move requests and answers", func() error {
 		return errors.Join(w.west.sendsTo(w.central), w.west.answers(w.central.gateways...))
 	})
+	w.awaitMore(l, 600) // replicas take a sample every second
 	replica.CLI("drill", "stop").OK(w)
 	w.awaitNormal()
 	l.stop()
 	if len(l.failures) > 0 {
 		w.Errorf("%d of %d requests failed during the drill", len(l.failures), l.requests)
 	}
+	w.Until(patience, "the report to count the public answers, which are the only ones", func() error {
+		var report drill.Report
+		w.must(json.Unmarshal([]byte(replica.CLI("drill", "report", "-o", "json").OK(w).Out), &report))
+		if report.Totals.Lookups == 0 || report.Totals.Requests.Total == 0 {
+			return fmt.Errorf("found %+v", report.Totals)
+		}
+		return nil
+	})
 }
 
 func (w *world) refuseARegion() {
