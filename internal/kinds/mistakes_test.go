@@ -29,13 +29,14 @@ func TestObjectsOfIstioAreRefusedWithTheirReplacement(t *testing.T) {
 		return header("AccessPolicy", "name: a, namespace: shop, annotations: {istio.io/dry-run: '"+value+"'}")
 	}
 	for text, want := range map[string]string{
-		"kind: VirtualService\n":                          "write an HTTPRoute or a GRPCRoute instead (docs/istio.md",
-		"kind: PeerAuthentication\n":                      "write an MTLSPolicy",
-		"kind: HttpRoute\n":                               "did you mean HTTPRoute?",
-		"kind: TraficPolicy\n":                            "did you mean TrafficPolicy?",
-		"kind: AccessPolciy\n":                            "did you mean AccessPolicy?",
-		"kind: UDPRoute\n":                                "use kubectl apply for Kubernetes objects",
-		annotated("true") + "spec: {defaultDeny: true}\n": `set "dryRun: true"`,
+		"kind: VirtualService\n":                                        "write an HTTPRoute or a GRPCRoute instead (docs/istio.md",
+		"kind: PeerAuthentication\n":                                    "write an MTLSPolicy",
+		"kind: RequestAuthentication\n":                                 "write an EdgePolicy",
+		"kind: HttpRoute\n":                                             "did you mean HTTPRoute?",
+		"kind: TraficPolicy\n":                                          "did you mean TrafficPolicy?",
+		"kind: AccessPolciy\n":                                          "did you mean AccessPolicy?",
+		"kind: UDPRoute\n":                                              "use kubectl apply for Kubernetes objects",
+		annotated("true") + "spec: {defaultDeny: true}\n":               `set "dryRun: true"`,
 		annotated("true") + "spec: {defaultDeny: true, dryRun: true}\n": "[]",
 		annotated("false") + "spec: {defaultDeny: true}\n":              "[]",
 	} {

@@ -8,10 +8,11 @@ import (
 
 // istioKinds maps the kinds of Istio to those that replace them.
 var istioKinds = map[string]string{
-	"VirtualService":      "an HTTPRoute or a GRPCRoute",
-	"DestinationRule":     "a TrafficPolicy",
-	"AuthorizationPolicy": "an AccessPolicy",
-	"PeerAuthentication":  "an MTLSPolicy",
+	"VirtualService":        "an HTTPRoute or a GRPCRoute",
+	"DestinationRule":       "a TrafficPolicy",
+	"AuthorizationPolicy":   "an AccessPolicy",
+	"PeerAuthentication":    "an MTLSPolicy",
+	"RequestAuthentication": "an EdgePolicy",
 }
 
 // unknownKind says what to write in place of a kind. found describes the name for a message.
@@ -20,7 +21,7 @@ func (r Registry) unknownKind(name, found string) string {
 		return fmt.Sprintf("federator does not read Istio's %s; write %s instead (docs/istio.md maps the fields)", name, ours)
 	}
 	k, err := r.Lookup(name)
-	if err != nil {
+	if err != nil && name != "UDPRoute" { // which is no misspelt TCPRoute
 		k = r.find(func(k *Kind) bool { return isMisspelt(name, k.Name) })
 	}
 	if k != nil {
