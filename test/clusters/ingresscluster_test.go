@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -82,7 +83,7 @@ func (c *cluster) useSmallGateways(t *testing.T) {
 	t.Helper()
 	space{t, c, namespace}.apply(`{apiVersion: v1, kind: ConfigMap, metadata: {name: small},
   data: {replicas: "1", concurrency: "1", drainSeconds: "1", cpuRequest: 10m, memoryRequest: 32Mi}}`)
-	classes := c.dynamic.Resource(gateway.SchemeGroupVersion.WithResource("gatewayclasses"))
+	classes := c.dynamic.Resource(schema.GroupVersion(gateway.GroupVersion).WithResource("gatewayclasses"))
 	patch := fmt.Appendf(nil, `{"spec":{"parametersRef":{"group":"","kind":"ConfigMap","namespace":%q,"name":"small"}}}`, namespace)
 	eventually(t, 2*time.Minute, "the GatewayClass to be accepted", func(ctx context.Context) error {
 		object, err := classes.Patch(ctx, ingress.ClassName, types.MergePatchType, patch, metav1.PatchOptions{})
@@ -101,7 +102,7 @@ func (c *cluster) useSmallGateways(t *testing.T) {
 // gatewayWith waits until a condition of a Gateway's latest generation has a reason, and returns the Gateway.
 func (s space) gatewayWith(name string, condition gateway.GatewayConditionType, reason gateway.GatewayConditionReason) (g gateway.Gateway) {
 	s.Helper()
-	gateways := s.dynamic.Resource(gateway.SchemeGroupVersion.WithResource("gateways")).Namespace(s.namespace)
+	gateways := s.dynamic.Resource(schema.GroupVersion(gateway.GroupVersion).WithResource("gateways")).Namespace(s.namespace)
 	eventually(s.T, 3*time.Minute, fmt.Sprintf("Gateway %s to have the reason %s", name, reason), func(ctx context.Context) error {
 		object, err := gateways.Get(ctx, name, metav1.GetOptions{})
 		if err != nil {

@@ -2,11 +2,11 @@ package edge
 
 import "github.com/federator/federator/internal/traffic"
 
-// Kind is the kind of the policies, and Plural the name of their Kubernetes resource.
-const (
-	Kind   traffic.Kind = "EdgePolicy"
-	Plural              = "edgepolicies"
-)
+// Kind is the kind of the policies.
+const Kind traffic.Kind = "EdgePolicy"
+
+// Plural is the name of their Kubernetes resource.
+const Plural = "edgepolicies"
 
 // Policy is the spec of an EdgePolicy, both in files and in Kubernetes.
 type Policy struct {

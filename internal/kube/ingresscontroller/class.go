@@ -7,6 +7,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress"
@@ -28,11 +29,11 @@ func (c *Controller) ensureClass(ctx context.Context) error {
 		return fmt.Errorf("find the owner of GatewayClass %s: %w", ingress.ClassName, err)
 	}
 	class := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"controllerName": ingress.ControllerName}}}
-	class.SetGroupVersionKind(gateway.SchemeGroupVersion.WithKind(string(key.Kind)))
+	class.SetGroupVersionKind(schema.GroupVersion(gateway.GroupVersion).WithKind(string(key.Kind)))
 	class.SetName(ingress.ClassName)
 	class.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRole", Name: role.Name, UID: role.UID}})
 	options := metav1.CreateOptions{FieldManager: ingresssetup.FieldManager}
-	_, err = c.Dynamic.Resource(gateway.SchemeGroupVersion.WithResource(resource)).Create(ctx, class, options)
+	_, err = c.Dynamic.Resource(schema.GroupVersion(gateway.GroupVersion).WithResource(resource)).Create(ctx, class, options)
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("create GatewayClass %s: %w", ingress.ClassName, err)
 	}

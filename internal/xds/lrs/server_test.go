@@ -57,7 +57,8 @@ var inClusterC = &corev3.Locality{Region: "r", SubZone: "c"}
 
 func TestLoadReportsCountOnlyWhatCanBeTrue(t *testing.T) {
 	name := catalog.ServiceName{Namespace: "n", Name: "s00000"}
-	plain := Load{Destination: Destination{name, name, catalog.Locality{Region: "r"}, "c"}, Requests: 10, Errors: 2}
+	to := Destination{Service: name, Version: name, Locality: catalog.Locality{Region: "r"}, Cluster: "c"}
+	plain := Load{Destination: to, Requests: 10, Errors: 2}
 	timed := plain
 	timed.Timed, timed.Seconds = 10, 5
 	metric := func(name string, n uint64, sum float64) *lrsv3.LoadStatsRequest {
