@@ -50,6 +50,59 @@ static_resources:
         cluster_name: backend
         endpoints: [{lb_endpoints: [{endpoint: {address: {socket_address: {address: $BACKEND_IP, port_value: $BACKEND_PORT}}}}]}]
 `
+	// equivalentEnvoy adds the defaults of a gateway that cost time for each request.
+	equivalentEnvoy = `
+static_resources:
+  listeners:
+    - address: {socket_address: {address: $IP, port_value: 8080}}
+      filter_chains:
+        - filters:
+            - name: http
+              typed_config:
+                "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+                stat_prefix: http
+                request_headers_timeout: 30s
+                generate_request_id: false
+                use_remote_address: true
+                normalize_path: true
+                merge_slashes: true
+                path_with_escaped_slashes_action: UNESCAPE_AND_REDIRECT
+                http_protocol_options: &http1
+                  header_key_format:
+                    stateful_formatter:
+                      name: preserve_case
+                      typed_config: {"@type": type.googleapis.com/envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig}
+                early_header_mutation_extensions:
+                  - name: headers
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
+                      mutations:
+                        - remove: forwarded
+                        - remove: x-forwarded-for
+                        - remove: x-forwarded-host
+                        - remove: x-forwarded-port
+                        - remove: x-real-ip
+                route_config:
+                  virtual_hosts:
+                    - name: all
+                      domains: ["*"]
+                      routes:
+                        - match: {prefix: /}
+                          route: {cluster: backend, timeout: 0s, retry_policy: {retry_on: "connect-failure,reset", num_retries: 5}}
+                http_filters:
+                  - name: router
+                    typed_config: {"@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router, suppress_envoy_headers: true}
+  clusters:
+    - name: backend
+      outlier_detection: {split_external_local_origin_errors: true}
+      typed_extension_protocol_options:
+        envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+          "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+          explicit_http_config: {http_protocol_options: *http1}
+      load_assignment:
+        cluster_name: backend
+        endpoints: [{lb_endpoints: [{endpoint: {address: {socket_address: {address: $BACKEND_IP, port_value: $BACKEND_PORT}}}}]}]
+`
 	minimalNginx = `
 daemon off; master_process off; pid $DIR/nginx.pid; error_log stderr;
 events {}
@@ -170,9 +223,12 @@ func TestPerformanceIngressThroughput(t *testing.T) {
 		return &contender{name: "a gateway with " + result.Thousands(routes) + " routes", address: e.At(8080), pid: e.Cmd.Process.Pid}
 	}
 	small, large := gatewayWith(f, 30), gatewayWith(fleet.New(t, f.Binary()), result.Size(3000, 100))
-	minimal := startContender(t, "a minimal Envoy", backend, minimalEnvoy,
-		xdsserver.Envoy(), "-c", "$CONFIG", "--concurrency", "1", "--disable-hot-restart")
+	envoyWith := func(name, config string) *contender {
+		return startContender(t, name, backend, config, xdsserver.Envoy(), "-c", "$CONFIG", "--concurrency", "1", "--disable-hot-restart")
+	}
+	minimal := envoyWith("a minimal Envoy", minimalEnvoy)
 	others := slices.DeleteFunc([]*contender{
+		envoyWith("a hand-written Envoy with a gateway's defaults", equivalentEnvoy),
 		startContender(t, "nginx", backend, minimalNginx, "nginx", "-e", "stderr", "-c", "$CONFIG"),
 		startContender(t, "Traefik", backend, minimalTraefik, "traefik", "--entrypoints.web.address=$IP:8080",
 			"--providers.file.filename=$CONFIG", "--global.checknewversion=false", "--global.sendanonymoususage=false"),
@@ -188,16 +244,21 @@ func TestPerformanceIngressThroughput(t *testing.T) {
 	}
 
 	perSecond := func(c *contender) float64 { return 1 / result.Median(c.elapsed) }
-	for _, c := range append([]*contender{small, large}, others...) {
+	record := func(c *contender, target float64) {
 		result.Record(t, result.Row{
 			Table: ingressTable, What: "Requests a second through " + c.name,
-			Value: perSecond(c), Baseline: perSecond(minimal), BaselineName: minimal.name,
+			Value: perSecond(c), Baseline: perSecond(minimal), BaselineName: minimal.name, MinRatio: target,
 		})
+	}
+	record(small, 0.95)
+	record(large, 0.95)
+	for _, c := range others {
+		record(c, 0)
 	}
 	for _, c := range []*contender{small, large} {
 		result.Record(t, result.Row{
 			Table: ingressTable, What: "CPU for one request through " + c.name, Unit: result.Seconds,
-			Value: result.Median(c.cpu), Baseline: result.Median(minimal.cpu), BaselineName: minimal.name, MaxRatio: 1.05,
+			Value: result.Median(c.cpu), Baseline: result.Median(minimal.cpu), BaselineName: minimal.name,
 		})
 	}
 }

@@ -75,6 +75,9 @@ func (r Row) Cells() []string {
 	if r.MaxRatio > 0 {
 		targets = append(targets, fmt.Sprintf("%.*f times", ratioDigits(r.MaxRatio), r.MaxRatio))
 	}
+	if r.MinRatio > 0 {
+		targets = append(targets, fmt.Sprintf("at least %.*f times", ratioDigits(r.MinRatio), r.MinRatio))
+	}
 	if r.Max > 0 {
 		targets = append(targets, "under "+r.Unit.Format(r.Max))
 	}
@@ -82,7 +85,7 @@ func (r Row) Cells() []string {
 	case len(targets) == 0:
 	case r.Value < 0 || r.Baseline < 0: // a difference that is smaller than the noise
 		met = "**inconclusive**"
-	case (r.MaxRatio == 0 || r.Value <= r.MaxRatio*r.Baseline) && (r.Max == 0 || r.Value < r.Max):
+	case (r.MaxRatio == 0 || r.Value <= r.MaxRatio*r.Baseline) && r.Value >= r.MinRatio*r.Baseline && (r.Max == 0 || r.Value < r.Max):
 		met = "yes"
 	default:
 		met = "**no**"

@@ -13,6 +13,7 @@ func TestARowShowsWhetherItsTargetsAreMet(t *testing.T) {
 		"250 MiB|||under 1.5 GiB|yes":                        {Unit: Bytes, Value: 250 << 20, Max: 1536 << 20},
 		"-1|2 (a)|-0.50|1.1 times|**inconclusive**":          {Value: -1, Baseline: 2, BaselineName: "a", MaxRatio: 1.1},
 		"0|0 (a)||1.2 times|yes":                             {Baseline: 0, BaselineName: "a", MaxRatio: 1.2},
+		"9|10 (a)|0.90|at least 0.95 times|**no**":           {Value: 9, Baseline: 10, BaselineName: "a", MinRatio: 0.95},
 		"1,002,003 queries||||":                              {Unit: "queries", Value: 1002003},
 	} {
 		if got := strings.Join(row.Cells()[1:], "|"); got != want {

@@ -69,6 +69,7 @@ type Row struct {
 	BaselineName string // such as "NSD"; empty if there is no baseline
 
 	MaxRatio float64 // the target for Value/Baseline; 0 for none
+	MinRatio float64 // the same, where more is better
 	Max      float64 // the target for Value; 0 for none
 }
 
