@@ -38,6 +38,6 @@ func (r *Replica) ingressGateways() feature.Feature {
 	}
 	return feature.Feature{
 		Run:      []func(context.Context) error{follow},
-		Snapshot: func() feature.Snapshot { return ingresscheck.Snapshot{Source: r.ingress} },
+		Snapshot: func() feature.Snapshot { return ingresscheck.Snapshot{Source: r.ingress, Faults: r.xds.IngressFaults} },
 	}
 }

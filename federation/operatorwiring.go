@@ -34,7 +34,7 @@ func (r *Replica) operatorServer() *operator.Server {
 
 		Rollouts: r.rollouts,
 		Sidecars: r.plaintextSurveyor(),
-		Ingress:  &ingresscheck.Gateways{Follower: r.applied, Local: r.kube.Directory()},
+		Ingress:  &ingresscheck.Gateways{Follower: r.applied, Local: r.kube.Directory(), Faults: r.xds.IngressFaults},
 
 		MarkLeft: r.markLeft, Left: r.left,
 		Now: r.clock.Now, Log: r.log,

@@ -137,12 +137,17 @@ func (v *visit) listenerOf(g *ingress.Gateway) *ingress.Listener {
 	return nil
 }
 
-// warnings returns the findings on the Gateways, and on the routes that were written for the host.
+// warnings returns the findings on the Gateways, on the routes that were written for the host, and on the policies
+// of their namespaces that have lost their target.
 func (v *visit) warnings() (warnings []string) {
-	for _, report := range v.server.Ingress.Store.Reports("") {
+	reports := v.server.gatewayReports("")
+	orphans := policiesWithoutTargets(reports)
+	for _, report := range reports {
 		if !report.Concerns(v.host, v.port) {
 			continue
 		}
+		warnings = append(warnings, orphans[report.Origin.Namespace]...)
+		delete(orphans, report.Origin.Namespace)
 		for _, problem := range findings(report) {
 			warnings = append(warnings, fmt.Sprintf("%s: %s", report.Origin, problem))
 		}

@@ -103,6 +103,7 @@ func (o *objectsServer) Delete(ctx context.Context, r *kindspb.ChangeRequest) (*
 			return nil, err
 		}
 	}
+	o.server.warnOfLostTargets(batches)
 	return o.commit(batches, r, func(b changeBatch, changed []*objectChange) error {
 		return b.handler.delete(ctx, o.server, changed, r)
 	})

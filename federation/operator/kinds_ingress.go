@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/ingress/edge"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/traffic"
@@ -26,9 +28,74 @@ func (s *Server) ingressKind(k *kinds.Kind) (traffic.Kind, bool) {
 
 func (s *Server) ingressReports(k *kinds.Kind) []compile.Report {
 	if kind, ok := s.ingressKind(k); ok && s.Ingress.Store.Ready() {
-		return s.Ingress.Store.Reports(kind)
+		return s.gatewayReports(kind)
 	}
 	return nil
+}
+
+// gatewayReports adds the faults of this replica's Envoys to the reports of a kind, or of all kinds.
+func (s *Server) gatewayReports(kind traffic.Kind) []compile.Report {
+	reports := s.Ingress.Store.Reports(kind)
+	if s.Ingress.Faults == nil {
+		return reports
+	}
+	for _, fault := range s.Ingress.Faults() {
+		for i, r := range reports {
+			if r.Origin.Kind == compile.Gateway && r.Origin.Namespace == fault.Gateway.Namespace && r.Origin.Name == fault.Gateway.Name {
+				reports[i].Findings = append(r.Findings, compile.Finding{Effect: compile.ListenerDown, Message: fault.Message})
+			}
+		}
+	}
+	return reports
+}
+
+// warnOfLostTargets warns of the restricting policies that a deletion leaves without their target.
+func (s *Server) warnOfLostTargets(batches []changeBatch) {
+	deleted := map[compile.Key]*objectChange{}
+	for _, b := range batches {
+		kind, ok := s.ingressKind(b.kind)
+		for i := 0; ok && i < len(b.changes); i++ {
+			deleted[ingressKey(kind, b.changes[i].Name)] = b.changes[i]
+		}
+	}
+	if len(deleted) == 0 {
+		return
+	}
+	s.Ingress.Sync()
+	for _, report := range s.Ingress.Store.Reports(compile.EdgePolicy) {
+		o := report.Origin
+		spec, _ := report.Spec.(*traffic.Object).Spec.(*edge.Policy)
+		if o.Cluster != "" || spec == nil || !spec.Restricts() || deleted[ingressKey(o.Kind, o.Namespace+"/"+o.Name)] != nil {
+			continue
+		}
+		warning := fmt.Sprintf("%s no longer protects anything here; if another object takes over these requests, "+
+			"they are public until the policy's targetRefs name it", o)
+		for _, ref := range spec.TargetRefs {
+			c := deleted[ingressKey(traffic.Kind(ref.Kind), o.Namespace+"/"+ref.Name)]
+			if c != nil && !slices.Contains(c.warnings, warning) {
+				c.warnings = append(c.warnings, warning)
+			}
+		}
+	}
+}
+
+func ingressKey(kind traffic.Kind, written string) compile.Key {
+	namespace, name, _ := strings.Cut(written, "/")
+	return compile.Key{Kind: kind, Name: traffic.Name{Namespace: namespace, Name: name}}
+}
+
+// policiesWithoutTargets returns, by namespace, a warning for each restricting policy whose target is gone. A route of
+// that namespace may have replaced the target.
+func policiesWithoutTargets(reports []compile.Report) map[string][]string {
+	warnings := map[string][]string{}
+	for _, report := range reports {
+		for _, f := range report.Findings {
+			if o := report.Origin; o.Kind == compile.EdgePolicy && f.Effect == compile.Unprotected {
+				warnings[o.Namespace] = append(warnings[o.Namespace], fmt.Sprintf("%s: %s", o, f.Message))
+			}
+		}
+	}
+	return warnings
 }
 
 // trafficStatuses returns those of the catalog, which knows only the routes of services. It leaves out the references
@@ -98,8 +165,7 @@ func (s *Server) addIngressWarnings(ctx context.Context, batches []changeBatch, 
 	for _, b := range batches {
 		kind, ok := s.ingressKind(b.kind)
 		for i := 0; ok && i < len(b.changes); i++ {
-			namespace, name, _ := strings.Cut(b.changes[i].Name, "/")
-			keys = append(keys, compile.Key{Kind: kind, Name: traffic.Name{Namespace: namespace, Name: name}})
+			keys = append(keys, ingressKey(kind, b.changes[i].Name))
 		}
 	}
 	if len(keys) == 0 {
@@ -115,7 +181,14 @@ func (s *Server) addIngressWarnings(ctx context.Context, batches []changeBatch, 
 		o := report.Origin
 		warnings[catalog.ObjectKey{Kind: catalog.ObjectKind(o.Kind), Name: o.Namespace + "/" + o.Name}] = findings(report)
 	}
+	orphans := policiesWithoutTargets(s.Ingress.Store.Reports(compile.EdgePolicy))
 	for _, change := range response.GetChanges() {
-		change.Warnings = append(change.Warnings, warnings[catalog.ObjectKey{Kind: catalog.ObjectKind(change.GetKind()), Name: change.GetName()}]...)
+		own, concernsGateways := warnings[catalog.ObjectKey{Kind: catalog.ObjectKind(change.GetKind()), Name: change.GetName()}]
+		change.Warnings = append(change.Warnings, own...)
+		key := ingressKey(traffic.Kind(change.GetKind()), change.GetName())
+		if concernsGateways && (key.Kind == traffic.HTTPRoute || key.Kind == traffic.GRPCRoute || key.Kind == compile.Gateway) {
+			change.Warnings = append(change.Warnings, most(orphans[key.Namespace], 3)...)
+			delete(orphans, key.Namespace) // once is enough
+		}
 	}
 }

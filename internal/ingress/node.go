@@ -1,6 +1,10 @@
 package ingress
 
-import "net/netip"
+import (
+	"net/netip"
+
+	"github.com/federator/federator/internal/traffic"
+)
 
 const (
 	// ControllerName is the controller of federator's GatewayClasses, and ClassName the class that it installs.
@@ -36,3 +40,24 @@ type Node struct {
 	// /etc/ssl/certs/ca-certificates.crt.
 	SystemRoots string `json:"systemRoots,omitempty"`
 }
+
+// Fault says why a connected Envoy does not serve its Gateway as that was written.
+type Fault struct {
+	Gateway traffic.Name
+	Cause   Cause
+	// Message names the Envoy.
+	Message string
+}
+
+// Cause is the kind of a [Fault].
+type Cause int
+
+// The causes.
+const (
+	// UnknownGateway means that the Gateway does not exist, or is not accepted.
+	UnknownGateway Cause = iota
+	// PortTaken means that a listener has the Envoy's status port.
+	PortTaken
+	// FilesUnusable means that the Envoy cannot load a certificate.
+	FilesUnusable
+)

@@ -2,12 +2,14 @@ package xds
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/xds/translate"
 )
 
 // Ingress is one Envoy of an ingress gateway. It is never changed.
@@ -35,6 +37,37 @@ func (s *Server) Ingresses() []Ingress {
 	return slices.SortedFunc(maps.Values(newest), func(a, b Ingress) int {
 		return cmp.Or(a.Gateway.Compare(b.Gateway), a.Node.Address.Compare(b.Node.Address), cmp.Compare(a.Node.StatusPort, b.Node.StatusPort))
 	})
+}
+
+// IngressFaults returns those of the Envoys that have an open stream to this replica.
+func (s *Server) IngressFaults() (faults []ingress.Fault) {
+	for _, c := range s.connected() {
+		faults = append(faults, c.ingressFaults()...)
+	}
+	return faults
+}
+
+func (c *client) ingressFaults() (faults []ingress.Fault) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ingress == nil {
+		return nil
+	}
+	name, node := c.ingress.Gateway, c.ingress.Node
+	add := func(cause ingress.Cause, format string, args ...any) {
+		message := fmt.Sprintf("the Envoy at %s %s", node.Address, fmt.Sprintf(format, args...))
+		faults = append(faults, ingress.Fault{Gateway: name, Cause: cause, Message: message})
+	}
+	switch g := c.server.Ingress.Gateway(name); {
+	case g == nil:
+		add(ingress.UnknownGateway, "serves nothing, because its Gateway does not exist or is not accepted")
+	case g.Port(node.StatusPort) != nil:
+		add(ingress.PortTaken, "does not serve port %d, which is its status port", node.StatusPort)
+	}
+	for _, secret := range slices.Sorted(maps.Keys(c.subscriptions[translate.SDS].refused)) {
+		add(ingress.FilesUnusable, "cannot load %s, so the connections that need it fail; see: federator check", secret)
+	}
+	return faults
 }
 
 // IngressesChanged is readable when the result of [Server.Ingresses] may have changed. It has one reader.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/internal/ingresscheck"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/traffic"
 )
@@ -29,6 +30,15 @@ func withFinding(kind traffic.Kind, cluster string, effect compile.Effect) func(
 		Origin:   traffic.Origin{Kind: kind, Cluster: cluster, Namespace: "shop", Name: "a"},
 		Findings: []compile.Finding{{Effect: effect, Message: "one"}, {Effect: effect, Message: "two"}},
 	}}})
+}
+
+func withFault(cause ingress.Cause) func(*View) {
+	faults := func() []ingress.Fault {
+		return []ingress.Fault{{Gateway: traffic.Name{Namespace: "shop", Name: "a"}, Cause: cause}}
+	}
+	return func(v *View) {
+		v.Features = append(v.Features, ingresscheck.Snapshot{Source: ingressVerdicts{}, Faults: faults})
+	}
 }
 
 func withExpiry(in time.Duration) func(*View) {
@@ -57,6 +67,10 @@ var _ = provoke(
 		"error ingress-requests-fail httproute/shop/a", "one, two"},
 	problemCase{"a Gateway's rule is shadowed", withFinding(traffic.HTTPRoute, "", compile.Shadowed),
 		"warning ingress-shadowed httproute/shop/a", "one, two"},
+	problemCase{"an edge policy has lost its route", withFinding(compile.EdgePolicy, "", compile.Unprotected),
+		"warning ingress-unprotected edgepolicy/shop/a", "targetRefs"},
+	problemCase{"an Envoy has no Gateway", withFault(ingress.UnknownGateway), "warning ingress-unknown-gateway gateway/shop/a", "get gateways"},
+	problemCase{"a listener has the status port", withFault(ingress.PortTaken), "error ingress-listener-invalid gateway/shop/a", "--status-port"},
 	problemCase{"a Gateway's certificate expires soon", withExpiry(time.Hour), "warning ingress-certificate-expiring Secret shop/a", "it expires at"},
 	problemCase{"a Gateway's certificate has expired", withExpiry(-time.Hour), "error ingress-certificate-expiring Secret shop/a", "it expired at"},
 )

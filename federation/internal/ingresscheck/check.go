@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/sidecar"
@@ -22,6 +23,8 @@ type Gateways struct {
 	*applied.Follower
 	// Local has the Services of the replica's cluster. It may be nil.
 	Local sidecar.Directory
+	// Faults returns those of the Envoys that are connected to this replica. It may be nil.
+	Faults func() []ingress.Fault
 }
 
 // Source has the verdicts; see [compile.Store].
@@ -33,7 +36,11 @@ type Source interface {
 }
 
 // Snapshot reads its source only when it is examined, because the status does not need it.
-type Snapshot struct{ Source Source }
+type Snapshot struct {
+	Source Source
+	// Faults is that of [Gateways].
+	Faults func() []ingress.Fault
+}
 
 // Examine implements [feature.Snapshot].
 func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
@@ -46,7 +53,10 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		return []feature.Examination{e}
 	}
 	reports := s.Source.Reports("")
-	e.Skipped = len(reports) == 0
+	if s.Faults != nil {
+		e.Problems = problemsOfEnvoys(s.Faults())
+	}
+	e.Skipped = len(reports)+len(e.Problems) == 0
 	for _, report := range reports {
 		e.Problems = append(e.Problems, problemsOf(report)...)
 	}
@@ -67,6 +77,25 @@ func notReady() feature.Problem {
 		Found:    "they have not, so no Gateway gets a configuration; running gateways keep theirs",
 		Action:   "if this lasts, look at the CRDs and the ingress controller with: federator check --context CONTEXT",
 	}
+}
+
+// problemsOfEnvoys leaves out the files that an Envoy cannot load, because the check of xDS reports every rejection.
+func problemsOfEnvoys(faults []ingress.Fault) (problems []feature.Problem) {
+	for _, fault := range faults {
+		p := feature.Problem{Subject: "gateway/" + fault.Gateway.String(), Found: fault.Message}
+		switch fault.Cause {
+		case ingress.UnknownGateway:
+			p.Severity, p.Code, p.Expected = feature.Warning, "ingress-unknown-gateway", "each Envoy has a Gateway"
+			p.Action = "apply the Gateway, or stop that Envoy; compare the name with: federator get gateways"
+		case ingress.PortTaken:
+			p.Severity, p.Code, p.Expected = feature.Error, "ingress-listener-invalid", "every listener is served"
+			p.Action = "change the listener's port, or print the bootstrap again with another --status-port"
+		default:
+			continue
+		}
+		problems = append(problems, p)
+	}
+	return problems
 }
 
 // problemsOf returns one problem for each effect of a report's findings.
@@ -102,6 +131,9 @@ func problemFor(kind traffic.Kind, effect compile.Effect) (p feature.Problem) {
 		p.Code, p.Expected, p.Action = "ingress-requests-fail", "its rules and policies are valid", "correct the object that the finding names"
 	case compile.Shadowed:
 		p.Code, p.Expected, p.Action = "ingress-shadowed", "all of it takes effect", "remove the part that has no effect, or make it more specific"
+	case compile.Unprotected:
+		p.Code, p.Expected = "ingress-unprotected", "edge policies protect the requests that they were written for"
+		p.Action = "make the policy's targetRefs name the route that serves these requests, or delete the policy if they are meant to be public or gone"
 	}
 	p.Severity = feature.Warning
 	hasListeners := kind == compile.Gateway || kind == compile.ListenerSet

@@ -79,7 +79,7 @@ func (r reader) newListener(owner Key, spec *gateway.Listener) *listener {
 		l.refuse(problemf(gateway.ListenerReasonUnsupportedValue, "%s", oneLine(errs)))
 		return l
 	}
-	if l.port == ingress.StatusPort && !r.onMachines() {
+	if l.port == ingress.StatusPort {
 		l.refuse(problemf(gateway.ListenerReasonPortUnavailable, "port %d serves the gateway's readiness and metrics; choose another", l.port))
 	}
 	terminates := spec.TLS != nil && valueOr(spec.TLS.Mode, gateway.TLSModeTerminate) == gateway.TLSModeTerminate

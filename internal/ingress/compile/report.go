@@ -11,6 +11,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/ingress/edge"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/traffic/gatewayapi"
 )
@@ -23,6 +24,11 @@ type Report struct {
 	// Reason is [traffic.Accepted] if the object takes effect anywhere.
 	Reason   traffic.Reason
 	Findings []Finding
+}
+
+// Has reports whether a finding has an effect.
+func (r *Report) Has(effect Effect) bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Effect == effect })
 }
 
 // Concerns reports whether the object was written for the traffic to a host and a port. Policies are not considered,
@@ -75,6 +81,8 @@ const (
 	RequestsFail
 	// Shadowed means that a part has no effect.
 	Shadowed
+	// Unprotected means that requests may get past the edge policy that was written for them.
+	Unprotected
 )
 
 func (r *Report) add(effect Effect, format string, args ...any) {
@@ -216,7 +224,9 @@ func (r reporter) report(key Key) []Report {
 		report.addCondition(RequestsFail, ancestor.Conditions, resolvedRefs, metav1.ConditionFalse)
 	}
 	for _, target := range r.targetsOf(key) {
-		report.judge(target.Acceptance.Reason, target.Acceptance.Message)
+		if key.Kind != EdgePolicy || !r.reportRestriction(report, key, target) {
+			report.judge(target.Acceptance.Reason, target.Acceptance.Message)
+		}
 		for _, note := range target.Shadowed {
 			report.add(Shadowed, "%s", note)
 		}
@@ -225,6 +235,24 @@ func (r reporter) report(key Key) []Report {
 		return nil
 	}
 	return []Report{*report}
+}
+
+// reportRestriction says what happens to the requests of a target that a restricting policy is not accepted for. It
+// returns false in all other cases.
+func (r reporter) reportRestriction(report *Report, key Key, status traffic.Status) bool {
+	policy, verdict := r.edgePolicies[key], status.Acceptance
+	if verdict.Reason == traffic.Accepted || !policy.MayRestrict() || len(policy.Spec.TargetRefs) == 0 {
+		return false
+	}
+	report.Reason = cmp.Or(report.Reason, verdict.Reason)
+	ref := policy.Spec.TargetRefs[status.Ref]
+	p := valueOr(r.routes[keyOf(traffic.Kind(ref.Kind), key.Namespace, ref.Name)], route{}).plan
+	if policy.Invalid != "" || p != nil && len(p.placements) > 0 {
+		report.add(RequestsFail, "the requests of its target get status 500: %s", verdict.Message)
+	} else {
+		report.add(Unprotected, "it protects nothing, because %s; if that was renamed, its successor may be public", verdict.Message)
+	}
+	return true
 }
 
 func (r reporter) reportGateway(report *Report, key Key, conditions []metav1.Condition) {
@@ -268,7 +296,7 @@ func (r reporter) reportRoute(report *Report, state *route, parents []gateway.Ro
 			report.add(BackendFails, "requests that match rule %d fail: %s", i+1, why)
 		}
 	}
-	if !p.unresolved.ok() && !slices.ContainsFunc(report.Findings, func(f Finding) bool { return f.Effect == BackendFails }) {
+	if !p.unresolved.ok() && !report.Has(BackendFails) {
 		report.add(BackendUnusable, "%s", p.unresolved.message)
 	}
 	for _, warning := range p.converted.Warnings {
@@ -320,8 +348,12 @@ func (r reporter) reportShadows(report *Report, p *plan, host hostID) {
 	if r.shadows[host] == nil {
 		r.shadows[host] = findShadows(host.table.entries[host.name])
 	}
-	var notes []string
+	var notes, exposed []string
 	for e, first := range r.shadows[host] {
+		if lost := lostGuard(e, first); lost != nil && first.route == p.object {
+			exposed = append(exposed, fmt.Sprintf("rule %d takes the requests of rule %d of %s, but %s does not protect it",
+				first.rule.Index+1, e.rule.Index+1, e.route.key, lost.Origin))
+		}
 		switch {
 		case e.route != p.object:
 		case e.stream != nil:
@@ -335,6 +367,23 @@ func (r reporter) reportShadows(report *Report, p *plan, host hostID) {
 	for _, note := range notes {
 		report.add(Shadowed, "%s", note)
 	}
+	slices.Sort(exposed)
+	for _, note := range exposed {
+		report.add(Unprotected, "%s", note)
+	}
+}
+
+// lostGuard returns a policy that protects a shadowed entry and not the one that comes first, or nil.
+func lostGuard(shadowed, first *entry) *edge.Resolved {
+	if shadowed.rule == nil || first.rule.Failure != "" {
+		return nil
+	}
+	for _, policy := range shadowed.rule.Edge.Guards() {
+		if !slices.Contains(first.rule.Edge.Guards(), policy) {
+			return policy
+		}
+	}
+	return nil
 }
 
 func findShadows(entries []*entry) map[*entry]*entry {

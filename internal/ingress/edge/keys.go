@@ -22,6 +22,8 @@ const (
 // A short key could be found from its digest by trying all of them.
 var apiKey = regexp.MustCompile(`^[!-~]{16,256}$`)
 
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
 // Key is what a gateway knows of an API key.
 type Key struct {
 	// Digest is the SHA-256 digest of the key, in hexadecimal.
@@ -30,7 +32,7 @@ type Key struct {
 }
 
 func digest(key []byte) (hexadecimal string, ok bool) {
-	key = bytes.TrimSpace(key)
+	key = unquoted(bytes.TrimSpace(key))
 	if !apiKey.Match(key) {
 		return "", false
 	}
@@ -38,16 +40,28 @@ func digest(key []byte) (hexadecimal string, ok bool) {
 	return hex.EncodeToString(sum[:]), true
 }
 
+// unquoted removes the quotes that files of environment variables often have. kubectl copies them into a Secret.
+func unquoted(key []byte) []byte {
+	if last := len(key) - 1; last > 0 && key[0] == key[last] && (key[0] == '"' || key[0] == '\'') {
+		return key[1:last]
+	}
+	return key
+}
+
 // DigestsOfFile returns the digest of each consumer's key in a file with lines of the form CONSUMER=KEY. Its errors
 // quote nothing from the file.
 func DigestsOfFile(data []byte) (map[string]string, error) {
+	if bytes.IndexByte(data, 0) >= 0 {
+		return nil, errors.New("expected text in UTF-8, found UTF-16 or binary data; save the file as UTF-8")
+	}
 	digests := map[string]string{}
-	for i, line := range strings.Split(string(data), "\n") {
+	for i, line := range strings.Split(lineEnds.Replace(strings.TrimPrefix(string(data), "\ufeff")), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue
 		}
 		consumer, key, _ := strings.Cut(line, "=")
+		consumer = strings.TrimSpace(consumer)
 		sum, ok := digest([]byte(key))
 		switch {
 		case !ok || !consumerName.MatchString(consumer):

@@ -12,12 +12,15 @@ import (
 const key, keyDigest = "0123456789abcdef", "9f9f5111f7b27a781f1f1ddde5ebc2dd2b796bfc7365c9c28b548e564176929f"
 
 func TestDigestsOfFile(t *testing.T) {
-	got, err := DigestsOfFile([]byte("# customers\r\n\r\nacme=" + key + "\r\n"))
-	if diff := cmp.Diff(map[string]string{"acme": keyDigest}, got); err != nil || diff != "" {
-		t.Error(err, diff)
+	for _, text := range []string{"# customers\r\n\r\nacme=KEY\r\n", "# customers\racme=KEY\r", "\ufeffacme=KEY", `acme="KEY"`, "acme = 'KEY' "} {
+		got, err := DigestsOfFile([]byte(strings.Replace(text, "KEY", key, 1)))
+		if diff := cmp.Diff(map[string]string{"acme": keyDigest}, got); err != nil || diff != "" {
+			t.Errorf("%q: %v %s", text, err, diff)
+		}
 	}
 	for text, want := range map[string]string{
 		"":                               "at least one line",
+		"\xff\xfea\x00=\x00":             "save the file as UTF-8",
 		key:                              "line 1: expected CONSUMER=KEY",
 		"a=" + key + "\nb=0123456789":    "line 2: expected CONSUMER=KEY",
 		"a=" + key + "\na=" + key + "00": "line 2: the consumer is listed twice",

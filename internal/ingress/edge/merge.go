@@ -52,6 +52,17 @@ func (e *Effective) Restricts() bool {
 	return e != nil && (e.Failure != "" || e.MaxBodyBytes > 0 || len(e.Tokens)+len(e.Keys)+len(e.Addresses)+len(e.Limits) > 0)
 }
 
+// Guards returns the policies that decide who may call. e may be nil.
+func (e *Effective) Guards() (policies []*Resolved) {
+	if e == nil {
+		return nil
+	}
+	for _, b := range e.Claims {
+		policies = append(policies, b.Policy)
+	}
+	return slices.Concat(policies, e.Keys, e.Addresses)
+}
+
 // Bound is a policy with the policies whose token and API key it reads. Either may be nil.
 type Bound struct {
 	Policy, Token, Key *Resolved
@@ -164,10 +175,10 @@ func (m *merger) attachToRoute(policies []*Resolved, rule Rule) {
 				ofRoute = append(ofRoute, p)
 			case t.SectionName == rule.Name:
 				ofRule = append(ofRule, p)
-			case !slices.Contains(rule.Names, t.SectionName) && p.mayRestrict():
+			case !slices.Contains(rule.Names, t.SectionName) && p.MayRestrict():
 				// Otherwise a rule would become public when it is renamed.
 				m.fail("%s restricts the rule %.100q, which %s does not have; correct its sectionName", p.Origin, t.SectionName, rule.Route)
-			case slices.Contains(rule.Incomplete, t.SectionName) && p.mayRestrict():
+			case slices.Contains(rule.Incomplete, t.SectionName) && p.MayRestrict():
 				// Otherwise the requests that the match was written for would reach a rule without the policy.
 				m.fail("%s restricts the rule %.100q of %s, which has an invalid match; correct that match", p.Origin, t.SectionName, rule.Route)
 			}
@@ -177,8 +188,9 @@ func (m *merger) attachToRoute(policies []*Resolved, rule Rule) {
 	m.attach(ofRule, ruleLevel)
 }
 
-func (r *Resolved) mayRestrict() bool {
-	return r.Invalid != "" && !r.harmless || slices.ContainsFunc(r.Spec.Sections(), Section.restricts)
+// MayRestrict reports whether the policy may refuse requests.
+func (r *Resolved) MayRestrict() bool {
+	return r.Invalid != "" && !r.harmless || r.Spec.Restricts()
 }
 
 // with returns the policies whose section applies.
@@ -243,8 +255,32 @@ func (m *merger) bindLimits(p attached, tokens, keys []attached) {
 		case (l.Per == PerConsumer || l.Per == PerTier) && !hasToken && !hasKey:
 			m.note(p, "rateLimits[%d] has one count for all requests to rules without jwt or apiKeys", i)
 		}
+		for _, tier := range l.Tiers {
+			if why := whyNobodyHas(tier.Name, p, token, key); why != "" {
+				m.note(p, "the tier %s of rateLimits[%d] has no effect, because %s", tier.Name, i, why)
+			}
+		}
 	}
 	m.Limits = append(m.Limits, Bound{p.Resolved, token.Resolved, key.Resolved})
+}
+
+// whyNobodyHas says why the credentials of a limit never have a tier, or returns "". It does not judge those of
+// narrower policies, each of which may have only some of the tiers.
+func whyNobodyHas(tier string, limit, token, key attached) string {
+	hasTier := func(s KeySource) bool { return s.Tier == tier }
+	switch {
+	case key.Resolved != nil:
+		if key.level <= limit.level && !slices.ContainsFunc(key.Spec.APIKeys.Sources, hasTier) {
+			return fmt.Sprintf("no source of %s has that tier", key.Origin)
+		}
+	case token.Resolved != nil:
+		if token.level <= limit.level && token.Spec.JWT.TierClaim == "" {
+			return fmt.Sprintf("%s has no jwt.tierClaim", token.Origin)
+		}
+	case limit.level != gatewayLevel:
+		return "some rules have neither jwt nor apiKeys"
+	}
+	return ""
 }
 
 // nearest returns the policy itself if it is a candidate. Otherwise it returns the first candidate of the narrowest level

@@ -44,6 +44,9 @@ func (p *Policy) Sections() (sections []Section) {
 	return sections
 }
 
+// Restricts reports whether a section of the policy refuses some requests.
+func (p *Policy) Restricts() bool { return slices.ContainsFunc(p.Sections(), Section.restricts) }
+
 func (s Section) restricts() bool {
 	return slices.Contains([]Section{SectionJWT, SectionAPIKeys, SectionClientAddresses, SectionMaxBodyBytes, SectionRateLimits}, s)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
@@ -148,7 +149,7 @@ func (a *app) printIngressBootstrap(ctx context.Context, written string, flags *
 	if b.SVID, err = filepath.Abs(flags.svid); err != nil {
 		return err
 	}
-	if err := a.findIngressReplicas(ctx, b); err != nil {
+	if err := a.findIngressReplicas(ctx, written, b); err != nil {
 		return err
 	}
 	if err := a.checkCertificate(b.SVID, identity.WorkloadID(b.TrustDomain, namespace, account)); err != nil {
@@ -173,11 +174,16 @@ func (a *app) printIngressBootstrap(ctx context.Context, written string, flags *
 	return err
 }
 
-// findIngressReplicas adds the region and its xDS servers to b.
-func (a *app) findIngressReplicas(ctx context.Context, b *bootstrap.Config) error {
+// findIngressReplicas adds the region and its xDS servers to b, and warns if they do not know the Gateway.
+func (a *app) findIngressReplicas(ctx context.Context, gateway string, b *bootstrap.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
 	var servers *pb.ListXDSServersResponse
-	err := a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) (err error) {
-		servers, err = agent.ListXDSServers(ctx, &pb.ListXDSServersRequest{})
+	err := a.Dial(ctx, func(conn grpc.ClientConnInterface) (err error) {
+		servers, err = pb.NewOperatorClient(conn).ListXDSServers(ctx, &pb.ListXDSServersRequest{})
+		if err == nil {
+			a.WarnOfUnknownGateway(ctx, conn, gateway)
+		}
 		return err
 	})
 	if err != nil {

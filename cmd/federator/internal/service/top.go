@@ -78,6 +78,9 @@ last 10 seconds, without callers. DNS and kube-proxy clients report nothing.`,
 			defer cancel()
 			return a.Dial(opening, func(conn grpc.ClientConnInterface) error {
 				r, err := a.askTop(cmd.Context(), conn, request)
+				if err == nil && gateway != "" && len(r.GetRows()) == 0 {
+					a.WarnOfUnknownGateway(cmd.Context(), conn, gateway)
+				}
 				switch {
 				case err != nil:
 					return err
@@ -91,7 +94,7 @@ last 10 seconds, without callers. DNS and kube-proxy clients report nothing.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&request.By, "by", []string{"service", "caller", "client-region", "region"}, "group by these fields: "+topFields())
 	flags.StringVar(&request.Filter.Caller, "caller", "", "show only this caller, as NAMESPACE/SERVICEACCOUNT or a SPIFFE ID")
-	flags.StringVar(&gateway, "gateway", "", "show only the requests that enter through this Gateway, as NAMESPACE/NAME")
+	flags.StringVar(&gateway, "gateway", "", "show only the requests that this Gateway forwards, as NAMESPACE/NAME")
 	flags.StringVar(&request.Filter.ClientRegion, "from", "", "show only requests from clients in this region")
 	flags.StringVar(&request.Filter.Region, "to", "", "show only requests to endpoints in this region")
 	flags.DurationVar(&window, "window", 10*time.Second, "average over this period, from 2s to 1h")
