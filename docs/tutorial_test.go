@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -152,6 +153,30 @@ func fromGuide(t *testing.T, guide string) *strings.Replacer {
 	return strings.NewReplacer("17027", port[1], "PID PID PID PID", pids[1])
 }
 
+// tryGateway runs the commands that the demo prints for its ingress gateway, except the one that fails endpoints.
+func (term *terminal) tryGateway(t *testing.T, guide string) {
+	if _, err := exec.LookPath(cmp.Or(os.Getenv("FEDERATOR_ENVOY"), "envoy")); err != nil {
+		if !strings.Contains(guide, "install Envoy") {
+			t.Errorf("expected the advice to install Envoy, found\n%s", guide)
+		}
+		return
+	}
+	commands := regexp.MustCompile(`ingress gateway of us-west.*\n(.*)\n.*\n(.*)\n(.*)\n`).FindStringSubmatch(guide)
+	if commands == nil {
+		t.Fatalf("expected commands for the gateway, found\n%s", guide)
+	}
+	export := regexp.MustCompile(`export FEDERATOR_SOCKET=.*\n`).FindString(guide)
+	eventually(t, func() error {
+		for i, want := range []string{"us-west", "storefront", "shop/checkout"} {
+			output, err := term.command(t.Context(), export+commands[i+1]).CombinedOutput()
+			if err != nil || !strings.Contains(string(output), want) {
+				return fmt.Errorf("$ %s\nexpected %q, found %v and\n%s", commands[i+1], want, err, output)
+			}
+		}
+		return nil
+	})
+}
+
 func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
 	steps := tutorialSteps(t)
 	if os.Getenv("FEDERATOR_TUTORIAL") == "" {
@@ -163,7 +188,9 @@ func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	term := &terminal{dir: dir, programDir: filepath.Dir(string(build(t)))}
-	own := fromGuide(t, term.startDemo(t, blocks(page(t, "tutorial.md"), "sh")[0]))
+	guide := term.startDemo(t, blocks(page(t, "tutorial.md"), "sh")[0])
+	own := fromGuide(t, guide)
+	term.tryGateway(t, guide)
 	for _, step := range steps {
 		step.command = own.Replace(step.command)
 		switch {
