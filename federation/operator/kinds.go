@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -103,10 +104,14 @@ func (o *objectsServer) Delete(ctx context.Context, r *kindspb.ChangeRequest) (*
 			return nil, err
 		}
 	}
-	o.server.warnOfLostTargets(batches)
-	return o.commit(batches, r, func(b changeBatch, changed []*objectChange) error {
+	lost := o.server.lostTargetWarnings(batches)
+	response, err := o.commit(batches, r, func(b changeBatch, changed []*objectChange) error {
 		return b.handler.delete(ctx, o.server, changed, r)
 	})
+	for _, change := range response.GetChanges() {
+		change.Warnings = append(change.Warnings, lost[ingressKey(traffic.Kind(change.GetKind()), change.GetName())]...)
+	}
+	return response, err
 }
 
 // kind returns a kind that this replica serves.

@@ -49,34 +49,36 @@ func (s *Server) gatewayReports(kind traffic.Kind) []compile.Report {
 	return reports
 }
 
-// warnOfLostTargets warns of the restricting policies that a deletion leaves without their target.
-func (s *Server) warnOfLostTargets(batches []changeBatch) {
-	deleted := map[compile.Key]*objectChange{}
+// lostTargetWarnings names, for each deleted object, the restricting policies that are left without it as their target.
+func (s *Server) lostTargetWarnings(batches []changeBatch) map[compile.Key][]string {
+	deleted := map[compile.Key]bool{}
 	for _, b := range batches {
 		kind, ok := s.ingressKind(b.kind)
 		for i := 0; ok && i < len(b.changes); i++ {
-			deleted[ingressKey(kind, b.changes[i].Name)] = b.changes[i]
+			deleted[ingressKey(kind, b.changes[i].Name)] = true
 		}
 	}
 	if len(deleted) == 0 {
-		return
+		return nil
 	}
 	s.Ingress.Sync()
+	warnings := map[compile.Key][]string{}
 	for _, report := range s.Ingress.Store.Reports(compile.EdgePolicy) {
 		o := report.Origin
 		spec, _ := report.Spec.(*traffic.Object).Spec.(*edge.Policy)
-		if o.Cluster != "" || spec == nil || !spec.Restricts() || deleted[ingressKey(o.Kind, o.Namespace+"/"+o.Name)] != nil {
+		if o.Cluster != "" || spec == nil || !spec.Restricts() || deleted[ingressKey(o.Kind, o.Namespace+"/"+o.Name)] {
 			continue
 		}
 		warning := fmt.Sprintf("%s no longer protects anything here; if another object takes over these requests, "+
 			"they are public until the policy's targetRefs name it", o)
 		for _, ref := range spec.TargetRefs {
-			c := deleted[ingressKey(traffic.Kind(ref.Kind), o.Namespace+"/"+ref.Name)]
-			if c != nil && !slices.Contains(c.warnings, warning) {
-				c.warnings = append(c.warnings, warning)
+			target := ingressKey(traffic.Kind(ref.Kind), o.Namespace+"/"+ref.Name)
+			if deleted[target] && !slices.Contains(warnings[target], warning) {
+				warnings[target] = append(warnings[target], warning)
 			}
 		}
 	}
+	return warnings
 }
 
 func ingressKey(kind traffic.Kind, written string) compile.Key {

@@ -169,7 +169,7 @@ internal/kube/ingressreport: internal/host/files internal/ingress/compile peerin
 internal/kube/ingresssetup: internal/kube/installed
 internal/kube/installed:
 internal/xds/translate/edgeproxy: internal/ingress internal/xds/ir internal/xds/translate internal/xds/translate/edgefilters internal/xds/translate/envoy
-federation/internal/ingresscheck: federation/internal/feature internal/ingress/applied internal/ingress/compile
+federation/internal/ingresscheck: federation/internal/feature internal/ingress/applied internal/ingress/compile internal/ingress
 `
 
 func TestPackagesImportWhatThePlanSays(t *testing.T) {

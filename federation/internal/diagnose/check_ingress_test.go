@@ -34,7 +34,7 @@ func withFinding(kind traffic.Kind, cluster string, effect compile.Effect) func(
 
 func withFault(cause ingress.Cause) func(*View) {
 	faults := func() []ingress.Fault {
-		return []ingress.Fault{{Gateway: traffic.Name{Namespace: "shop", Name: "a"}, Cause: cause}}
+		return []ingress.Fault{{Gateway: traffic.Name{Namespace: "shop", Name: "a"}, Cause: cause, Message: "the Envoy fails"}}
 	}
 	return func(v *View) {
 		v.Features = append(v.Features, ingresscheck.Snapshot{Source: ingressVerdicts{}, Faults: faults})
