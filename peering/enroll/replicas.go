@@ -59,6 +59,8 @@ type Machine struct {
 	// Workload is NAMESPACE/ACCOUNT; empty until the token is redeemed.
 	Workload string        `json:"workload"`
 	Key      crypto.Signer `json:"-"`
+	// Ticket shows that Key redeemed a token for a group of machines. It is empty for a single-use token.
+	Ticket []byte `json:"ticket,omitempty"`
 }
 
 // Redeem binds a token to the key of a machine. The same key may do so again.

@@ -28,6 +28,8 @@ type MachineAttempt struct {
 	Key     identity.KeyID
 	Request *identity.Request
 	Origin  string
+	// Ticket is as in [Machine].
+	Ticket []byte
 }
 
 // FetchJWT implements the service.

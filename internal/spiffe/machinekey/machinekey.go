@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/fileaccess"
 	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
 )
@@ -98,6 +99,14 @@ func (m *Machine) Replicas() enroll.Replicas {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.known.Replicas
+}
+
+// Prove answers a replica's challenge with the machine's key; see [machinetoken.Prove].
+func (m *Machine) Prove(challenge []byte) (machinetoken.Proof, error) {
+	m.mu.Lock()
+	known := m.known
+	m.mu.Unlock()
+	return machinetoken.Prove(known, challenge)
 }
 
 // Rotate moves the first replica address to the end, so that the next call begins with another one.

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
@@ -24,7 +25,7 @@ func (w *Workloads) MachineSVID(ctx context.Context, a enroll.MachineAttempt) (*
 	if !voter {
 		return nil, fmt.Errorf("%w: this replica does not hold the region's certificate authority; try another replica", enroll.ErrUnavailable)
 	}
-	m, err := w.admit(ctx, a)
+	m, _, err := w.admit(ctx, a)
 	if err != nil {
 		return nil, err
 	}
@@ -48,49 +49,95 @@ func (w *Workloads) MachineSVID(ctx context.Context, a enroll.MachineAttempt) (*
 	return answer, nil
 }
 
-// admit needs a leader only to redeem or refuse a token. Renewals work without one.
-func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (token.Machine, error) {
-	if w.Provenance.IsTainted(provenance.Machine(a.TokenID)) {
-		return token.Machine{}, fmt.Errorf("%w: %w", enroll.ErrMachineToken, provenance.ErrTainted)
+// Authenticate verifies a machine's answer to a challenge, and returns what the machine may do. It works
+// on every replica, and needs a leader only to refuse. The error wraps [enroll.ErrMachineToken] or
+// [enroll.ErrInvalid] for a refusal, and [enroll.ErrUnavailable] if this replica cannot decide now.
+func (w *Workloads) Authenticate(ctx context.Context, proof machinetoken.Proof, challenge []byte) (machinetoken.Grant, error) {
+	key, err := proof.Verify(challenge)
+	if err != nil {
+		return machinetoken.Grant{}, err
 	}
-	if m, _ := w.machine(a.TokenID); m.Key == a.Key {
-		return m, nil
+	m, _, err := w.current(ctx, proof.TokenID, func(m machinetoken.Record, _ bool) bool { return m.Admits(key, proof.Ticket) })
+	if err != nil {
+		return machinetoken.Grant{}, err
+	}
+	return m.Grant(proof.TokenID, key), nil
+}
+
+// CheckToken returns nil while a token is valid for the machines that redeemed it. The error wraps
+// [enroll.ErrMachineToken] if the token was revoked, and [enroll.ErrUnavailable] if this replica cannot tell.
+func (w *Workloads) CheckToken(ctx context.Context, id string) error {
+	_, _, err := w.current(ctx, id, func(machinetoken.Record, bool) bool { return true })
+	return err
+}
+
+// current returns a token that is not revoked, and that accept accepts. Before it refuses, it catches up with the leader.
+func (w *Workloads) current(ctx context.Context, id string, accept func(m machinetoken.Record, caughtUp bool) bool) (
+	machinetoken.Record, catalog.ObjectVersion, error,
+) {
+	if w.Provenance.IsTainted(provenance.Machine(id)) {
+		return machinetoken.Record{}, catalog.ObjectVersion{}, fmt.Errorf("%w: %w", enroll.ErrMachineToken, provenance.ErrTainted)
+	}
+	m, version := w.machine(id)
+	if m.Workload != "" && accept(m, false) {
+		return m, version, nil
 	}
 	if err := w.Region.CatchUp(ctx); err != nil {
-		return token.Machine{}, fmt.Errorf("%w: %w", enroll.ErrUnavailable, err)
+		return m, version, fmt.Errorf("%w: %w", enroll.ErrUnavailable, err)
 	}
-	m, version := w.machine(a.TokenID)
+	m, version = w.machine(id)
+	if m.Workload != "" && accept(m, true) {
+		return m, version, nil
+	}
+	return m, version, fmt.Errorf("%w: region %s has no token %s for this machine; it may have been revoked",
+		enroll.ErrMachineToken, w.Members.Self.Region, id)
+}
+
+// admit returns the token of a machine, and its ticket if it is of a group. It needs a leader only to
+// redeem a single-use token, or to refuse. Renewals work without one.
+func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (m machinetoken.Record, ticket []byte, err error) {
+	m, version, err := w.current(ctx, a.TokenID, func(m machinetoken.Record, caughtUp bool) bool {
+		return m.Admits(a.Key, a.Ticket) || (caughtUp || m.Group != nil) && a.Secret.Matches(m.SecretHash)
+	})
 	switch {
-	case m.Key == a.Key:
-		return m, nil
-	case !a.Secret.Matches(m.SecretHash):
-		return m, fmt.Errorf("%w: region %s has no token %s for this machine; it may have been revoked", enroll.ErrMachineToken, w.Members.Self.Region, a.TokenID)
+	case err != nil:
+		return m, nil, err
+	case m.Admits(a.Key, a.Ticket):
+		return m, a.Ticket, nil
 	case !m.Key.IsZero():
-		return m, fmt.Errorf("%w: it was used already, from %s; if that was not you, revoke it", enroll.ErrMachineToken, m.From)
+		return m, nil, fmt.Errorf("%w: it was used already, from %s; if that was not you, revoke it", enroll.ErrMachineToken, m.From)
 	case !w.Certs.Clock.Now().Before(m.Expires):
-		return m, fmt.Errorf("%w: it expired at %s", enroll.ErrMachineToken, m.Expires.Format(time.RFC3339))
+		return m, nil, fmt.Errorf("%w: it expired at %s", enroll.ErrMachineToken, m.Expires.Format(time.RFC3339))
 	case time.Unix(0, version.HLC).Before(w.Certs.Plan().TaintedAt):
-		return m, fmt.Errorf("%w: it was created before a CA was tainted", enroll.ErrMachineToken)
+		return m, nil, fmt.Errorf("%w: it was created before a CA was tainted", enroll.ErrMachineToken)
+	case m.Group != nil:
+		w.Log.Info("a machine redeemed a group token", "token", a.TokenID, "key", a.Key.String(), "peer", a.Origin)
+		return m, m.Group.Ticket(a.Secret, a.Key), nil
 	}
+	return m, nil, w.bind(ctx, a, m, version)
+}
+
+// bind spends a single-use token on the machine's key.
+func (w *Workloads) bind(ctx context.Context, a enroll.MachineAttempt, m machinetoken.Record, version catalog.ObjectVersion) error {
 	m.Key, m.From = a.Key, a.Origin
 	spec, err := json.Marshal(m)
 	if err != nil {
-		return m, err
+		return err
 	}
 	meta := w.Region.Meta()
 	meta.From = a.Origin
 	_, err = w.Region.Propose(ctx, meta, &state.PutObject{ObjectKey: token.MachineKey(a.TokenID), Spec: spec, Seen: &version})
 	if errors.Is(err, state.ErrConflict) {
-		return m, fmt.Errorf("%w: the token was just used or revoked", enroll.ErrUnavailable)
+		return fmt.Errorf("%w: the token was just used or revoked", enroll.ErrUnavailable)
 	} else if err != nil {
-		return m, fmt.Errorf("%w: %w", enroll.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", enroll.ErrUnavailable, err)
 	}
-	return m, nil
+	return nil
 }
 
 // machine returns the zero value unless this region wrote the newest version of a token. After a restart, or
 // a revocation by another region, the catalog is more current than Raft.
-func (w *Workloads) machine(id string) (m token.Machine, version catalog.ObjectVersion) {
+func (w *Workloads) machine(id string) (m machinetoken.Record, version catalog.ObjectVersion) {
 	key := token.MachineKey(id)
 	var newest *catalog.Object
 	w.Region.Read(func(s *state.State) { newest = s.Object(key) })
@@ -98,7 +145,7 @@ func (w *Workloads) machine(id string) (m token.Machine, version catalog.ObjectV
 		newest = o
 	}
 	if newest == nil || newest.Deleted || newest.Version.Region != w.Members.Self.Region || json.Unmarshal(newest.Spec, &m) != nil {
-		return token.Machine{}, version
+		return machinetoken.Record{}, version
 	}
 	return m, newest.Version
 }
