@@ -6,17 +6,12 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Directory is what a replica knows about its own cluster: all Services and pods, whether they are exported or
-// not. It is safe for concurrent use, and its results are never changed.
-type Directory interface {
-	// Ready reports whether everything has been listed once. Until then no sidecar is served.
-	Ready() bool
-	// Conditions are those of the federation, with the access and mTLS policies of the cluster added, and without
-	// evacuations, drills and resolution policies. The pointer changes only when their content does.
+// Lookup is what the configuration of a sidecar is built from. It is safe for concurrent use, and its results are
+// never changed. The pods of a cluster share one, and each machine has its own.
+type Lookup interface {
+	// Conditions are those of the federation. For pods, the access and mTLS policies of the cluster are added, and
+	// evacuations, drills and resolution policies are left out. The pointer changes only when their content does.
 	Conditions() *catalog.Conditions
-	// Service returns a Service with its ready and terminating pods, routes and policies, or nil. consumer is that
-	// of a [Destination].
-	Service(name catalog.ServiceName, consumer string) *catalog.Service
 	// Destination returns what an address is to the programs of a namespace.
 	Destination(at netip.AddrPort, namespace string) Destination
 	// Pod returns a pod that has a sidecar, or nil. It is known before it has an address.
@@ -25,6 +20,16 @@ type Directory interface {
 	Egress(namespace string) Egress
 	// Ranges returns, in order, a few networks that contain every address that is not [Outside].
 	Ranges() []netip.Prefix
+}
+
+// Directory is what a replica knows about its own cluster: all Services and pods, whether they are exported or not.
+type Directory interface {
+	Lookup
+	// Ready reports whether everything has been listed once. Until then no sidecar is served.
+	Ready() bool
+	// Service returns a Service with its ready and terminating pods, routes and policies, or nil. consumer is that
+	// of a [Destination].
+	Service(name catalog.ServiceName, consumer string) *catalog.Service
 	// Nearby returns up to limit addresses that the programs of a namespace are likely to call: the API server
 	// first, and then the TCP ports of the namespace's Services.
 	Nearby(namespace string, limit int) []netip.AddrPort
@@ -63,7 +68,7 @@ const (
 	Direct
 	// LocalService is a port of a Service, which leads to the pods of this cluster.
 	LocalService
-	// FederatedService is a port of a clusterset IP, which leads to the endpoints of all clusters.
+	// FederatedService is a port of a clusterset IP or of a machine's virtual address. It leads to the endpoints of all clusters.
 	FederatedService
 )
 

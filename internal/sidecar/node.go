@@ -33,9 +33,12 @@ const (
 // MetadataKey names the [Node] in the metadata of a sidecar's xDS node.
 const MetadataKey = "federator.sidecar"
 
+// NoSystemRoots is the [Node.SystemRoots] of a machine that has no such file.
+const NoSystemRoots = "none"
+
 // Node is what a sidecar tells a replica about itself. Its namespace and service account are those of its identity.
 type Node struct {
-	// Pod is the name of its pod.
+	// Pod is the name of its pod, or the host name of its machine.
 	Pod string `json:"pod"`
 	// Addresses are those of its pod, at most one of each family. Envoy listens on these families.
 	Addresses []netip.Addr `json:"addresses"`
@@ -43,6 +46,10 @@ type Node struct {
 	Secrets string `json:"secrets"`
 	// Release is the version of federator that wrote its bootstrap.
 	Release string `json:"release"`
+	// SystemRoots is the file with the roots of public servers, or [NoSystemRoots]. Empty means that of Envoy's image.
+	SystemRoots string `json:"systemRoots,omitempty"`
+	// Machine is nil in a pod.
+	Machine *Machine `json:"machine,omitempty"`
 }
 
 // Validate reports the first mistake.
@@ -52,6 +59,8 @@ func (n *Node) Validate() error {
 		return fmt.Errorf("pod %.80q: expected a name of 1 to 253 characters", n.Pod)
 	case !path.IsAbs(n.Secrets) || len(n.Secrets) > 512:
 		return fmt.Errorf("directory %.80q: expected an absolute path of at most 512 bytes", n.Secrets)
+	case n.SystemRoots != "" && n.SystemRoots != NoSystemRoots && !path.IsAbs(n.SystemRoots) || len(n.SystemRoots) > 512:
+		return fmt.Errorf("roots %.80q: expected an absolute path of at most 512 bytes", n.SystemRoots)
 	case len(n.Release) > 128:
 		return errors.New("expected a release of at most 128 characters")
 	case len(n.Addresses) == 0 || len(n.Addresses) > 2 || len(n.Addresses) == 2 && n.Addresses[0].Is4() == n.Addresses[1].Is4():
@@ -61,6 +70,9 @@ func (n *Node) Validate() error {
 		if !a.IsValid() || a.Zone() != "" || a.Is4In6() {
 			return fmt.Errorf("address %.80q: expected a plain IP address", a)
 		}
+	}
+	if n.Machine != nil {
+		return n.Machine.validate()
 	}
 	return nil
 }

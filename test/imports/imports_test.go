@@ -83,7 +83,7 @@ federation/internal/registry: federation/internal/ca/issuer federation/internal/
 federation/internal/ca/rotator: federation/internal/registry federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/jwtsvid internal/spiffe/upstreamca peering/enroll peering/rpc
 federation/internal/ca/provenance: federation/internal/consensus federation/internal/membership federation/internal/ca/rotation federation/state peering/rpc
 federation/internal/admission: federation/internal/limits federation/gossip federation/internal/registry federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state kube/attest peering/enroll peering/rpc peering/token internal/kube/inject internal/ingress internal/kube/ingresssetup
-federation/internal/ca/workloads: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/spiffe/jwtsvid peering/enroll peering/token
+federation/internal/ca/workloads: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/spiffe/jwtsvid peering/enroll peering/token internal/spiffe/machinetoken
 federation/internal/ca/federatedbundles: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle federation/internal/reconcile
 federation/internal/drillrun: internal/host/files dns federation/drill federation/internal/loadreport federation/internal/consensus federation/internal/membership federation/state peering/port source/probe federation/internal/reconcile
 federation/internal/rollout: federation/internal/loadreport
@@ -127,7 +127,7 @@ internal/spiffe/jwtsvid:
 internal/spiffe/upstreamca: internal/pemfile
 internal/host/files:
 internal/retry:
-internal/spiffe/machinekey: internal/host/files peering/enroll peering/token
+internal/spiffe/machinekey: internal/host/files peering/enroll peering/token internal/spiffe/machinetoken
 internal/spiffe/workloadapi: internal/host/accounts internal/spiffe/bundle internal/host/files internal/spiffe/jwtsvid internal/retry peering/port peering/svid
 internal/host/logqueue:
 internal/spiffe/reload:
@@ -170,6 +170,7 @@ internal/kube/ingresssetup: internal/kube/installed
 internal/kube/installed:
 internal/xds/translate/edgeproxy: internal/ingress internal/xds/ir internal/xds/translate internal/xds/translate/edgefilters internal/xds/translate/envoy
 federation/internal/ingresscheck: federation/internal/feature internal/ingress/applied internal/ingress/compile internal/ingress
+internal/spiffe/machinetoken: peering/enroll peering/token
 `
 
 func TestPackagesImportWhatThePlanSays(t *testing.T) {

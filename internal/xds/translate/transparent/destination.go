@@ -24,6 +24,7 @@ const destinationStats = "destination"
 
 // destination is an address that the programs of a namespace dial.
 type destination struct {
+	source
 	// name is that of the address's resources; see [ir.DestinationPrefix].
 	name      string
 	namespace string
@@ -38,7 +39,7 @@ func (d destination) address() netip.AddrPort { return ir.ParseDestination(d.nam
 // egressFilters returns the filters that log the connections to an outside address which the egress rules deny, or
 // would deny. It returns nil if they allow it. Nodes, for example, can be inside the ranges of the pods.
 func (d destination) egressFilters(v *ir.View) []*listenerv3.Filter {
-	switch egress := v.Local.Directory.Egress(d.namespace); {
+	switch egress := d.lookup(v).Egress(d.namespace); {
 	case !d.address().IsValid():
 		return nil
 	case !egress.Enforced.Allows(d.address()):
@@ -56,7 +57,11 @@ func (d destination) outsideCluster() string { return outsideName + "/" + d.addr
 // A Service is [sidecar.Direct] while it has no ready pod. It keeps its listener and its clusters then, because
 // requests and WebSockets may still be open.
 func (d destination) resolve(v *ir.View, m *translate.Memo) (sidecar.Destination, *ir.Service, catalog.Port) {
-	found := v.Local.Directory.Destination(d.address(), d.namespace)
+	found := d.lookup(v).Destination(d.address(), d.namespace)
+	if found.Service.Name == "" && sidecar.VirtualNetwork().Contains(d.address().Addr()) { // any new service may have this address
+		m.Follow(ir.Topic{Aspect: ir.DestinationOf, Address: sidecar.VirtualNetwork().Addr()})
+		found = d.lookup(v).Destination(d.address(), d.namespace)
+	}
 	if found.Service.Name == "" {
 		return found, nil, catalog.Port{}
 	}

@@ -16,6 +16,7 @@ import (
 type fixedListenersBuilder struct {
 	server   server
 	families families
+	ports    listenerPorts
 	secrets  string
 }
 
@@ -24,12 +25,16 @@ func (b fixedListenersBuilder) Topics() []ir.Topic {
 }
 
 func (b fixedListenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
-	directory := v.Local.Directory
-	outbound := outboundListener(b.families, directory.Ranges(), directory.Egress(b.server.pod.Namespace))
+	directory := b.server.lookup(v)
+	outbound := outboundListener(b.families, b.ports.outbound, directory.Ranges(), directory.Egress(b.server.pod.Namespace))
+	if b.ports.inbound == 0 {
+		return []*translate.Resource{translate.Encode(outboundName, outbound)}
+	}
 	ports := b.server.ports(v, m)
-	inbound := translate.Encode(inboundName, inboundListener(b.families, ports, b.secrets, v.TrustDomain))
+	inbound := translate.Encode(inboundName, inboundListener(b.families, b.ports.inbound, ports, b.secrets, v.TrustDomain))
 	inbound.MTLS = true
-	return []*translate.Resource{translate.Encode(outboundName, outbound), inbound, translate.Encode(callersName, callersListener(ports))}
+	callers := translate.Encode(callersName, callersListener(b.ports.inbound, ports))
+	return []*translate.Resource{translate.Encode(outboundName, outbound), inbound, callers}
 }
 
 // fixedClustersBuilder builds the clusters of those listeners.

@@ -46,22 +46,22 @@ func (p *inboundPort) label() string {
 }
 
 // byInboundPort makes a choice for each port. A connection that was made to the listener's own port would loop.
-func byInboundPort(l *listenerv3.Listener, ports []inboundPort, choose func(*inboundPort) *choice) {
+func byInboundPort(l *listenerv3.Listener, own uint16, ports []inboundPort, choose func(*inboundPort) *choice) {
 	choices := map[uint16]*choice{}
 	for i := range ports {
 		choices[ports[i].number] = choose(&ports[i])
 	}
 	others := choices[0]
 	delete(choices, 0)
-	choices[sidecar.InboundPort] = refuse()
+	choices[own] = refuse()
 	l.FilterChainMatcher = byPort(choices, others)
 }
 
 // inboundListener accepts the connections to the pod. A strict port terminates all TLS, which includes that of proxyless gRPC.
 // A permissive port terminates only that of sidecars, and passes everything else through. Making a port strict removes
 // only its chains for plaintext.
-func inboundListener(f families, ports []inboundPort, secrets, trustDomain string) *listenerv3.Listener {
-	l := envoy.WildcardListener(inboundName, f.loopback(), sidecar.InboundPort, []*listenerv3.FilterChain{
+func inboundListener(f families, own uint16, ports []inboundPort, secrets, trustDomain string) *listenerv3.Listener {
+	l := envoy.WildcardListener(inboundName, f.loopback(), own, []*listenerv3.FilterChain{
 		terminating(mtlsChain, callersName, secrets, trustDomain),
 		reporting(plaintextChain, callersName),
 	})
@@ -78,7 +78,7 @@ func inboundListener(f families, ports []inboundPort, secrets, trustDomain strin
 		}
 		return envoy.UseChain(checked)
 	}
-	byInboundPort(l, ports, func(p *inboundPort) *choice {
+	byInboundPort(l, own, ports, func(p *inboundPort) *choice {
 		mtls := choose(p.mtls, terminating(p.label()+mtlsChain, programName, secrets, trustDomain), mtlsChain)
 		if p.strict {
 			return mtls
@@ -135,11 +135,11 @@ func reporting(name, cluster string) *listenerv3.FilterChain {
 }
 
 // callersListener enforces the policies, and connects to the program.
-func callersListener(ports []inboundPort) *listenerv3.Listener {
+func callersListener(own uint16, ports []inboundPort) *listenerv3.Listener {
 	l := envoy.InternalListener(callersName, nil)
 	l.TrafficDirection = corev3.TrafficDirection_INBOUND
 	l.ListenerFilters = []*listenerv3.ListenerFilter{restoreDestination()}
-	byInboundPort(l, ports, func(p *inboundPort) *choice {
+	byInboundPort(l, own, ports, func(p *inboundPort) *choice {
 		port := servedPort(p.number)
 		chains, matcher := port.CallerChains(p.label(), p.mtls)
 		if !p.strict {

@@ -38,12 +38,12 @@ const (
 
 // outboundListener accepts the connections of the program. It asks a replica about the addresses in ranges, and
 // applies the egress rules to all others.
-func outboundListener(f families, ranges []netip.Prefix, egress sidecar.Egress) *listenerv3.Listener {
+func outboundListener(f families, port uint16, ranges []netip.Prefix, egress sidecar.Egress) *listenerv3.Listener {
 	loopback := f.loopback()
 	outside, chains := egressChains(egress)
-	l := envoy.SocketListener(outboundName, netip.AddrPortFrom(loopback[0], sidecar.OutboundPort), append(chains, onDemandChain()))
+	l := envoy.SocketListener(outboundName, netip.AddrPortFrom(loopback[0], port), append(chains, onDemandChain()))
 	for _, a := range loopback[1:] {
-		l.AdditionalAddresses = append(l.AdditionalAddresses, &listenerv3.AdditionalAddress{Address: ir.SocketAt(netip.AddrPortFrom(a, sidecar.OutboundPort))})
+		l.AdditionalAddresses = append(l.AdditionalAddresses, &listenerv3.AdditionalAddress{Address: ir.SocketAt(netip.AddrPortFrom(a, port))})
 	}
 	l.TrafficDirection = corev3.TrafficDirection_OUTBOUND
 	l.ListenerFilters = []*listenerv3.ListenerFilter{restoreDestination()}

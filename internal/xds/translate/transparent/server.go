@@ -14,6 +14,7 @@ import (
 
 // server is a pod as the target of connections.
 type server struct {
+	source
 	pod      sidecar.PodName
 	cluster  string
 	observer envoy.Observer
@@ -40,13 +41,13 @@ func servedPort(number uint16) envoy.ServedPort {
 // ports returns the ports of the pod, and last the one that stands for all others.
 func (s server) ports(v *ir.View, m *translate.Memo) (out []inboundPort) {
 	pod := translate.Remember(m, func(last *sidecar.Pod) *sidecar.Pod {
-		return withFormerPorts(v.Local.Directory.Pod(s.pod.Namespace, s.pod.Name), last)
+		return withFormerPorts(s.lookup(v).Pod(s.pod.Namespace, s.pod.Name), last)
 	})
 	if pod == nil { // it was deleted just after its sidecar had connected
 		nobody := ir.NewServerPolicy(nil, access.Server{TrustDomain: v.TrustDomain, Callers: []string{}})
 		return []inboundPort{{strict: true, mtls: envoy.ServedPolicy{ServerPolicy: nobody}}}
 	}
-	cond := v.Local.Directory.Conditions()
+	cond := s.lookup(v).Conditions()
 	for _, port := range append(slices.Clone(pod.Ports), sidecar.PodPort{}) {
 		in := inboundPort{number: port.Number}
 		var described access.Server

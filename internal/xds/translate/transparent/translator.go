@@ -27,23 +27,49 @@ func ParseNode(metadata *structpb.Value) (*sidecar.Node, error) {
 	return node, node.Validate()
 }
 
-// Translator configures the sidecar of one pod.
+// Translator configures the sidecar of one pod, or of one program on a machine.
 type Translator struct {
+	source   source
+	ports    listenerPorts
 	pod      sidecar.PodName
 	cluster  string
 	secrets  string
 	families families
+	// systemRoots is [sidecar.Node.SystemRoots].
+	systemRoots string
 }
 
 // New returns the translator for a pod in a namespace of a Kubernetes cluster.
 func New(node *sidecar.Node, namespace, cluster string) *Translator {
 	t := &Translator{pod: sidecar.PodName{Namespace: namespace, Name: node.Pod}, cluster: cluster, secrets: node.Secrets}
+	t.ports, t.systemRoots = listenerPorts{outbound: sidecar.OutboundPort, inbound: sidecar.InboundPort}, node.SystemRoots
 	for _, a := range node.Addresses {
 		t.families.ipv4 = t.families.ipv4 || a.Is4()
 		t.families.ipv6 = t.families.ipv6 || a.Is6()
 	}
 	return t
 }
+
+// NewMachine returns the translator for a program on a machine. The lookup is the machine's own, and must be comparable.
+func NewMachine(node *sidecar.Node, namespace, cluster string, lookup sidecar.Lookup) *Translator {
+	t := New(node, namespace, cluster)
+	t.pod.Name, t.source = sidecar.MachinePod(node.Machine.Service), source{machine: lookup}
+	t.ports = listenerPorts{outbound: node.Machine.OutboundPort, inbound: node.Machine.InboundPort}
+	return t
+}
+
+// source says where a builder finds its input. The zero value is that of pods.
+type source struct{ machine sidecar.Lookup }
+
+func (s source) lookup(v *ir.View) sidecar.Lookup {
+	if s.machine != nil {
+		return s.machine
+	}
+	return v.Local.Directory
+}
+
+// listenerPorts receive the captured connections. inbound is zero for a program on a machine that serves nothing.
+type listenerPorts struct{ outbound, inbound uint16 }
 
 // families are the address families of a pod.
 type families struct{ ipv4, ipv6 bool }
@@ -81,15 +107,15 @@ func (*Translator) MayLack(k translate.Kind, name string, latest *translate.Reso
 func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) translate.Builder {
 	c.HomeCluster = t.cluster
 	observer := envoy.Observer{Identity: c.Identity, Region: c.Place.Region}
-	server := server{pod: t.pod, cluster: t.cluster, observer: observer}
-	dialed := destination{name: name, namespace: t.pod.Namespace}
+	server := server{source: t.source, pod: t.pod, cluster: t.cluster, observer: observer}
+	dialed := destination{source: t.source, name: name, namespace: t.pod.Namespace}
 	switch {
 	case k == translate.EDS:
 		return translate.EndpointsFor(c, name, translate.EndpointsOptions{ReportsLoad: true, Sidecar: true})
 	case k == translate.CDS && name == ir.Wildcard:
 		return translate.Shared(fixedClustersBuilder{server: server, zone: c.Zone, secrets: t.secrets})
 	case k == translate.LDS && name == ir.Wildcard:
-		return translate.Shared(fixedListenersBuilder{server: server, families: t.families, secrets: t.secrets})
+		return translate.Shared(fixedListenersBuilder{server: server, families: t.families, ports: t.ports, secrets: t.secrets})
 	case k == translate.CDS && ir.IsDestination(name):
 		return translate.Shared(destinationClustersBuilder{destination: dialed, zone: c.Zone, secrets: t.secrets})
 	case k == translate.LDS && ir.IsDestination(name):
