@@ -96,7 +96,8 @@ func equal(a, b *catalog.EndpointSet) bool { return Compare(a, b) == Same }
 func equalBut(a, b *catalog.EndpointSet) bool {
 	return a.SetKey == b.SetKey && a.Source == b.Source && a.Headless == b.Headless && a.AffinitySeconds == b.AffinitySeconds &&
 		a.Properties.Equal(b.Properties) && slices.Equal(a.Identities, b.Identities) && a.Unexported == b.Unexported &&
-		a.CreatedAt.Equal(b.CreatedAt) && slices.Equal(a.Ports, b.Ports) && reflect.DeepEqual(a.Check, b.Check)
+		a.CreatedAt.Equal(b.CreatedAt) && slices.Equal(a.Ports, b.Ports) && reflect.DeepEqual(a.Check, b.Check) &&
+		slices.EqualFunc(a.Hosts, b.Hosts, func(x, y catalog.Endpoint) bool { return equalEndpoint(&x, &y) })
 }
 
 // equalEndpoint compares two endpoints, but for their health.

@@ -118,6 +118,9 @@ type EndpointSet struct {
 	// cannot look it up by name.
 	Unexported bool       `json:"unexported,omitempty"`
 	Endpoints  []Endpoint `json:"endpoints"`
+	// Hosts are the endpoints that were written as host names. They have no address, and their ID starts with
+	// the name. Endpoints has one entry for each of their addresses. Hosts are not sent to other regions.
+	Hosts []Endpoint `json:"hosts,omitempty"`
 }
 
 // MaxAffinitySeconds bounds [EndpointSet.AffinitySeconds]: a day, as Kubernetes

@@ -45,6 +45,7 @@ func (s *Server) ApplyServices(ctx context.Context, r *pb.ApplyServicesRequest) 
 		return nil, err
 	}
 	warnings = append(warnings, s.refusalWarnings(cluster, desired)...)
+	warnings = append(warnings, s.addHostAddresses(ctx, cluster, previous, desired)...)
 	changes := source.Diff(previous, desired, s.Now())
 	if err := s.checkServiceLimits(changes); err != nil {
 		return nil, err

@@ -29,6 +29,9 @@ func (*PutSets) audit() (string, string) { return "", "" }
 
 // needs is the protocol of the newest field that is used.
 func (p *PutSets) needs() int {
+	if slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return len(set.Hosts) > 0 }) {
+		return MachineProtocol
+	}
 	need := MinProtocol
 	for i := range p.Upserts {
 		switch set := &p.Upserts[i]; {
@@ -273,6 +276,9 @@ func checkSet(set *catalog.EndpointSet) error {
 		if err := set.Check.Detail.Validate(); err != nil {
 			return ErrInvalid.withf("set %s: %v", set.SetKey, err)
 		}
+	}
+	if err := checkHosts(set); err != nil {
+		return err
 	}
 	ids := make(map[string]bool, len(set.Endpoints))
 	for i := range set.Endpoints {

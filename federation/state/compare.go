@@ -42,7 +42,7 @@ func sameSet(a, b *catalog.EndpointSet) bool {
 		a.AffinitySeconds == b.AffinitySeconds && a.CreatedAt.Equal(b.CreatedAt) &&
 		(a.Check == b.Check || a.Check != nil && b.Check != nil && *a.Check == *b.Check) &&
 		a.Properties.Equal(b.Properties) && slices.Equal(a.Ports, b.Ports) && slices.Equal(a.Identities, b.Identities) &&
-		slices.EqualFunc(a.Endpoints, b.Endpoints, sameEndpoint)
+		slices.EqualFunc(a.Endpoints, b.Endpoints, sameEndpoint) && slices.EqualFunc(a.Hosts, b.Hosts, sameEndpoint)
 }
 
 // ShareSets replaces the endpoint sets in records with the state's own, where they are equal.

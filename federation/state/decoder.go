@@ -125,6 +125,9 @@ func (d *decoder) set() (set catalog.EndpointSet) {
 	set.Unexported = d.accept(`,"unexported":true`)
 	d.expect(`,"endpoints":`)
 	set.Endpoints = d.endpoints()
+	if d.accept(`,"hosts":`) {
+		set.Hosts = d.endpoints()
+	}
 	d.expect("}")
 	return set
 }
@@ -148,7 +151,7 @@ func (d *decoder) endpoint() (e catalog.Endpoint) {
 		address = string(text)
 	}
 	var err error
-	if e.Address, err = netip.ParseAddr(address); err != nil {
+	if e.Address, err = netip.ParseAddr(address); err != nil && address != "" { // a host name has none
 		d.fail()
 	}
 	if d.accept(`,"zone":`) {

@@ -84,7 +84,7 @@ func allCommands() []Command {
 		&PutSecrets{}, &PutTrust{},
 		&RegisterRegion{}, &ClaimCluster{}, &SetIntermediate{}, &RemoveRegion{}, &NextEpoch{},
 		&StartDrill{}, &AdvanceDrill{}, &CastBallot{}, &MarkBallot{}, &PutSamples{},
-		&ReplaceKey{}, &MoveAuthority{}, &DropObjects{}, &PutRollout{}, &EnableSlots{},
+		&ReplaceKey{}, &MoveAuthority{}, &DropObjects{}, &PutRollout{}, &EnableSlots{}, &SetHostAddresses{},
 	}
 }
 

@@ -160,7 +160,7 @@ service {
 func TestWhatCannotBeConvertedIsNamed(t *testing.T) {
 	for _, tt := range []struct{ tool, data, want string }{
 		{"consul", `{"service": {"name": "web", "port": 80}}`, "with --address"},
-		{"consul", `{"service": {"name": "web", "port": 80, "address": "web.example"}}`, `expected an IP address, found "web.example"`},
+		{"consul", `{"service": {"name": "web", "port": 80, "address": "web.example:80"}}`, `expected an IP address or a host name, found "web.example:80"`},
 		{"consul", `{"service": {"name": "web", "port": 99999, "address": "10.0.0.1"}}`, "expected a port from 1 to 65535"},
 		{"consul", `service { name = `, "in JSON or HCL"},
 		{"consul", `{"service": {"name": "web", "port": "http", "address": "10.0.0.1"}}`, `a port from 1 to 65535, found "http"`},

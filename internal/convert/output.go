@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/hostnames"
 	"github.com/federator/federator/source/file"
 )
 
@@ -113,11 +114,14 @@ func portNumber(v *value) (uint16, error) {
 
 // parseAddress parses the address of an endpoint that a value describes.
 func parseAddress(v *value, text string) (string, error) {
-	ip, err := netip.ParseAddr(text)
-	if err != nil {
-		return "", errorAt(v, "expected an IP address, found %q: replace a host name with its address", text)
+	if ip, err := netip.ParseAddr(text); err == nil {
+		return ip.Unmap().String(), nil
 	}
-	return ip.Unmap().String(), nil
+	name, err := hostnames.Parse(text)
+	if err != nil {
+		return "", errorAt(v, "expected an IP address or a host name, found %q", text)
+	}
+	return name, nil
 }
 
 // add adds an endpoint to a service. The first endpoint that has a port decides its number

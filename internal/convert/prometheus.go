@@ -3,7 +3,6 @@ package convert
 import (
 	"errors"
 	"net"
-	"net/netip"
 	"strconv"
 	"strings"
 )
@@ -63,15 +62,15 @@ func (c *conversion) target(name string, target *value, scheme, zone string) err
 	if err != nil { // Prometheus uses the default port of the scheme
 		host, number = strings.Trim(text, "[]"), strconv.Itoa(int(defaultPort(scheme)))
 	}
-	ip, err := netip.ParseAddr(host)
+	address, err := parseAddress(target, host)
 	if err != nil {
-		return errorAt(target, "service %s: expected ADDRESS:PORT with an IP address, found %q: replace a host name with its address", name, text)
+		return errorAt(target, "service %s: expected ADDRESS:PORT with an IP address or a host name, found %q", name, text)
 	}
 	n, err := strconv.ParseUint(number, 10, 16)
 	if err != nil || n == 0 {
 		return errorAt(target, "service %s: expected a port from 1 to 65535, found %q", name, text)
 	}
-	c.add(name, []port{{Name: scheme, Number: uint16(n), source: target}}, &endpoint{Address: ip.Unmap().String(), Zone: zone, source: target})
+	c.add(name, []port{{Name: scheme, Number: uint16(n), source: target}}, &endpoint{Address: address, Zone: zone, source: target})
 	return nil
 }
 

@@ -4,10 +4,12 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/hostnames"
 )
 
 // Service is the spec of a StaticService: an entry of a services file without its name. Package
@@ -78,17 +80,28 @@ func ServiceOf(set *catalog.EndpointSet) Service {
 	if len(set.Ports) > 0 || !set.Headless {
 		s.Ports = append([]catalog.Port{}, set.Ports...)
 	}
+	names := hostnames.Names(set)
 	for _, e := range set.Endpoints {
-		out := endpoint{Address: e.Address.String(), Zone: e.Zone, Hostname: e.Hostname, Ports: e.Ports}
-		if e.Weight != 1 {
-			out.Weight = e.Weight
+		if !slices.Contains(names, hostnames.NameOf(&e)) {
+			s.Endpoints = append(s.Endpoints, endpointOf(e, e.Address.String(), e.ID))
 		}
-		if e.ID != out.Address {
-			out.ID = e.ID
-		}
-		s.Endpoints = append(s.Endpoints, out)
+	}
+	for _, host := range set.Hosts {
+		name, id := hostnames.Split(host.ID)
+		s.Endpoints = append(s.Endpoints, endpointOf(host, name, id))
 	}
 	return s
+}
+
+func endpointOf(e catalog.Endpoint, address, id string) endpoint {
+	out := endpoint{Address: address, Zone: e.Zone, Hostname: e.Hostname, Ports: e.Ports}
+	if e.Weight != 1 {
+		out.Weight = e.Weight
+	}
+	if id != address {
+		out.ID = id
+	}
+	return out
 }
 
 func checkOf(c *catalog.Check) *check {

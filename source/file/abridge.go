@@ -32,7 +32,7 @@ func findMistakes(f *splitFile, services []*parsedService, cluster string, read 
 		for range bytes.Count(item, []byte("\n")) {
 			text = append(text, '\n')
 		}
-		copied, r.omitted[i] = f.items[i].end, len(service.set.Endpoints)
+		copied, r.omitted[i] = f.items[i].end, len(service.set.Endpoints)+len(service.set.Hosts)
 	}
 	if _, err := r.document(append(text, f.data[copied:]...), f.data, cluster); err != nil {
 		return err

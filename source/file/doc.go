@@ -26,7 +26,7 @@
 //	      healthyThreshold: 2     # 1 to 10, default 2
 //	      unhealthyThreshold: 2   # 1 to 10, default 2
 //	    endpoints:
-//	      - address: 10.1.0.11    # IPv4 or IPv6
+//	      - address: 10.1.0.11    # IPv4, IPv6 or a host name
 //	        zone: a               # optional
 //	        weight: 1             # 1 to 65535, default 1
 //	        hostname: web-0       # optional; names the endpoint of a headless service
@@ -35,6 +35,8 @@
 //
 // Only "services: []" withdraws all services. A file without "services:" leaves the published
 // services unchanged. A file that may be half-written removes nothing yet; see [source.Update].
+//
+// An endpoint with a host name is in the Hosts of its set, and this package does not resolve it.
 //
 // The port of a check is the name of a TCP port of the service, by default the first. Endpoints
 // with a check start as unknown, and all others are healthy. The Max constants limit the file. YAML

@@ -135,7 +135,7 @@ func (c *serviceCache) lookup(key fingerprint, r *reader) *parsedService {
 			return nil
 		}
 	}
-	r.endpoints += len(service.set.Endpoints)
+	r.endpoints += len(service.set.Endpoints) + len(service.set.Hosts)
 	return service
 }
 

@@ -248,7 +248,7 @@ func (r *reader) service(n *yaml.Node, at string) catalog.EndpointSet {
 		strictyaml.Optional("ports", func(n *yaml.Node, at string) { portsSeen = true; set.Ports = r.ports(n, at) }),
 		strictyaml.Optional("identities", func(n *yaml.Node, at string) { set.Identities = r.identities(n, at) }),
 		strictyaml.Optional("check", func(n *yaml.Node, at string) { set.Check = r.check(n, at, set.Ports) }),
-		strictyaml.Optional("endpoints", func(n *yaml.Node, at string) { set.Endpoints = r.endpointList(n, at, &set) }),
+		strictyaml.Optional("endpoints", func(n *yaml.Node, at string) { set.Endpoints, set.Hosts = r.endpointList(n, at, &set) }),
 	})
 	if n.Kind == yaml.MappingNode && !portsSeen && !set.Headless {
 		r.Fail(n, "service %s: \"ports\" is missing; only a headless service may omit it", set.Service)

@@ -11,7 +11,7 @@ import (
 )
 
 // plainEndpoints is a shortcut for [reader.endpointList], which prepares error messages for every
-// field. It returns false if the list is empty, has a mistake, or overrides ports.
+// field. It returns false if the list is empty, has a mistake or a host name, or overrides ports.
 func (r *reader) plainEndpoints(n *yaml.Node, set *catalog.EndpointSet) ([]catalog.Endpoint, bool) {
 	if n.Kind != yaml.SequenceNode || len(n.Content) == 0 || r.endpoints+len(n.Content) > MaxEndpoints {
 		return nil, false

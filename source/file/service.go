@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/hostnames"
 	"github.com/federator/federator/strictyaml"
 )
 
@@ -76,26 +77,33 @@ func (r *reader) identities(n *yaml.Node, at string) (ids []string) {
 	return ids
 }
 
-func (r *reader) endpointList(n *yaml.Node, at string, set *catalog.EndpointSet) []catalog.Endpoint {
+// endpointList returns the endpoints with an address, and those with a host name.
+func (r *reader) endpointList(n *yaml.Node, at string, set *catalog.EndpointSet) (endpoints, hosts []catalog.Endpoint) {
 	if r.shortcuts {
-		if endpoints, ok := r.plainEndpoints(n, set); ok {
-			return endpoints
+		if plain, ok := r.plainEndpoints(n, set); ok {
+			return plain, nil
 		}
 	}
-	var endpoints []catalog.Endpoint
 	lines := map[string]int{}
 	r.List(n, at, MaxEndpoints, func(n *yaml.Node, at string) {
 		if r.endpoints++; r.endpoints == MaxEndpoints+1 {
 			r.Fail(n, "more than %d endpoints in one file", MaxEndpoints)
 		}
-		e := r.endpoint(n, at, set)
+		e, isHost := r.endpoint(n, at, set)
 		if line, twice := lines[e.ID]; twice && e.ID != "" {
 			r.Fail(n, "endpoint %q is given twice, first on line %d; give each a unique id", e.ID, line)
 		}
 		lines[e.ID] = n.Line
-		endpoints = append(endpoints, e)
+		if !isHost {
+			endpoints = append(endpoints, e)
+			return
+		}
+		hosts = append(hosts, e)
+		if len(hosts) == hostnames.MaxPerService+1 {
+			r.Fail(n, "more than %d host names in one service; write their addresses, or one name that has them all", hostnames.MaxPerService)
+		}
 	})
-	return endpoints
+	return endpoints, hosts
 }
 
 func defaultEndpoint(set *catalog.EndpointSet) catalog.Endpoint {
@@ -105,20 +113,45 @@ func defaultEndpoint(set *catalog.EndpointSet) catalog.Endpoint {
 	return catalog.Endpoint{Weight: 1, Health: catalog.Healthy}
 }
 
-func (r *reader) endpoint(n *yaml.Node, at string, set *catalog.EndpointSet) catalog.Endpoint {
-	e := defaultEndpoint(set)
+func (r *reader) endpoint(n *yaml.Node, at string, set *catalog.EndpointSet) (e catalog.Endpoint, isHost bool) {
+	e = defaultEndpoint(set)
+	var where location
 	r.Fields(n, at, []strictyaml.Field{
-		strictyaml.Required("address", func(n *yaml.Node, at string) { e.Address = strictyaml.Parsed(r.Reader, n, at, parseAddress) }),
+		strictyaml.Required("address", func(n *yaml.Node, at string) { where = strictyaml.Parsed(r.Reader, n, at, parseLocation) }),
 		strictyaml.Optional("zone", func(n *yaml.Node, at string) { e.Zone = r.label(n, at, "zone") }),
 		strictyaml.Optional("weight", func(n *yaml.Node, at string) { e.Weight = uint32(r.integer(n, at, 1, 65535)) }),
 		strictyaml.Optional("hostname", func(n *yaml.Node, at string) { e.Hostname = r.label(n, at, "hostname") }),
 		strictyaml.Optional("ports", func(n *yaml.Node, at string) { e.Ports = r.portNumbers(n, at, set.Ports) }),
 		strictyaml.Optional("id", func(n *yaml.Node, at string) { e.ID = strictyaml.Parsed(r.Reader, n, at, parseID) }),
 	})
-	if e.ID == "" && e.Address.IsValid() {
+	e.Address = where.address
+	switch {
+	case where.host != "":
+		e.ID = hostnames.ID(where.host, e.ID)
+		if len(e.ID) > hostnames.MaxLength {
+			r.Fail(n, "the host name and the id have %d characters together; expected at most %d", len(e.ID)-1, hostnames.MaxLength-1)
+		}
+	case e.ID == "" && e.Address.IsValid():
 		e.ID = e.Address.String()
 	}
-	return e
+	return e, where.host != ""
+}
+
+// location is the field "address" of an endpoint: an IP address, or else a host name.
+type location struct {
+	address netip.Addr
+	host    string
+}
+
+func parseLocation(s string) (location, error) {
+	address, err := parseAddress(s)
+	if err == nil {
+		return location{address: address}, nil
+	}
+	if host, notHost := hostnames.Parse(s); notHost == nil {
+		return location{host: host}, nil
+	}
+	return location{}, err
 }
 
 func parseAddress(s string) (netip.Addr, error) {
@@ -139,7 +172,8 @@ func notAnAddress(s string) error {
 	if _, err := netip.ParsePrefix(s); err == nil {
 		return fmt.Errorf("address %q: expected the IPv4 or IPv6 address of one endpoint, found a network", strictyaml.Clip(s))
 	}
-	return fmt.Errorf("address %q: expected an IPv4 or IPv6 address", strictyaml.Clip(s))
+	return fmt.Errorf("address %q: expected an IPv4 or IPv6 address, or a host name of at most %d characters without a scheme or a port",
+		strictyaml.Clip(s), hostnames.MaxLength)
 }
 
 func parseID(s string) (string, error) {

@@ -2,6 +2,7 @@ package probe
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -169,7 +170,7 @@ func (c *Checker) grpc(ctx context.Context, t Target) (err error) {
 		security = credentials.NewTLS(config)
 	}
 	dial := c.pinned(t.Address)
-	conn, err := grpc.NewClient("passthrough:///"+t.Address,
+	conn, err := grpc.NewClient("passthrough:///"+cmp.Or(t.Check.Host, t.Address),
 		grpc.WithTransportCredentials(security),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx, "tcp", "") }),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),

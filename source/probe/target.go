@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/hostnames"
 )
 
 // Key identifies a probed endpoint.
@@ -46,6 +47,9 @@ func Targets(set *catalog.EndpointSet) []Target {
 
 func target(set *catalog.EndpointSet, e *catalog.Endpoint, port catalog.Port, check catalog.Check) Target {
 	number := strconv.Itoa(int(e.PortNumber(port)))
+	if name := hostnames.NameOf(e); name != "" && check.Host == "" {
+		check.Host = authority(name, number, check.Detail.TLS)
+	}
 	return Target{
 		Key:     Key{Set: set.SetKey, Endpoint: e.ID},
 		Address: net.JoinHostPort(e.Address.String(), number),
@@ -53,6 +57,14 @@ func target(set *catalog.EndpointSet, e *catalog.Endpoint, port catalog.Port, ch
 
 		mayBeProxy: len(set.Identities) > 0 || e.Sidecar != "",
 	}
+}
+
+// authority is the Host header that a client sends to a name. It is also the default name of the TLS server.
+func authority(name, port string, tls bool) string {
+	if tls && port == "443" || !tls && port == "80" {
+		return name
+	}
+	return name + ":" + port
 }
 
 // bounded clamps the settings of a check, which may come from another region or from a source that

@@ -25,7 +25,7 @@ func (a *app) servicesCheckCmd() *cobra.Command {
 		}
 		endpoints := 0
 		for _, set := range s.Sets {
-			endpoints += len(set.Endpoints)
+			endpoints += len(set.Endpoints) + len(set.Hosts)
 			if len(set.Endpoints) > file.MaxServiceEndpoints {
 				warnings = append(warnings, fmt.Sprintf("service %s has %d endpoints and will not be published; split it into services of at most %d", set.Service, len(set.Endpoints), file.MaxServiceEndpoints))
 			}
