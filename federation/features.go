@@ -32,6 +32,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.regionalRateLimits(),
 		r.plaintextSurveyor().Feature(),
 		r.publicDNSFeature(),
+		r.hostEndpoints(),
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/federation/internal/admission"
 	"github.com/federator/federator/federation/internal/drillrun"
+	"github.com/federator/federator/federation/internal/hostendpoints"
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
@@ -29,6 +30,7 @@ import (
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/xds"
@@ -137,7 +139,8 @@ func (r *Replica) openHealth() error {
 			r.region.Read(func(s *state.State) { set = s.Set(catalog.SetKey{Cluster: c.Self.Cluster, Service: name}) })
 			return set
 		})
-		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: file.SourceName, Source: r.services})
+		r.fileHosts = hostendpoints.NewSource(r.services, lookup.System, r.log)
+		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: file.SourceName, Source: r.fileHosts})
 	}
 	if k := r.cfg.Kubernetes; k.Enabled {
 		var err error

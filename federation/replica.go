@@ -31,6 +31,7 @@ import (
 	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/federation/internal/gateways"
+	"github.com/federator/federator/federation/internal/hostendpoints"
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/live"
 	"github.com/federator/federator/federation/internal/loadreport"
@@ -97,9 +98,10 @@ type Replica struct {
 	clocks    atomic.Pointer[gossip.Gossip] // the same, for handshakes: Raft dials before it is open
 	observer  *reachability.Observer
 	publisher *publisher.Publisher
-	services  *file.Source         // nil without one
-	kube      *kubecluster.Cluster // nil without one
-	pod       *Pod                 // nil where it runs in none
+	services  *file.Source          // nil without one
+	fileHosts *hostendpoints.Source // resolves the host names of services
+	kube      *kubecluster.Cluster  // nil without one
+	pod       *Pod                  // nil where it runs in none
 	process   Process
 	moved     Advertise // set by the process, for the next run
 	rights    *kube.Rights

@@ -24,8 +24,8 @@ locality: internal/ingress/publiczone
 locality/policyfile: locality
 dns: internal/follow locality internal/ingress/publiczone
 source:
-source/file: source
-source/probe:
+source/file: source internal/hostnames
+source/probe: internal/hostnames
 
 peering/port:
 peering/rpc: internal/api/plaintextpb internal/api/livepb internal/api/routespb internal/api/supportpb internal/api/loadpb internal/kinds/kindspb peering/port internal/api/rolloutpb internal/api/ratelimitpb internal/api/publicdnspb
@@ -49,11 +49,11 @@ kube/pod:
 federation/catalog/rulefile:
 federation/gossip: federation/gossip/verdict
 federation/gossip/verdict:
-federation/state:
+federation/state: internal/hostnames
 federation/internal/ca/rotation: internal/spiffe/bundle internal/spiffe/jwtsvid
 federation/drill: locality internal/reportpage
 federation/drill/schedulefile:
-federation/operator: federation/internal/strictmtls internal/api/plaintextpb federation/internal/limits internal/api/routespb internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb federation/internal/rolloutrun federation/internal/apierror federation/internal/errorfailover federation/internal/feature federation/internal/gateways federation/internal/lanes federation/internal/ingresscheck internal/ingress internal/ingress/applied internal/ingress/compile internal/ingress/edge internal/traffic/gatewayapi
+federation/operator: federation/internal/strictmtls internal/api/plaintextpb federation/internal/limits internal/api/routespb internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb federation/internal/rolloutrun federation/internal/apierror federation/internal/errorfailover federation/internal/feature federation/internal/gateways federation/internal/lanes federation/internal/ingresscheck internal/ingress internal/ingress/applied internal/ingress/compile internal/ingress/edge internal/traffic/gatewayapi internal/hostnames internal/hostnames/lookup
 
 federation/internal/live: internal/api/livepb locality
 federation/internal/strictmtls: federation/internal/feature federation/internal/membership internal/api/plaintextpb internal/xds/plaintext
@@ -91,12 +91,12 @@ federation/internal/rolloutrun: federation/internal/consensus federation/interna
 federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents kube/pod internal/kube/localsource internal/localcatalog internal/ingress/compile internal/kube/gatewaysync internal/kube/ingressreport internal/kube/ingresssetup
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
-federation: federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck
+federation: federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck federation/internal/hostendpoints internal/hostnames/lookup
 federation/inpod: federation/internal/datadir federation federation/gossip federation/internal/membership kube kube/pod peering/enroll peering/token
 
 internal/api/loadpb:
 internal/api/plaintextpb:
-internal/convert: source/file
+internal/convert: source/file internal/hostnames
 internal/follow: locality
 internal/localcatalog: locality
 internal/tunnel:
@@ -104,7 +104,7 @@ internal/capture:
 internal/kube/mesh: internal/kube/podsigner internal/xds/translate/envoy kube/exports kube/laptop internal/kube/inject
 internal/traffic/gatewayapi:
 internal/traffic/kindtest:
-internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file internal/ingress internal/ingress/edge
+internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file internal/ingress internal/ingress/edge internal/hostnames
 internal/api/livepb:
 internal/ui: internal/api/livepb internal/api/loadpb internal/api/rolloutpb
 internal/api/routespb:
@@ -171,6 +171,10 @@ internal/kube/installed:
 internal/xds/translate/edgeproxy: internal/ingress internal/xds/ir internal/xds/translate internal/xds/translate/edgefilters internal/xds/translate/envoy
 federation/internal/ingresscheck: federation/internal/feature internal/ingress/applied internal/ingress/compile internal/ingress
 internal/spiffe/machinetoken: peering/enroll peering/token
+federation/internal/hostendpoints: federation/internal/feature federation/state internal/hostnames internal/hostnames/lookup source
+internal/hostnames:
+internal/hostnames/lookup: internal/hostnames
+internal/lease: internal/spiffe/machinetoken peering/enroll peering/token
 `
 
 func TestPackagesImportWhatThePlanSays(t *testing.T) {
