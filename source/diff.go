@@ -103,7 +103,7 @@ func equalBut(a, b *catalog.EndpointSet) bool {
 // equalEndpoint compares two endpoints, but for their health.
 func equalEndpoint(a, b *catalog.Endpoint) bool {
 	return a.ID == b.ID && a.Address == b.Address && a.Zone == b.Zone && a.Hostname == b.Hostname &&
-		a.Weight == b.Weight && a.Sidecar == b.Sidecar && maps.Equal(a.Ports, b.Ports)
+		a.Weight == b.Weight && a.Sidecar == b.Sidecar && a.Origin == b.Origin && maps.Equal(a.Ports, b.Ports)
 }
 
 func compareKeys(a, b catalog.SetKey) int {

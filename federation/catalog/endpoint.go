@@ -64,6 +64,10 @@ type Endpoint struct {
 	// Sidecar is the service account of the endpoint's pod, in the namespace of the service, if a transparent
 	// sidecar accepts mTLS on all its ports.
 	Sidecar string `json:"sidecar,omitempty"`
+	// Origin is empty for an endpoint of the set's own Source, if that is a file, the API or Kubernetes. Otherwise
+	// it is "kube", or names the machine that registered the endpoint. The origin then also reports the
+	// endpoint's health, and the health owner does not apply the set's Check to it.
+	Origin string `json:"origin,omitempty"`
 }
 
 // PortNumber returns the number of the service port p at this endpoint.

@@ -3,7 +3,7 @@ package catalog
 // What the parts of a delta take in memory besides their texts, rounded up.
 const (
 	recordBytes   = 512
-	endpointBytes = 112
+	endpointBytes = 128
 	itemBytes     = 64  // of a list or a map
 	mapBytes      = 256 // however few its items
 )
@@ -44,7 +44,7 @@ func (s *EndpointSet) footprint() int {
 	}
 	for i := range s.Endpoints {
 		e := &s.Endpoints[i]
-		n += endpointBytes + len(e.ID) + len(e.Zone) + len(e.Hostname) + len(e.Sidecar) + ofKeys(e.Ports)
+		n += endpointBytes + len(e.ID) + len(e.Zone) + len(e.Hostname) + len(e.Sidecar) + len(e.Origin) + ofKeys(e.Ports)
 	}
 	return n
 }

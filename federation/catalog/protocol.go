@@ -19,6 +19,9 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 	if (k == KindAccessPolicy || k == KindClusterAccessPolicy) && access.UsesPathParsing(spec) {
 		return pathParsingProtocol
 	}
+	if k == "machine" && hasMachineScope(spec) {
+		return machineProtocol
+	}
 	isTrafficPolicy := k == "trafficpolicy" || k == "clustertrafficpolicy"
 	if traffic.ConcernsGateways(string(k), spec) || isTrafficPolicy && traffic.UsesRateLimitScope(spec) {
 		return traffic.IngressProtocol

@@ -21,6 +21,9 @@ type PutSets struct {
 	Term    uint64                `json:"term,omitempty"`
 	Upserts []catalog.EndpointSet `json:"upserts,omitempty"`
 	Deletes []catalog.ServiceName `json:"deletes,omitempty"`
+	// Replaces lets the upserts replace the sets of another source, except those of "api". The publisher
+	// sets it when the first of several sources of a service changes.
+	Replaces bool `json:"replaces,omitempty"`
 }
 
 func (*PutSets) kind() Type { return TypePutSets }
@@ -29,7 +32,7 @@ func (*PutSets) audit() (string, string) { return "", "" }
 
 // needs is the protocol of the newest field that is used.
 func (p *PutSets) needs() int {
-	if slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return len(set.Hosts) > 0 }) {
+	if p.isMerged() || slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return len(set.Hosts) > 0 }) {
 		return MachineProtocol
 	}
 	need := MinProtocol
@@ -91,7 +94,9 @@ func (p *PutSets) apply(c *change) (any, error) {
 		return nil, err
 	}
 	for _, set := range p.Upserts { // a copy, so that one set does not retain all sets of its command
-		if err := c.putSet(&set); err != nil {
+		if old := c.Set(set.SetKey); p.Replaces && old != nil && old.Source != "api" {
+			c.replaceSet(&set)
+		} else if err := c.putSet(&set); err != nil {
 			return nil, err
 		}
 	}
@@ -110,6 +115,11 @@ func (c *change) putSet(set *catalog.EndpointSet) error {
 	if err := c.owned(set.SetKey, set.Source); err != nil {
 		return err
 	}
+	c.replaceSet(set)
+	return nil
+}
+
+func (c *change) replaceSet(set *catalog.EndpointSet) {
 	old := c.Set(set.SetKey)
 	catalog.SharePorts(set.Endpoints)
 	if c.about.Slots {
@@ -119,7 +129,6 @@ func (c *change) putSet(set *catalog.EndpointSet) error {
 	if table := c.Health(set.SetKey); table != nil && old != nil {
 		c.putHealth(set.SetKey, keepHealth(table.Health, old, set))
 	}
-	return nil
 }
 
 // owned refuses a source that does not own the set.
@@ -131,16 +140,16 @@ func (c *change) owned(key catalog.SetKey, source string) error {
 }
 
 // keepHealth returns the committed health that still applies. It drops endpoints that were
-// removed, have a new address, or have a new health from the source. It drops everything if
-// the set no longer has a check.
+// removed, have a new address, or have a new health from the source. It drops the results of a
+// check that the set no longer has.
 func keepHealth(health map[string]catalog.Health, old, now *catalog.EndpointSet) map[string]catalog.Health {
 	kept := map[string]catalog.Health{}
-	if old.Check != nil && now.Check == nil {
-		return kept
-	}
 	before := endpointsByID(old)
 	for _, e := range now.Endpoints {
 		was, ok := before[e.ID]
+		if old.Check != nil && now.Check == nil && was.Origin == "" {
+			continue
+		}
 		if h, known := health[e.ID]; ok && known && was.Address == e.Address && was.Health == e.Health {
 			kept[e.ID] = h
 		}
@@ -290,7 +299,7 @@ func checkSet(set *catalog.EndpointSet) error {
 		if !e.Address.IsValid() || e.Weight < 1 || e.Weight > 65535 {
 			return ErrInvalid.withf("set %s: endpoint %s needs an address and a weight of 1 to 65535", set.SetKey, e.ID)
 		}
-		if len(e.Ports) > maxPorts || len(e.Zone) > maxField || len(e.Hostname) > maxField || e.Slot > catalog.MaxSlots {
+		if len(e.Ports) > maxPorts || len(e.Zone) > maxField || len(e.Hostname) > maxField || len(e.Origin) > maxField || e.Slot > catalog.MaxSlots {
 			return ErrInvalid.withf("set %s: endpoint %s exceeds a bound", set.SetKey, e.ID)
 		}
 	}

@@ -32,7 +32,8 @@ func differ(a, b catalog.Record) bool {
 
 func sameEndpoint(a, b catalog.Endpoint) bool {
 	return a.ID == b.ID && a.Address == b.Address && a.Zone == b.Zone && a.Hostname == b.Hostname &&
-		a.Weight == b.Weight && a.Health == b.Health && a.Slot == b.Slot && a.Sidecar == b.Sidecar && maps.Equal(a.Ports, b.Ports)
+		a.Weight == b.Weight && a.Health == b.Health && a.Slot == b.Slot && a.Sidecar == b.Sidecar && a.Origin == b.Origin &&
+		maps.Equal(a.Ports, b.Ports)
 }
 
 // sameSet reports whether two sets mean the same. Unlike [sameRecord], it does not distinguish

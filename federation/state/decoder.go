@@ -89,6 +89,7 @@ func (d *decoder) putSets() *PutSets {
 	if d.accept(`,"deletes":`) {
 		d.each(func() { p.Deletes = append(p.Deletes, d.service()) })
 	}
+	p.Replaces = d.accept(`,"replaces":true`)
 	d.expect("}")
 	return p
 }
@@ -170,6 +171,9 @@ func (d *decoder) endpoint() (e catalog.Endpoint) {
 	}
 	if d.accept(`,"sidecar":`) {
 		e.Sidecar = d.name("")
+	}
+	if d.accept(`,"origin":`) {
+		e.Origin = d.name("")
 	}
 	d.expect("}")
 	return e

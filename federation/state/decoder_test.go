@@ -20,8 +20,9 @@ func completeSet(t testing.TB) catalog.EndpointSet {
 	s.Properties = &catalog.Properties{Annotations: map[string]string{"team": "é"}}
 	s.Endpoints = []catalog.Endpoint{{
 		ID: "pod-1", Address: netip.MustParseAddr("2001:db8::1"), Zone: "a", Hostname: "pod-1",
-		Weight: 65535, Ports: map[string]uint16{"http": 8080}, Health: catalog.Draining, Slot: catalog.MaxSlots, Sidecar: "checkout",
+		Weight: 65535, Ports: map[string]uint16{"http": 8080}, Health: catalog.Draining, Slot: catalog.MaxSlots, Sidecar: "checkout", Origin: "kube",
 	}}
+	s.Hosts = []catalog.Endpoint{{ID: "db.example", Address: netip.MustParseAddr("2001:db8::2"), Weight: 1}}
 	for _, value := range []reflect.Value{reflect.ValueOf(s), reflect.ValueOf(s.Endpoints[0])} {
 		for field, v := range value.Fields() {
 			if v.IsZero() {
@@ -39,6 +40,7 @@ func frequentCommands(t testing.TB) []Command {
 	return []Command{
 		putSet("west-1", "file", "checkout", "e1", "127.10.0.2"),
 		&PutSets{Cluster: "west-1", Source: "kube", Term: 256, Upserts: []catalog.EndpointSet{completeSet(t), bare, empty}},
+		&PutSets{Cluster: "west-1", Source: "kube", Upserts: []catalog.EndpointSet{empty}, Replaces: true},
 		&PutSets{Cluster: "west-1", Source: "api", Deletes: []catalog.ServiceName{service("a"), service("b")}},
 		&FoldHealth{Cluster: "west-1", Owner: "a", UpTo: version},
 		&FoldHealth{Cluster: "west-1", Owner: "a", UpTo: version, Changes: []catalog.HealthChange{

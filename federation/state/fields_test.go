@@ -20,7 +20,7 @@ import (
 // protocol.
 func TestTheCommandsOfTheFirstProtocolHaveTheFieldsThatTheyHadThen(t *testing.T) {
 	then, since := listed(t, "testdata/protocol-1-fields.txt"), map[string]bool{}
-	for _, protocol := range []int{AffinityProtocol, PropertiesProtocol, ChecksProtocol, IdentitiesProtocol, TrafficProtocol, NetworkProtocol, SidecarProtocol} {
+	for _, protocol := range []int{AffinityProtocol, PropertiesProtocol, ChecksProtocol, IdentitiesProtocol, TrafficProtocol, NetworkProtocol, SidecarProtocol, MachineProtocol} {
 		maps.Copy(since, listed(t, fmt.Sprintf("testdata/protocol-%d-fields.txt", protocol)))
 	}
 	now, old := map[string]bool{}, map[string]bool{}

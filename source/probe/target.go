@@ -47,6 +47,9 @@ func Targets(set *catalog.EndpointSet) []Target {
 
 func target(set *catalog.EndpointSet, e *catalog.Endpoint, port catalog.Port, check catalog.Check) Target {
 	number := strconv.Itoa(int(e.PortNumber(port)))
+	if e.Origin != "" {
+		check.Ask(catalog.CheckTCP, catalog.CheckDetail{}) // the check was written for the endpoints of another source
+	}
 	if name := hostnames.NameOf(e); name != "" && check.Host == "" {
 		check.Host = authority(name, number, check.Detail.TLS)
 	}
