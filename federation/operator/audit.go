@@ -10,7 +10,9 @@ import (
 
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/token"
 )
 
 // The default and maximum number of audit entries in a response.
@@ -57,6 +59,9 @@ func auditEntry(e state.AuditEntry, region string) *pb.AuditEntry {
 	out := &pb.AuditEntry{
 		Time: timestamppb.New(e.Time), Index: e.Seq, Actor: e.Actor,
 		Action: e.Action, Subject: e.Target, Detail: e.Detail, Region: region,
+	}
+	if strings.HasPrefix(e.Target, string(token.KindMachine)+"/") {
+		out.Detail = machinetoken.WithoutSalt(e.Detail)
 	}
 	origin, _ := provenance.Untag(e.From)
 	out.Origin, out.Replica, _ = strings.Cut(origin, provenance.Via)

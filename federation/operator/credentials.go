@@ -115,9 +115,8 @@ func (s *Server) revokeOpenTokens(ctx context.Context, leaver catalog.Replica) s
 		}
 	}
 	for _, o := range living(s.objects(), token.KindMachine) {
-		if o.Version.Region == s.Self.Region && s.machineInfo(o).GetState() == "unused" {
-			_, err := s.write(ctx, o.ObjectKey, nil)
-			errs = append(errs, err)
+		if o.Version.Region == s.Self.Region {
+			errs = append(errs, s.closeMachineToken(ctx, o))
 		}
 	}
 	if err := errors.Join(errs...); err != nil {

@@ -1,15 +1,20 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/provenance"
+	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
 )
@@ -23,25 +28,83 @@ func (s *Server) CreateMachineToken(ctx context.Context, r *pb.CreateMachineToke
 	if err := (token.JoinPurpose{Description: r.GetDescription()}).Validate(); err != nil {
 		return nil, invalid("%v", err)
 	}
-	t, text, err := s.newToken(r.GetTtl().AsDuration(), s.Now())
+	scope, err := s.machineScope(r)
 	if err != nil {
 		return nil, err
+	}
+	longest := maxTokenTTL
+	if r.GetMachines() > 0 {
+		longest = machinetoken.MaxGroupTTL
+	}
+	t, text, err := s.newToken(r.GetTtl().AsDuration(), longest, s.Now())
+	if err != nil {
+		return nil, err
+	}
+	hash := t.Secret.Hash()
+	record := machinetoken.Record{
+		Machine: token.Machine{Workload: r.GetWorkload(), Description: r.GetDescription(), SecretHash: hash[:], Expires: t.Expires},
+		Scope:   scope,
+	}
+	if r.GetMachines() > 0 {
+		if record.Group, err = machinetoken.NewGroup(s.Random, t.Secret, int(r.GetMachines())); err != nil {
+			return nil, refused(err)
+		}
 	}
 	if err := s.recordCreator(ctx, provenance.Machine(t.ID), false); err != nil {
 		return nil, err
 	}
-	hash := t.Secret.Hash()
-	o, err := s.write(ctx, token.MachineKey(t.ID), token.Machine{Workload: r.GetWorkload(), Description: r.GetDescription(), SecretHash: hash[:], Expires: t.Expires})
+	o, err := s.write(ctx, token.MachineKey(t.ID), record)
 	if err != nil {
 		return nil, err
 	}
 	return &pb.CreateMachineTokenResponse{Token: text, Info: s.machineInfo(o)}, nil
 }
 
+// machineScope validates what the machines of a new token may register.
+func (s *Server) machineScope(r *pb.CreateMachineTokenRequest) (machinetoken.Scope, error) {
+	if len(r.GetServices()) == 0 && len(r.GetCidrs()) == 0 && r.GetCluster() == "" && r.GetMachines() == 0 {
+		return machinetoken.Scope{}, nil
+	}
+	if r.GetMachines() > machinetoken.MaxMachines {
+		return machinetoken.Scope{}, invalid("a token can be for at most %d machines, found %d", machinetoken.MaxMachines, r.GetMachines())
+	}
+	scope, err := machinetoken.ParseScope(r.GetServices(), cmp.Or(r.GetCluster(), s.Self.Cluster), r.GetCidrs())
+	if err != nil {
+		return scope, invalid("%v", err)
+	}
+	if !slices.ContainsFunc(s.regionReplicas(), func(r catalog.Replica) bool { return r.Cluster == scope.Cluster }) {
+		return scope, invalid("cluster %s has no replica in region %s; create the token on a replica of that cluster",
+			scope.Cluster, s.Self.Region)
+	}
+	if err := s.Known.RequireProtocol(state.MachineProtocol); err != nil {
+		return scope, unmet("OLD_REPLICAS", "cannot create a token with which machines register: %v", err)
+	}
+	return scope, nil
+}
+
+// closeMachineToken stops further machines from redeeming a token. The machines of a group keep their identities.
+func (s *Server) closeMachineToken(ctx context.Context, o *catalog.Object) (err error) {
+	var m machinetoken.Record
+	switch s.machineInfo(o).GetState() {
+	case "unused":
+		_, err = s.write(ctx, o.ObjectKey, nil)
+	case "open":
+		if err = json.Unmarshal(o.Spec, &m); err == nil {
+			m.Expires = s.Now().UTC().Truncate(time.Second)
+			_, err = s.write(ctx, o.ObjectKey, m)
+		}
+	}
+	return err
+}
+
 func (s *Server) machineInfo(o *catalog.Object) *pb.MachineTokenInfo {
-	var m token.Machine
+	var m machinetoken.Record
 	_ = json.Unmarshal(o.Spec, &m) // an unreadable token is listed as expired, and cannot be used
 	out := &pb.MachineTokenInfo{Id: o.Name, Workload: m.Workload, State: "unused", Expires: timestamppb.New(m.Expires), Description: m.Description, UsedFrom: m.From, Meta: metaOf(o)}
+	out.Services, out.Cluster, out.Cidrs = m.Scope.Services, m.Scope.Cluster, m.Scope.CIDRTexts()
+	if m.Group != nil {
+		out.State, out.Machines = "open", uint32(m.Group.Machines)
+	}
 	if !m.Key.IsZero() {
 		out.State = "used"
 	} else if !s.Now().Before(m.Expires) {
@@ -56,7 +119,8 @@ func (s *Server) ListMachineTokens(_ context.Context, r *pb.ListMachineTokensReq
 	return &pb.ListMachineTokensResponse{Tokens: part, NextPage: next}, err
 }
 
-// RevokeMachineToken revokes a token. A machine that has used it can no longer renew its certificate.
+// RevokeMachineToken revokes a token. The machines that have used it can no longer renew
+// their certificates, and their endpoints are withdrawn.
 func (s *Server) RevokeMachineToken(ctx context.Context, r *pb.RevokeTokenRequest) (*pb.RevokeTokenResponse, error) {
 	o, err := s.object(token.KindMachine, r.GetId())
 	if err == nil {

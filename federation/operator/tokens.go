@@ -32,7 +32,7 @@ func (s *Server) CreateToken(ctx context.Context, r *pb.CreateTokenRequest) (*pb
 		return nil, err
 	}
 	now := s.Now()
-	t, text, err := s.newToken(r.GetTtl().AsDuration(), now)
+	t, text, err := s.newToken(r.GetTtl().AsDuration(), maxTokenTTL, now)
 	if err != nil {
 		return nil, err
 	}
@@ -47,9 +47,9 @@ func (s *Server) CreateToken(ctx context.Context, r *pb.CreateTokenRequest) (*pb
 	return &pb.CreateTokenResponse{Token: text, Info: tokenInfo(kept, now)}, nil
 }
 
-func (s *Server) newToken(ttl time.Duration, now time.Time) (t token.Token, text string, err error) {
-	if ttl = cmp.Or(ttl, defaultTokenTTL); ttl < minTokenTTL || ttl > maxTokenTTL {
-		return t, "", invalid("the lifetime of a token must be %s to %s, found %s", minTokenTTL, maxTokenTTL, ttl)
+func (s *Server) newToken(ttl, longest time.Duration, now time.Time) (t token.Token, text string, err error) {
+	if ttl = cmp.Or(ttl, defaultTokenTTL); ttl < minTokenTTL || ttl > longest {
+		return t, "", invalid("the lifetime of a token must be %s to %s, found %s", minTokenTTL, longest, ttl)
 	}
 	t, err = token.New(s.Random, token.Token{
 		TrustDomain: s.TrustDomain, Pins: s.pins(), Region: s.Self.Region,

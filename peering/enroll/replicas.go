@@ -3,6 +3,7 @@ package enroll
 import (
 	"context"
 	"crypto"
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -61,6 +62,8 @@ type Machine struct {
 	Key      crypto.Signer `json:"-"`
 	// Ticket shows that Key redeemed a token for a group of machines. It is empty for a single-use token.
 	Ticket []byte `json:"ticket,omitempty"`
+	// Scope is what the token lets the machine register, as the replicas describe it.
+	Scope json.RawMessage `json:"scope,omitempty"`
 }
 
 // Redeem binds a token to the key of a machine. The same key may do so again.
@@ -68,6 +71,11 @@ func (j *Joiner) Redeem(ctx context.Context, t token.Token, key crypto.Signer) (
 	m := Machine{Replicas: Replicas{t.TrustDomain, t.Region, t.Pins, t.Addresses}, TokenID: t.ID, Key: key}
 	err := j.asMachine(ctx, &m, &pb.MachineSVIDRequest{Secret: t.Secret[:]}, func(*serverVerifier, *pb.MachineSVIDResponse, string) error { return nil })
 	return m, err
+}
+
+// Refresh updates the addresses and pins of a machine that has redeemed its token.
+func (j *Joiner) Refresh(ctx context.Context, m *Machine) error {
+	return j.asMachine(ctx, m, &pb.MachineSVIDRequest{}, func(*serverVerifier, *pb.MachineSVIDResponse, string) error { return nil })
 }
 
 // MachineSVID has a key of the machine's workload certified.
@@ -85,7 +93,7 @@ func (j *Joiner) MachineSVID(ctx context.Context, m *Machine, id identity.ID, ke
 
 func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDRequest, take func(*serverVerifier, *pb.MachineSVIDResponse, string) error) error {
 	var keyErr, signErr error
-	req.TokenId = m.TokenID
+	req.TokenId, req.Ticket = m.TokenID, m.Ticket
 	req.MachineKey, keyErr = identity.MarshalPublic(m.Key.Public())
 	req.Signature, signErr = identity.MachineRequest.Sign(machineStatement(req), m.Key)
 	if err := errors.Join(keyErr, signErr); err != nil {
@@ -103,6 +111,7 @@ func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDR
 		if err := take(proof, answer, address); err != nil {
 			return err
 		}
+		m.Ticket, m.Scope = answer.GetTicket(), answer.GetScope()
 		// The address that worked comes first: the region may not know it.
 		m.Workload, m.Pins, m.Addresses = answer.GetWorkload(), identity.KeyIDs(trust.Roots()), []string{address}
 		for _, other := range answer.GetAddresses() {

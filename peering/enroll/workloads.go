@@ -46,6 +46,7 @@ func (s *Server) FetchBundles(ctx context.Context, req *pb.GetBundlesRequest) (*
 func (s *Server) MachineSVID(ctx context.Context, req *pb.MachineSVIDRequest) (*pb.MachineSVIDResponse, error) {
 	return forWorkload(ctx, s, "machine SVID", func() (_ *pb.MachineSVIDResponse, err error) {
 		a := MachineAttempt{TokenID: req.GetTokenId(), Key: identity.SPKIKeyID(req.GetMachineKey()), Origin: rpc.Origin(ctx)}
+		a.Ticket = req.GetTicket()
 		copy(a.Secret[:], req.GetSecret())
 		if !token.ValidID(a.TokenID) || !identity.MachineRequest.SignedBy(machineStatement(req), req.GetSignature(), req.GetMachineKey()) {
 			return nil, fmt.Errorf("%w: expected the id of a token, and the signature of the machine's key", ErrInvalid)

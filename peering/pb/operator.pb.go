@@ -8636,9 +8636,17 @@ type CreateMachineTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NAMESPACE/ACCOUNT.
 	Workload string `protobuf:"bytes,1,opt,name=workload,proto3" json:"workload,omitempty"`
-	// For how long it can be redeemed. 0 means 1 h; 1 min to 24 h.
-	Ttl           *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	Description   string               `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	// For how long it can be redeemed. 0 means 1 h; 1 min to 24 h, or to 366 days for a group.
+	Ttl         *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Description string               `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	// What its machines may register: NAMESPACE/NAME or NAMESPACE/*; none: nothing.
+	Services []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
+	// The cluster of their endpoints; none: that of the answering replica.
+	Cluster string `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The ranges that contain the addresses of their endpoints.
+	Cidrs []string `protobuf:"bytes,6,rep,name=cidrs,proto3" json:"cidrs,omitempty"`
+	// If not 0, a group of machines redeems the token, and so many can be registered at a time.
+	Machines      uint32 `protobuf:"varint,7,opt,name=machines,proto3" json:"machines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8692,6 +8700,34 @@ func (x *CreateMachineTokenRequest) GetDescription() string {
 		return x.Description
 	}
 	return ""
+}
+
+func (x *CreateMachineTokenRequest) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *CreateMachineTokenRequest) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *CreateMachineTokenRequest) GetCidrs() []string {
+	if x != nil {
+		return x.Cidrs
+	}
+	return nil
+}
+
+func (x *CreateMachineTokenRequest) GetMachines() uint32 {
+	if x != nil {
+		return x.Machines
+	}
+	return 0
 }
 
 // CreateMachineTokenResponse holds the token, which is shown once.
@@ -8752,13 +8788,18 @@ type MachineTokenInfo struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Workload string                 `protobuf:"bytes,2,opt,name=workload,proto3" json:"workload,omitempty"`
-	// unused, used or expired.
+	// unused, used or expired; for a group, open or expired.
 	State       string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
 	Expires     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expires,proto3" json:"expires,omitempty"`
 	Description string                 `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
 	// The address that it was redeemed from.
-	UsedFrom      string      `protobuf:"bytes,6,opt,name=used_from,json=usedFrom,proto3" json:"used_from,omitempty"`
-	Meta          *ObjectMeta `protobuf:"bytes,7,opt,name=meta,proto3" json:"meta,omitempty"`
+	UsedFrom string      `protobuf:"bytes,6,opt,name=used_from,json=usedFrom,proto3" json:"used_from,omitempty"`
+	Meta     *ObjectMeta `protobuf:"bytes,7,opt,name=meta,proto3" json:"meta,omitempty"`
+	// As in CreateMachineTokenRequest.
+	Services      []string `protobuf:"bytes,8,rep,name=services,proto3" json:"services,omitempty"`
+	Cluster       string   `protobuf:"bytes,9,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cidrs         []string `protobuf:"bytes,10,rep,name=cidrs,proto3" json:"cidrs,omitempty"`
+	Machines      uint32   `protobuf:"varint,11,opt,name=machines,proto3" json:"machines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8840,6 +8881,34 @@ func (x *MachineTokenInfo) GetMeta() *ObjectMeta {
 		return x.Meta
 	}
 	return nil
+}
+
+func (x *MachineTokenInfo) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *MachineTokenInfo) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *MachineTokenInfo) GetCidrs() []string {
+	if x != nil {
+		return x.Cidrs
+	}
+	return nil
+}
+
+func (x *MachineTokenInfo) GetMachines() uint32 {
+	if x != nil {
+		return x.Machines
+	}
+	return 0
 }
 
 // ListMachineTokensRequest asks for a part of the list.
@@ -10977,14 +11046,18 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x10SignSVIDResponse\x12\x14\n" +
 	"\x05chain\x18\x01 \x03(\fR\x05chain\x12\x14\n" +
 	"\x05roots\x18\x02 \x03(\fR\x05roots\x12\x1a\n" +
-	"\bupstream\x18\x03 \x03(\fR\bupstream\"\x86\x01\n" +
+	"\bupstream\x18\x03 \x03(\fR\bupstream\"\xee\x01\n" +
 	"\x19CreateMachineTokenRequest\x12\x1a\n" +
 	"\bworkload\x18\x01 \x01(\tR\bworkload\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\"f\n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x1a\n" +
+	"\bservices\x18\x04 \x03(\tR\bservices\x12\x18\n" +
+	"\acluster\x18\x05 \x01(\tR\acluster\x12\x14\n" +
+	"\x05cidrs\x18\x06 \x03(\tR\x05cidrs\x12\x1a\n" +
+	"\bmachines\x18\a \x01(\rR\bmachines\"f\n" +
 	"\x1aCreateMachineTokenResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x122\n" +
-	"\x04info\x18\x02 \x01(\v2\x1e.federator.v1.MachineTokenInfoR\x04info\"\xf7\x01\n" +
+	"\x04info\x18\x02 \x01(\v2\x1e.federator.v1.MachineTokenInfoR\x04info\"\xdf\x02\n" +
 	"\x10MachineTokenInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bworkload\x18\x02 \x01(\tR\bworkload\x12\x14\n" +
@@ -10992,7 +11065,12 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\aexpires\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12 \n" +
 	"\vdescription\x18\x05 \x01(\tR\vdescription\x12\x1b\n" +
 	"\tused_from\x18\x06 \x01(\tR\busedFrom\x12,\n" +
-	"\x04meta\x18\a \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\"B\n" +
+	"\x04meta\x18\a \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\x12\x1a\n" +
+	"\bservices\x18\b \x03(\tR\bservices\x12\x18\n" +
+	"\acluster\x18\t \x01(\tR\acluster\x12\x14\n" +
+	"\x05cidrs\x18\n" +
+	" \x03(\tR\x05cidrs\x12\x1a\n" +
+	"\bmachines\x18\v \x01(\rR\bmachines\"B\n" +
 	"\x18ListMachineTokensRequest\x12&\n" +
 	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"p\n" +
 	"\x19ListMachineTokensResponse\x126\n" +

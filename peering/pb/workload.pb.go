@@ -386,7 +386,9 @@ type MachineSVIDRequest struct {
 	// DER of a request for the workload's key; none while redeeming.
 	Csr []byte `protobuf:"bytes,4,opt,name=csr,proto3" json:"csr,omitempty"`
 	// By the machine's key, over token_id and csr.
-	Signature     []byte `protobuf:"bytes,5,opt,name=signature,proto3" json:"signature,omitempty"`
+	Signature []byte `protobuf:"bytes,5,opt,name=signature,proto3" json:"signature,omitempty"`
+	// From an earlier response, in place of the secret of a group token.
+	Ticket        []byte `protobuf:"bytes,6,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -456,6 +458,13 @@ func (x *MachineSVIDRequest) GetSignature() []byte {
 	return nil
 }
 
+func (x *MachineSVIDRequest) GetTicket() []byte {
+	if x != nil {
+		return x.Ticket
+	}
+	return nil
+}
+
 // MachineSVIDResponse says whose the machine is, and has the certificate if one was asked for.
 type MachineSVIDResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -465,7 +474,11 @@ type MachineSVIDResponse struct {
 	SvidChain [][]byte `protobuf:"bytes,2,rep,name=svid_chain,json=svidChain,proto3" json:"svid_chain,omitempty"`
 	TrustList []byte   `protobuf:"bytes,3,opt,name=trust_list,json=trustList,proto3" json:"trust_list,omitempty"`
 	// Where the replicas of the region are now.
-	Addresses     []string `protobuf:"bytes,4,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	Addresses []string `protobuf:"bytes,4,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// For a group token: shows that machine_key has redeemed it.
+	Ticket []byte `protobuf:"bytes,5,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// What the machine may register, as JSON; none: nothing.
+	Scope         []byte `protobuf:"bytes,6,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -528,6 +541,20 @@ func (x *MachineSVIDResponse) GetAddresses() []string {
 	return nil
 }
 
+func (x *MachineSVIDResponse) GetTicket() []byte {
+	if x != nil {
+		return x.Ticket
+	}
+	return nil
+}
+
+func (x *MachineSVIDResponse) GetScope() []byte {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
 var File_federator_v1_workload_proto protoreflect.FileDescriptor
 
 const file_federator_v1_workload_proto_rawDesc = "" +
@@ -553,21 +580,24 @@ const file_federator_v1_workload_proto_rawDesc = "" +
 	"\fDomainBundle\x12!\n" +
 	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x16\n" +
 	"\x06bundle\x18\x02 \x01(\fR\x06bundle\x12\x1c\n" +
-	"\tworkloads\x18\x03 \x03(\tR\tworkloads\"\x9d\x01\n" +
+	"\tworkloads\x18\x03 \x03(\tR\tworkloads\"\xb5\x01\n" +
 	"\x12MachineSVIDRequest\x12\x19\n" +
 	"\btoken_id\x18\x01 \x01(\tR\atokenId\x12\x1b\n" +
 	"\x06secret\x18\x02 \x01(\fB\x03\x80\x01\x01R\x06secret\x12\x1f\n" +
 	"\vmachine_key\x18\x03 \x01(\fR\n" +
 	"machineKey\x12\x10\n" +
 	"\x03csr\x18\x04 \x01(\fR\x03csr\x12\x1c\n" +
-	"\tsignature\x18\x05 \x01(\fR\tsignature\"\x8d\x01\n" +
+	"\tsignature\x18\x05 \x01(\fR\tsignature\x12\x16\n" +
+	"\x06ticket\x18\x06 \x01(\fR\x06ticket\"\xbb\x01\n" +
 	"\x13MachineSVIDResponse\x12\x1a\n" +
 	"\bworkload\x18\x01 \x01(\tR\bworkload\x12\x1d\n" +
 	"\n" +
 	"svid_chain\x18\x02 \x03(\fR\tsvidChain\x12\x1d\n" +
 	"\n" +
 	"trust_list\x18\x03 \x01(\fR\ttrustList\x12\x1c\n" +
-	"\taddresses\x18\x04 \x03(\tR\taddressesB.Z,github.com/federator/federator/peering/pb;pbb\x06proto3"
+	"\taddresses\x18\x04 \x03(\tR\taddresses\x12\x16\n" +
+	"\x06ticket\x18\x05 \x01(\fR\x06ticket\x12\x14\n" +
+	"\x05scope\x18\x06 \x01(\fR\x05scopeB.Z,github.com/federator/federator/peering/pb;pbb\x06proto3"
 
 var (
 	file_federator_v1_workload_proto_rawDescOnce sync.Once

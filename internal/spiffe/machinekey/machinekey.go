@@ -30,6 +30,13 @@ const maxState = 1 << 20
 // ErrNoToken means that the directory has no credential, and no token was given.
 var ErrNoToken = errors.New("no token was redeemed there")
 
+// ErrDamaged marks the errors of a state directory that cannot be read.
+var ErrDamaged = errors.New("the state directory cannot be read")
+
+type damagedError struct{ error }
+
+func (e damagedError) Unwrap() []error { return []error{e.error, ErrDamaged} }
+
 // Machine is safe for concurrent use.
 type Machine struct {
 	// ID is that of its workload.
@@ -56,7 +63,8 @@ func Open(ctx context.Context, dir string, t *token.Token, joiner *enroll.Joiner
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%s: %w", dir, ErrNoToken)
 	case err != nil:
-		return nil, fmt.Errorf("%s: %w; check that this user may read it; %s; only if it is damaged, join with a new token", m.file, err, fileaccess.RepairAdvice)
+		return nil, damagedError{fmt.Errorf("%s: %w; check that this user may read it; %s; only if it is damaged, join with a new token",
+			m.file, err, fileaccess.RepairAdvice)}
 	}
 	// Only dir itself is private. Its parents may also hold the workload's files or socket.
 	if err := files.MakePublicDir(filepath.Dir(filepath.Clean(dir))); err != nil {
@@ -65,7 +73,7 @@ func Open(ctx context.Context, dir string, t *token.Token, joiner *enroll.Joiner
 	// The key is on disk before the token is spent on it.
 	source, err := identity.OpenSource(dir)
 	if err != nil {
-		return nil, err
+		return nil, damagedError{err}
 	}
 	m.known.Key = source.Signer()
 	if redeem {
@@ -87,11 +95,45 @@ func (m *Machine) Fetch(ctx context.Context, key crypto.Signer) (*enroll.SVID, e
 	if err != nil {
 		return nil, err
 	}
+	m.update(known)
+	return got, nil
+}
+
+// Refresh asks a replica for the current addresses and pins of the region.
+func (m *Machine) Refresh(ctx context.Context) error {
+	m.mu.Lock()
+	known := m.known
+	m.mu.Unlock()
+	if err := m.joiner.Refresh(ctx, &known); err != nil {
+		return err
+	}
+	m.update(known)
+	return nil
+}
+
+func (m *Machine) update(known enroll.Machine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.known = known
 	_ = m.save(known) // the pins on disk lead to later roots too, so a full disk stops no renewal
-	return got, nil
+}
+
+// Scope returns what the machine's token lets it register. The replicas enforce it.
+func (m *Machine) Scope() (scope machinetoken.Scope) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if json.Unmarshal(m.known.Scope, &scope) != nil {
+		return machinetoken.Scope{}
+	}
+	return scope
+}
+
+// Learn replaces the addresses of the replicas, and stores them for the next start.
+func (m *Machine) Learn(addresses []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.known.Addresses = slices.Clone(addresses)
+	_ = m.save(m.known) // a full disk must not stop the machine
 }
 
 // Replicas returns the last known replicas of the machine's region.

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 
 	"github.com/federator/federator/identity"
@@ -74,3 +75,8 @@ func (g *Group) signer(secret token.Secret) ed25519.PrivateKey {
 func ticketMessage(key identity.KeyID) []byte {
 	return slices.Concat([]byte("federator machine ticket v1\x00"), key[:])
 }
+
+var saltField = regexp.MustCompile(`"salt":"[^"]*"?,?`)
+
+// WithoutSalt removes the salt from the JSON of a record, which may be truncated, so that it can be shown to operators.
+func WithoutSalt(record string) string { return saltField.ReplaceAllString(record, "") }

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
@@ -23,6 +24,8 @@ const (
 	MaxServices = 32
 	MaxCIDRs    = 32
 	MaxMachines = 100_000
+	// MaxGroupTTL is for how long a group token can be redeemed.
+	MaxGroupTTL = 366 * 24 * time.Hour
 )
 
 // ErrNotAllowed means that a registration is outside the scope of the machine's token.
@@ -100,7 +103,7 @@ func (s Scope) Allows(cluster string, service catalog.ServiceName, address netip
 		return fmt.Errorf("%w: it is for cluster %s, not for %.130s", ErrNotAllowed, s.Cluster, cluster)
 	}
 	if !s.Contains(address) {
-		return fmt.Errorf("%w: the address %s is not in %s; pass another --address, or create a token with another --cidr",
+		return fmt.Errorf("%w: the address %s is not in %s; pass another --ip, or create a token with another --cidr",
 			ErrNotAllowed, address, brief.List(s.CIDRTexts(), mostListed))
 	}
 	return nil

@@ -2,6 +2,9 @@ package identity
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,21 +14,23 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/pb"
 )
 
 func (a *app) svidTokenCmd() *cobra.Command {
-	cmd := usage.Parent("token", "Manage machine tokens, which give one identity to one machine")
+	cmd := usage.Parent("token", "Manage machine tokens, which give an identity to a machine or a group of machines")
 	cmd.AddCommand(a.svidTokenCreateCmd(),
 		cli.List(a.App, "list", "List the machine tokens, without their secrets", cobra.NoArgs, pb.OperatorClient.ListMachineTokens,
 			func([]string) *pb.ListMachineTokensRequest { return &pb.ListMachineTokensRequest{Page: &pb.Page{}} },
 			func(p *output.Printer, r *pb.ListMachineTokensResponse) {
-				p.Heading("ID", "WORKLOAD", "REGION", "STATE", "REDEEM BY", "USED FROM", "DESCRIPTION")
+				p.Heading("ID", "WORKLOAD", "REGION", "STATE", "REDEEM BY", "USED FROM", "MAY REGISTER", "DESCRIPTION")
 				for _, t := range r.GetTokens() {
-					p.Row(t.GetId(), t.GetWorkload(), t.GetMeta().GetRegion(), t.GetState(), output.Time(t.GetExpires()), t.GetUsedFrom(), t.GetDescription())
+					p.Row(t.GetId(), t.GetWorkload(), t.GetMeta().GetRegion(), t.GetState(), output.Time(t.GetExpires()),
+						t.GetUsedFrom(), registers(t), t.GetDescription())
 				}
 			}),
-		a.Ask("delete ID", "Revoke a token, so that its machine can no longer renew certificates", cobra.ExactArgs(1),
+		a.Ask("delete ID", "Revoke a token, so that its machines can no longer register or renew certificates", cobra.ExactArgs(1),
 			func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 				r, err := agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: args[0]})
 				return r, output.Line("token %s is revoked; its machine's current certificate stays valid until it expires", args[0]), err
@@ -36,16 +41,59 @@ func (a *app) svidTokenCmd() *cobra.Command {
 func (a *app) svidTokenCreateCmd() *cobra.Command {
 	var ttl time.Duration
 	request := &pb.CreateMachineTokenRequest{}
-	cmd := a.Ask("create NAMESPACE/ACCOUNT", "Print a token that one machine redeems for the identity of a workload", cobra.ExactArgs(1),
+	cmd := a.Ask("create NAMESPACE/ACCOUNT", "Print a token that machines redeem for the identity of a workload", cobra.ExactArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 			request.Workload, request.Ttl = args[0], durationpb.New(ttl)
 			r, err := agent.CreateMachineToken(ctx, request)
+			if err == nil && len(request.GetServices()) > 0 && len(r.GetInfo().GetServices()) == 0 {
+				_, _ = agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: r.GetInfo().GetId()}) // its secret is never shown
+				return nil, nil, errors.New("the agent runs an older release, in which machines cannot register; upgrade all replicas first")
+			}
 			return r, output.Line("%s", r.GetToken()), err
 		})
 	cmd.Example = `  federator svid token create shop/db > token
-  federator svid fetch --join token --state /var/lib/federator-db --out /run/svid --renew   # on the machine`
-	cmd.Flags().DurationVar(&ttl, "ttl", time.Hour, "how long the token can be redeemed, 1m to 24h")
-	usage.Within(cmd, "ttl", &ttl, time.Minute, 24*time.Hour)
-	cmd.Flags().StringVar(&request.Description, "description", "", "a note about the machine that the token is for")
+  federator svid fetch --join token --state /var/lib/federator-db --out /run/svid --renew   # on the machine
+
+  # for an autoscaling group whose machines use "federator run"
+  federator svid token create shop/checkout --service shop/checkout --cidr 10.1.0.0/16 --machines 50 --ttl 2160h > token`
+	flags := cmd.Flags()
+	flags.DurationVar(&ttl, "ttl", time.Hour, "how long the token can be redeemed, 1m to 24h, or up to 8784h with --machines")
+	flags.StringVar(&request.Description, "description", "", "a note about the machine that the token is for")
+	flags.StringSliceVar(&request.Services, "service", nil, "a service that the machines may register, as NAMESPACE/NAME or NAMESPACE/*; repeatable")
+	flags.StringSliceVar(&request.Cidrs, "cidr", nil, "a range of addresses that the machines may register, such as 10.1.0.0/16; repeatable")
+	flags.StringVar(&request.Cluster, "cluster", "", "the cluster of the machines' endpoints (default: the agent's cluster)")
+	flags.Uint32Var(&request.Machines, "machines", 0, "let a group of machines redeem the token, and this many be registered at a time")
+	usage.Before(cmd, func() error { return checkTokenFlags(cmd, request, ttl) })
 	return cmd
+}
+
+func checkTokenFlags(cmd *cobra.Command, r *pb.CreateMachineTokenRequest, ttl time.Duration) error {
+	longest := 24 * time.Hour
+	if r.GetMachines() > 0 {
+		longest = machinetoken.MaxGroupTTL
+	}
+	scoped := len(r.GetServices()) > 0
+	switch {
+	case ttl < time.Minute || ttl > longest:
+		return fmt.Errorf("--ttl %s: expected 1m to %s; see %s --help", ttl, output.Duration(longest), cmd.CommandPath())
+	case cmd.Flags().Changed("machines") && (r.GetMachines() == 0 || r.GetMachines() > machinetoken.MaxMachines):
+		return fmt.Errorf("--machines %d: expected 1 to %d", r.GetMachines(), machinetoken.MaxMachines)
+	case scoped && len(r.GetCidrs()) == 0:
+		return errors.New("--service needs --cidr: the addresses that the machines may register, such as 10.1.0.0/16")
+	case !scoped && (len(r.GetCidrs()) > 0 || r.GetCluster() != "" || r.GetMachines() > 0):
+		return errors.New("--cidr, --cluster and --machines need --service: the services that the machines may register")
+	}
+	return nil
+}
+
+// registers describes what the machines of a token may register.
+func registers(t *pb.MachineTokenInfo) string {
+	if len(t.GetServices()) == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%s in %s from %s", strings.Join(t.GetServices(), ","), t.GetCluster(), strings.Join(t.GetCidrs(), ","))
+	if t.GetMachines() > 0 {
+		text += fmt.Sprintf(", %d at a time", t.GetMachines())
+	}
+	return text
 }

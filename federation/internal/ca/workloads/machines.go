@@ -25,11 +25,16 @@ func (w *Workloads) MachineSVID(ctx context.Context, a enroll.MachineAttempt) (*
 	if !voter {
 		return nil, fmt.Errorf("%w: this replica does not hold the region's certificate authority; try another replica", enroll.ErrUnavailable)
 	}
-	m, _, err := w.admit(ctx, a)
+	m, ticket, err := w.admit(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	answer := &pb.MachineSVIDResponse{Workload: m.Workload, Addresses: []string{w.Members.Self.PeerAddress}}
+	answer := &pb.MachineSVIDResponse{Workload: m.Workload, Addresses: []string{w.Members.Self.PeerAddress}, Ticket: ticket}
+	if !m.Scope.IsZero() {
+		if answer.Scope, err = json.Marshal(m.Scope); err != nil {
+			return nil, err
+		}
+	}
 	for _, sibling := range w.Members.Siblings() {
 		answer.Addresses = append(answer.Addresses, sibling.PeerAddress)
 	}
