@@ -1,0 +1,143 @@
+// Package check runs the health checks of a service on the service's own machine.
+package check
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/source/probe"
+)
+
+// startInterval is the longest pause between the attempts of a network check that has never passed.
+const startInterval = 250 * time.Millisecond
+
+// Check is a check that is ready to run.
+type Check struct {
+	Name string
+	// Timing has the interval and the thresholds.
+	Timing catalog.Check
+	// Eager shortens the interval until the check first passes.
+	Eager bool
+	// Once returns nil if the check passes now. It is not called concurrently.
+	Once func(context.Context) error
+}
+
+// Environment is how checks run on this machine.
+type Environment struct {
+	// Env and User are those of commands. User is nil for the user of this process.
+	Env  []string
+	User *syscall.Credential
+	// TTLFile is the file of TTL checks that name none.
+	TTLFile string
+	// Since is when the program started, or zero if that is unknown. Earlier renewals of a TTL do not count.
+	Since time.Time
+}
+
+// New prepares a check of an endpoint at an address.
+func (e Environment) New(c definition.Check, endpoint netip.Addr) Check {
+	out := Check{Name: c.String(), Timing: c.Check, Eager: c.IsNetwork()}
+	switch {
+	case len(c.Command) > 0:
+		out.Once = func(ctx context.Context) error { return e.runCommand(ctx, c) }
+	case c.TTL > 0:
+		t := &ttl{path: c.File, ttl: c.TTL, since: e.Since}
+		if t.path == "" {
+			t.path = e.TTLFile
+		}
+		out.Once = func(context.Context) error { return t.check(time.Now()) }
+	default:
+		if c.Address.IsValid() {
+			endpoint = c.Address
+		}
+		checker := probe.NewChecker()
+		target := probe.Target{Address: netip.AddrPortFrom(endpoint, c.Number).String(), Check: c.Check}
+		out.Once = func(ctx context.Context) error { return checker.Once(ctx, target) }
+	}
+	return out
+}
+
+// Result is the combined state of an endpoint's checks.
+type Result struct {
+	// Health is unknown until every check has a result.
+	Health catalog.Health
+	// Reason names a check that fails, and says why.
+	Reason string
+}
+
+// Run runs the checks until ctx ends, and reports each change of their combined health. Calls of report do not overlap.
+func Run(ctx context.Context, checks []Check, report func(Result)) {
+	var mu sync.Mutex
+	var last Result
+	results := make([]Result, len(checks))
+	publish := func() {
+		if now := combine(results); now != last {
+			last = now
+			report(now)
+		}
+	}
+	publish()
+	var running sync.WaitGroup
+	for i, c := range checks {
+		running.Go(func() {
+			c.run(ctx, func(r Result) {
+				mu.Lock()
+				defer mu.Unlock()
+				results[i] = r
+				publish()
+			})
+		})
+	}
+	running.Wait()
+}
+
+func combine(results []Result) Result {
+	all := Result{Health: catalog.Healthy}
+	for _, r := range results {
+		switch r.Health {
+		case catalog.Unhealthy:
+			return r
+		case catalog.Unknown:
+			all.Health = catalog.Unknown
+		}
+	}
+	return all
+}
+
+// run reports each change of one check. Its first success counts at once, so that a program's start is not delayed.
+func (c Check) run(ctx context.Context, report func(Result)) {
+	var state probe.State
+	passed := false
+	for {
+		err := c.Once(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if err == nil && !passed {
+			state, passed = probe.State{}, true
+		}
+		changed := false
+		if !probe.IsInconclusive(err) {
+			state, changed = probe.Fold(state, err == nil, &c.Timing)
+		}
+		switch {
+		case changed && err == nil:
+			report(Result{Health: catalog.Healthy})
+		case changed:
+			report(Result{Health: catalog.Unhealthy, Reason: fmt.Sprintf("%s: %v", c.Name, err)})
+		}
+		interval := c.Timing.Interval
+		if c.Eager && !passed {
+			interval = min(interval, startInterval)
+		}
+		if !wait.For(ctx, interval) {
+			return
+		}
+	}
+}
