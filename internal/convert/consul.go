@@ -28,6 +28,7 @@ type consulReader struct {
 	*conversion
 	instances   []*instance
 	checks      []standaloneCheck
+	nodeChecks  []standaloneCheck // only for a registration file
 	datacenters map[string]bool
 	errs        []error
 }
@@ -60,7 +61,11 @@ func (c *conversion) consul(input *value) error {
 		checked = checked || len(in.checks) > 0
 	}
 	for _, name := range slices.Sorted(maps.Keys(byService)) {
-		r.addService(name, byService[name])
+		if r.Registration {
+			r.addRegistrations(byService[name])
+		} else {
+			r.addService(name, byService[name])
+		}
 	}
 	if delete(r.datacenters, ""); len(r.datacenters) > 1 {
 		r.remark(nil, "the datacenters %s were merged, but a services file describes one cluster: convert each datacenter separately",
@@ -177,6 +182,8 @@ func (r *consulReader) attachChecks() {
 		switch in := cmp.Or(byID[key{check.wrapper, id}], byID[key{nil, id}]); {
 		case check.peekText("checkid") == "serfHealth":
 			check.mark(ignored)
+		case id == "" && r.Registration:
+			r.nodeChecks = append(r.nodeChecks, check)
 		case id == "":
 			r.report(check.value, "a node check is left out, because only the endpoints of services are checked")
 		case in == nil:

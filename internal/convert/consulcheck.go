@@ -93,6 +93,8 @@ func (r *consulReader) firstCheck(in *instance) (first *instanceCheck) {
 		switch {
 		case !definition.has("http", "tcp", "grpc") && o.has("checkid") && !o.has(checkTypes...):
 			r.report(o, "Consul's API does not return the definition of its check: add a check to the services file")
+		case !definition.has("http", "tcp", "grpc") && definition.has(machineCheckTypes...):
+			r.report(o, "a script or TTL check is left out, because it must run on the service's machine: pass --to registration to convert it")
 		case !definition.has("http", "tcp", "grpc"):
 			r.report(o, "a check that does not use HTTP, TCP or gRPC is left out")
 		case first != nil:

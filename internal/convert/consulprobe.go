@@ -13,6 +13,7 @@ import (
 // probe is the part of a check that depends on its type.
 type probe struct {
 	Path       string            `yaml:"path,omitempty"`
+	Address    string            `yaml:"address,omitempty"` // only in a registration file
 	Port       string            `yaml:"port,omitempty"`
 	Service    string            `yaml:"service,omitempty"`
 	Host       string            `yaml:"host,omitempty"`
@@ -43,7 +44,10 @@ func (r *consulReader) readProbe(c *instanceCheck, o *value, in *instance) bool 
 	if c.number == 0 {
 		return false
 	}
-	if !in.isOwnHost(host) {
+	if r.Registration {
+		p.Address = checkAddress(host, in)
+	}
+	if p.Address == "" && !in.isOwnHost(host) {
 		r.remark(target, "its check connected to %s, and now connects to the address of each endpoint: remove the check if that is another machine", host)
 	}
 	if p.TLS || c.HTTPS != nil {
@@ -100,7 +104,7 @@ func (r *consulReader) readHeaders(p *probe, o *value) {
 	p.Headers = map[string]string{}
 	for _, headers := range o.objects("header") {
 		for _, header := range headers.fields() {
-			if credentialHeader.MatchString(header.key) {
+			if credentialHeader.MatchString(header.key) && !r.Registration { // the headers of a registration stay on its machine
 				r.remark(header, "a header of its check may contain a credential and was copied, but all regions can read a check: remove it, or use a credential that permits only the check")
 			}
 			for _, item := range header.items() {

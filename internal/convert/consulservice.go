@@ -2,6 +2,7 @@ package convert
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -104,6 +105,13 @@ func (r *consulReader) address(o *value, prefix string, node *value) (string, er
 	}
 	if address == "" && r.Address.IsValid() {
 		address = r.Address.String()
+	}
+	if address == "" && r.Registration { // the machine chooses its own
+		return "", nil
+	}
+	if _, err := netip.ParseAddr(address); err != nil && r.Registration {
+		r.remark(o, "its address is a host name and is left out: the machine registers the address that its token allows")
+		return "", nil
 	}
 	if address == "" {
 		return "", errorAt(o, "%s has no address, because it runs on the machine of its Consul agent: pass that machine's address with --address", o.subject)

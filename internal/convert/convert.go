@@ -29,6 +29,8 @@ type Options struct {
 	Name string
 	// Address is the address of Consul instances that have none; it may be invalid.
 	Address netip.Addr
+	// Registration makes the result a registration file for one machine, instead of a services file. It requires Consul's input.
+	Registration bool
 }
 
 // Tools lists what can be converted.
@@ -49,6 +51,8 @@ type conversion struct {
 	input    *value // a list of the documents
 	services map[string]*service
 	given    map[string]string // the name in the input, by the name in the services file
+	// registrations replace services if Registration is set.
+	registrations []registration
 }
 
 func (c *conversion) run(tool string, data []byte) ([]byte, error) {
@@ -63,6 +67,9 @@ func (c *conversion) run(tool string, data []byte) ([]byte, error) {
 		reader, expected = c.endpoints, "Endpoints or EndpointSlices of Kubernetes, in YAML or JSON"
 	default:
 		return nil, fmt.Errorf("%q cannot be converted: expected one of %s", tool, strings.Join(Tools(), ", "))
+	}
+	if c.Registration && tool != "consul" {
+		return nil, fmt.Errorf("only Consul's files can be converted to a registration file, and not those of %s", tool)
 	}
 	if len(data) > file.MaxBytes {
 		return nil, fmt.Errorf("expected at most %d bytes, found %d: split the file", file.MaxBytes, len(data))
@@ -82,8 +89,11 @@ func (c *conversion) run(tool string, data []byte) ([]byte, error) {
 		return nil, err
 	}
 	c.reportUnread(c.input)
-	if len(c.services) == 0 {
+	if len(c.services)+len(c.registrations) == 0 {
 		return nil, errors.New("no service was found in the file")
+	}
+	if c.Registration {
+		return c.renderRegistrations()
 	}
 	return c.render()
 }

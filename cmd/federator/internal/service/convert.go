@@ -13,14 +13,19 @@ import (
 )
 
 func (a *app) servicesConvertCmd() *cobra.Command {
-	var path, from, address string
+	var path, from, to, address string
 	var options convert.Options
 	cmd := &cobra.Command{
 		Use: "convert --from TOOL FILE", Short: "Convert a Consul, Prometheus or Kubernetes file to a services file",
 		Annotations: map[string]string{usage.Local: "true"},
 		Example: `  federator services convert --from consul -f web.hcl --address 10.1.0.11 > services.yaml
+  federator services convert --from consul --to registration -f web.hcl > /etc/federator/register.d/web.yaml
   kubectl get endpoints -n shop -o yaml | federator services convert --from endpoints -f -`,
 		RunE: func(*cobra.Command, []string) error {
+			if to != "services" && to != "registration" {
+				return usage.Errorf("--to %q: expected services or registration", to)
+			}
+			options.Registration = to == "registration"
 			if address != "" {
 				ip, err := netip.ParseAddr(address)
 				if err != nil {
@@ -46,6 +51,7 @@ func (a *app) servicesConvertCmd() *cobra.Command {
 	usage.FromFile(cmd, &path)
 	flags := cmd.Flags()
 	flags.StringVar(&from, "from", "", "format of the input: "+strings.Join(convert.Tools(), ", "))
+	flags.StringVar(&to, "to", "services", `format of the output: services, or registration for "federator register" (from Consul only)`)
 	flags.StringVarP(&options.Namespace, "namespace", "n", "default", "namespace for services that have none")
 	flags.StringVar(&options.Name, "name", "", "service name for Prometheus targets without a job, service or app label")
 	flags.StringVar(&address, "address", "", "IP address for services that have none, as in a Consul agent's file")
