@@ -53,7 +53,7 @@ federation/state: internal/hostnames
 federation/internal/ca/rotation: internal/spiffe/bundle internal/spiffe/jwtsvid
 federation/drill: locality internal/reportpage
 federation/drill/schedulefile:
-federation/operator: federation/internal/strictmtls internal/api/plaintextpb federation/internal/limits internal/api/routespb internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb federation/internal/rolloutrun federation/internal/apierror federation/internal/errorfailover federation/internal/feature federation/internal/gateways federation/internal/lanes federation/internal/ingresscheck internal/ingress internal/ingress/applied internal/ingress/compile internal/ingress/edge internal/traffic/gatewayapi internal/hostnames internal/hostnames/lookup
+federation/operator: federation/internal/strictmtls internal/api/plaintextpb federation/internal/limits internal/api/routespb internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb federation/internal/rolloutrun federation/internal/apierror federation/internal/errorfailover federation/internal/feature federation/internal/gateways federation/internal/lanes federation/internal/ingresscheck internal/ingress internal/ingress/applied internal/ingress/compile internal/ingress/edge internal/traffic/gatewayapi internal/hostnames internal/hostnames/lookup internal/spiffe/machinetoken
 
 federation/internal/live: internal/api/livepb locality
 federation/internal/strictmtls: federation/internal/feature federation/internal/membership internal/api/plaintextpb internal/xds/plaintext
@@ -96,7 +96,7 @@ federation/inpod: federation/internal/datadir federation federation/gossip feder
 
 internal/api/loadpb:
 internal/api/plaintextpb:
-internal/convert: source/file internal/hostnames
+internal/convert: source/file internal/hostnames internal/machine/definition
 internal/follow: locality
 internal/localcatalog: locality
 internal/tunnel:
@@ -175,6 +175,10 @@ federation/internal/hostendpoints: federation/internal/feature federation/state 
 internal/hostnames:
 internal/hostnames/lookup: internal/hostnames
 internal/lease: internal/spiffe/machinetoken peering/enroll peering/token
+internal/machine/check: internal/host/files internal/machine/definition internal/pemfile source/probe
+internal/machine/definition: internal/host/files internal/lease internal/pemfile source/file
+internal/machine/program: internal/host/accounts
+internal/machine/registrar: internal/host/files internal/lease internal/machine/check internal/machine/definition internal/spiffe/machinekey internal/spiffe/machinetoken peering/enroll peering/token
 `
 
 func TestPackagesImportWhatThePlanSays(t *testing.T) {
