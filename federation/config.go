@@ -71,6 +71,9 @@ type Kubernetes struct {
 	// SVIDLifetime is the lifetime of the pod certificates that this replica signs, including those for other
 	// clusters of its region. Pods renew after half of it. 5 minutes to 24h, default 1h.
 	SVIDLifetime catalog.Duration `json:"svidLifetime,omitempty"`
+	// MergeWithServicesFile lets an export add its endpoints to the service of the same name in the services file.
+	// It must be the same for all replicas of the cluster. Default false: the source that was first keeps the name.
+	MergeWithServicesFile bool `json:"mergeWithServicesFile,omitempty"`
 	// Sidecars configures the injection of transparent sidecars into the cluster's pods. Default: off.
 	Sidecars inject.Options `json:"sidecars,omitzero"`
 	// Ingress makes the replica serve the cluster's Gateways. It requires the ingress controller. Default: off.

@@ -33,6 +33,7 @@ import (
 	"github.com/federator/federator/federation/internal/gateways"
 	"github.com/federator/federator/federation/internal/hostendpoints"
 	"github.com/federator/federator/federation/internal/kubecluster"
+	"github.com/federator/federator/federation/internal/leases"
 	"github.com/federator/federator/federation/internal/live"
 	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/internal/membership"
@@ -121,6 +122,7 @@ type Replica struct {
 	// A feature has a field of its own only if other components use it; see features.go.
 	features []feature.Feature
 	gateways *gateways.Monitor
+	leases   *leases.Keeper
 	load     *loadreport.Exchange
 	rollouts *rolloutrun.Runner
 	ingress  *compile.Store

@@ -27,7 +27,8 @@ func (c *Client) serve(ctx context.Context, conn *connection) error {
 	reports := make(chan *Report)
 	reading.Go(func() { cancel(conn.read(ctx, reports)) })
 
-	renew := time.NewTimer(nextRenewal(&conn.welcome))
+	due := time.Now().Add(nextRenewal(&conn.welcome))
+	renew := time.NewTimer(time.Until(due))
 	defer renew.Stop()
 	var sent uint64
 	var unanswered <-chan time.Time
@@ -50,8 +51,9 @@ func (c *Client) serve(ctx context.Context, conn *connection) error {
 			if c.currentUpdate().Seq != sent {
 				err = sendUpdate()
 			}
-		case due := <-renew.C:
-			renew.Reset(RenewEvery - time.Since(due)%RenewEvery)
+		case <-renew.C:
+			due = due.Add(time.Since(due).Truncate(RenewEvery) + RenewEvery)
+			renew.Reset(time.Until(due))
 			err = conn.write(nil)
 		case report := <-reports:
 			if report.Seq == sent {
@@ -60,7 +62,8 @@ func (c *Client) serve(ctx context.Context, conn *connection) error {
 				unanswered = time.After(answerTimeout)
 			}
 			if report.Seq == 0 && report.RenewIn > 0 {
-				renew.Reset(nextRenewal(report))
+				due = realign(due, time.Now().Add(nextRenewal(report)))
+				renew.Reset(time.Until(due))
 			}
 			err = c.take(conn, report)
 		}
@@ -72,6 +75,14 @@ func (c *Client) serve(ctx context.Context, conn *connection) error {
 }
 
 func nextRenewal(r *Report) time.Duration { return min(r.RenewIn, RenewEvery) }
+
+// realign moves the next renewal to the replica's schedule, of which slot is one time. It never postpones it by much.
+func realign(due, slot time.Time) time.Time {
+	if slot.Sub(due) > RenewEvery/10 {
+		return slot.Add(-RenewEvery)
+	}
+	return slot
+}
 
 // take handles a report. It returns an error if the report ends the connection.
 func (c *Client) take(conn *connection, r *Report) error {

@@ -723,7 +723,10 @@ type Endpoint struct {
 	Slot uint32 `protobuf:"varint,8,opt,name=slot,proto3" json:"slot,omitempty"`
 	// The service account of the endpoint's pod, if it has a transparent sidecar. Unknown to builds before
 	// protocol 12 of the region's Raft.
-	Sidecar       string `protobuf:"bytes,9,opt,name=sidecar,proto3" json:"sidecar,omitempty"`
+	Sidecar string `protobuf:"bytes,9,opt,name=sidecar,proto3" json:"sidecar,omitempty"`
+	// Empty, "kube", or the machine that registered the endpoint. Unknown to builds before protocol 14 of the
+	// region's Raft.
+	Origin        string `protobuf:"bytes,10,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -817,6 +820,13 @@ func (x *Endpoint) GetSlot() uint32 {
 func (x *Endpoint) GetSidecar() string {
 	if x != nil {
 		return x.Sidecar
+	}
+	return ""
+}
+
+func (x *Endpoint) GetOrigin() string {
+	if x != nil {
+		return x.Origin
 	}
 	return ""
 }
@@ -2087,7 +2097,7 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\vskip_verify\x18\x05 \x01(\bR\n" +
 	"skipVerify\x12\x16\n" +
 	"\x06status\x18\x06 \x01(\tR\x06status\x12\x18\n" +
-	"\aheaders\x18\a \x01(\tR\aheaders\"\xcb\x02\n" +
+	"\aheaders\x18\a \x01(\tR\aheaders\"\xe3\x02\n" +
 	"\bEndpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x12\x12\n" +
@@ -2097,7 +2107,9 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\x05ports\x18\x06 \x03(\v2!.federator.v1.Endpoint.PortsEntryR\x05ports\x12,\n" +
 	"\x06health\x18\a \x01(\x0e2\x14.federator.v1.HealthR\x06health\x12\x12\n" +
 	"\x04slot\x18\b \x01(\rR\x04slot\x12\x18\n" +
-	"\asidecar\x18\t \x01(\tR\asidecar\x1a8\n" +
+	"\asidecar\x18\t \x01(\tR\asidecar\x12\x16\n" +
+	"\x06origin\x18\n" +
+	" \x01(\tR\x06origin\x1a8\n" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -14,6 +14,7 @@ const (
 	Gossip = "fed-gossip"
 	GRPC   = "h2"
 	Enroll = "fed-enroll"
+	Lease  = "fed-lease"
 )
 
 // Conn is a connection after its handshake.
@@ -32,7 +33,7 @@ func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*C
 	state := c.ConnectionState()
 	conn := &Conn{Conn: c, protocol: state.NegotiatedProtocol}
 	release := func() {}
-	if conn.protocol != Enroll {
+	if conn.protocol != Enroll && conn.protocol != Lease {
 		id, err := identity.PeerID(state)
 		if err != nil {
 			return nil, err

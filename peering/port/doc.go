@@ -5,6 +5,7 @@
 //	fed-gossip  memberlist streams, for replicas of the trust domain
 //	h2          gRPC: calls between replicas, and the operator API
 //	fed-enroll  gRPC for clients without a certificate: enrolment only
+//	fed-lease   the leases of machines, which prove their key after the handshake
 //
 // A [Port] performs the handshake and passes each connection to the listener of its
 // protocol. A client must name exactly one supported protocol. Its certificate is

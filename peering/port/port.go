@@ -31,7 +31,7 @@ type Options struct {
 	// TLS authenticates both ends.
 	TLS identity.TLS
 	// Protocols holds the access rule for each protocol that requires a client certificate.
-	// [Enroll] is open to all clients, unless the port is for workloads.
+	// [Enroll] and [Lease] are open to all clients, unless the port is for workloads.
 	Protocols map[string]identity.Authoriser
 	// Workloads makes this a port for third-party clients. They may offer several protocols
 	// and cannot enrol. Each address may connect 100 times per second, with a burst of 1,000.
@@ -87,6 +87,7 @@ type Port struct {
 	metrics   *metrics
 
 	connections, handshakes, enrolling *limiter
+	machines                           *limiter
 	enrolls, workloads                 *throttle.Table
 	warnings                           *rate.Limiter
 	work                               sync.WaitGroup
@@ -105,6 +106,7 @@ func Listen(opt Options) (*Port, error) {
 		connections: newLimiter(opt.MaxConnections, max(opt.MaxConnections/2, 1)),
 		handshakes:  newLimiter(opt.MaxHandshakes, max(opt.MaxHandshakes/2, 1)),
 		enrolling:   newLimiter(opt.MaxConnections, opt.MaxEnroll),
+		machines:    newLimiter(machineLimit(opt.MaxConnections), maxMachines/2),
 		enrolls:     throttle.New(opt.EnrollRate, opt.EnrollBurst, 4096, time.Now),
 		warnings:    rate.NewLimiter(rate.Every(10*time.Second), 10),
 	}
@@ -112,6 +114,7 @@ func Listen(opt Options) (*Port, error) {
 		p.workloads = throttle.New(100, 1000, 4096, time.Now)
 	} else {
 		p.listeners[Enroll] = newListener(tcp.Addr())
+		p.listeners[Lease] = newListener(tcp.Addr())
 	}
 	for name := range opt.Protocols {
 		p.listeners[name] = newListener(tcp.Addr())
@@ -269,6 +272,13 @@ func (p *Port) admit(t *tls.Conn, release func()) (*Conn, error) {
 	if protocol == Enroll && !p.enrolling.take(from) {
 		return nil, errors.New("too many enrolments from one address")
 	}
+	if protocol == Lease {
+		if !p.machines.take(from) {
+			return nil, errors.New("too many connections of machines")
+		}
+		release() // machines have their own limit, so that they cannot keep replicas and operators out
+		release = func() { p.machines.give(from) }
+	}
 	p.metrics.open.WithLabelValues(protocol).Inc()
 	done := func() {
 		p.metrics.open.WithLabelValues(protocol).Dec()
@@ -290,7 +300,7 @@ func (p *Port) serverConfig() *tls.Config {
 	if p.opt.Workloads {
 		return p.opt.TLS.Server(p.opt.Protocols)
 	}
-	config := p.opt.TLS.Server(p.opt.Protocols, Enroll)
+	config := p.opt.TLS.Server(p.opt.Protocols, Enroll, Lease)
 	pick := config.GetConfigForClient
 	known := slices.Sorted(maps.Keys(p.listeners))
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {

@@ -25,10 +25,10 @@ import (
 const (
 	cacheSchema = "1"
 	// knownFields increases whenever records gain fields: so far session affinity, properties,
-	// check details, identities, the mark of unexported sets, slots, networks and sidecars. Records
+	// check details, identities, the mark of unexported sets, slots, networks, sidecars and origins. Records
 	// that an older release imported lack those fields until a new snapshot is requested, because a
 	// region does not resend unchanged records.
-	knownFields    = 7
+	knownFields    = 8
 	fieldsBytes    = 24
 	maxCacheRegion = 1024
 	headBytes      = 24

@@ -65,6 +65,7 @@ func genEndpoint(i int) *rapid.Generator[catalog.Endpoint] {
 			Address: genAddr().Draw(t, "addr"),
 			Slot:    rapid.Uint8Range(0, catalog.MaxSlots).Draw(t, "slot"),
 			Sidecar: rapid.SampledFrom([]string{"", "default", "cart.v2"}).Draw(t, "sidecar"),
+			Origin:  rapid.SampledFrom([]string{"", "kube", "machine/abc/0123"}).Draw(t, "origin"),
 			Weight:  rapid.Uint32Range(1, 65535).Draw(t, "w"),
 			Health:  genHealth().Draw(t, "health"),
 		}

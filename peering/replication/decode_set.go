@@ -122,6 +122,7 @@ func (f *fields) endpoint(p *pb.Endpoint) catalog.Endpoint {
 		Health:   f.health("health", p.GetHealth()),
 		Slot:     uint8(f.between("slot", p.GetSlot(), 0, catalog.MaxSlots)),
 		Sidecar:  shared(f.text("sidecar", p.GetSidecar(), maxName)),
+		Origin:   f.text("origin", p.GetOrigin(), maxName),
 	}
 }
 

@@ -122,6 +122,7 @@ func endpointToPB(e *catalog.Endpoint) *pb.Endpoint {
 		Health:   healthStateToPB(e.Health),
 		Slot:     uint32(e.Slot),
 		Sidecar:  e.Sidecar,
+		Origin:   e.Origin,
 	}
 	if len(e.Ports) > 0 {
 		out.Ports = make(map[string]uint32, len(e.Ports))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/setmerge"
 	"github.com/federator/federator/source"
 )
 
@@ -100,9 +101,9 @@ func (n *diff) gone(set *catalog.EndpointSet) {
 }
 
 // healthChanges returns the published endpoints whose health in the source differs from the catalog. It skips
-// endpoints with a health check, which the prober decides, and new endpoints, whose health is in the set.
-func healthChanges(said *catalog.EndpointSet, published *catalog.Backend) []catalog.HealthChange {
-	if said.Check != nil || published.Set.Check != nil {
+// endpoints with a health check, which the prober decides, those of other sources, and new endpoints, whose health is in the set.
+func healthChanges(origin string, said *catalog.EndpointSet, published *catalog.Backend) []catalog.HealthChange {
+	if said.Check != nil || published.Set.Check != nil && published.Set.Source == origin {
 		return nil
 	}
 	var changes []catalog.HealthChange
@@ -110,7 +111,7 @@ func healthChanges(said *catalog.EndpointSet, published *catalog.Backend) []cata
 	for i := range said.Endpoints {
 		e := &said.Endpoints[i]
 		j := at(i, e)
-		if j >= 0 && published.Health[j] != e.Health {
+		if j >= 0 && published.Health[j] != e.Health && setmerge.SourceOf(published.Set, &published.Set.Endpoints[j]) == origin {
 			changes = append(changes, catalog.HealthChange{Service: said.Service, Endpoint: e.ID, Health: e.Health})
 		}
 	}

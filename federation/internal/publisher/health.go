@@ -132,7 +132,7 @@ func (p *Publisher) assert(in scope) {
 func (p *Publisher) assertSources(in scope) {
 	p.mu.Lock()
 	var changes []catalog.HealthChange
-	for _, f := range p.Feeds {
+	for _, f := range p.allFeeds() {
 		if p.owns && f.latest != nil {
 			changes = append(changes, p.healthChangesIn(f, in.of(f.latest.Sets))...) // none with an error
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/setmerge"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/probe"
@@ -22,7 +23,7 @@ import (
 
 const (
 	// maxSetEndpoints limits the endpoints of one service in one cluster.
-	maxSetEndpoints = 10_000
+	maxSetEndpoints = setmerge.MaxEndpoints
 	// takeoverAfter is how long a region must have no leader, and the owner must be unreachable, before
 	// another replica takes over.
 	takeoverAfter = 2 * time.Second
@@ -38,6 +39,8 @@ type Ledger interface {
 	// PutSets replaces sets of the cluster that came from a source, as its owner
 	// in the given term.
 	PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error
+	// ReplaceSets is like PutSets, but its upserts also replace the sets of the other sources that can share a service.
+	ReplaceSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error
 	// FoldHealth makes health changes up to a version durable.
 	FoldHealth(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error
 	// DescribeCluster records the client networks and the state of the source.
@@ -67,6 +70,8 @@ type Publisher struct {
 	// cached is true while the catalog may still be the copy from before a restart. A write that is
 	// computed from it could bring back removed endpoints. Only run uses it.
 	cached bool
+	// endMachines stops the source of the machines, and is nil unless that runs. Only run uses it.
+	endMachines func()
 
 	filling atomic.Bool // see [Publisher.IsFilling]
 
@@ -79,6 +84,7 @@ type Publisher struct {
 	backlog  scope                                   // what may not be published as the sources say it
 	unproven scope                                   // whose health changed since the last verify
 	gossiped gossipState
+	machines *Feed // nil unless this replica is the owner
 }
 
 // Config holds the dependencies of a publisher.
@@ -88,6 +94,10 @@ type Config struct {
 	Ledger  Ledger
 	Gossip  Broadcaster
 	Feeds   []*Feed // the sources of the cluster, none twice
+	// Machines is the source of registered endpoints, or nil. It runs once for each term in which this replica is the owner.
+	Machines source.Source
+	// MergeKubernetes lets a Kubernetes export add its endpoints to the file's service of the same name.
+	MergeKubernetes bool
 	// Alive reports whether another replica in the region is alive, HaveLeader whether Raft can move the
 	// lease.
 	Alive      func(name string) bool
@@ -118,6 +128,7 @@ func New(c Config, once func(context.Context, probe.Target) error, metrics prome
 func (p *Publisher) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	defer p.stopMachines()
 	for _, f := range p.Feeds {
 		wg.Go(func() {
 			if err := f.Source.Run(ctx, func(u source.Update) { p.take(f, u) }); err != nil {
@@ -143,6 +154,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 		case <-claim:
 			claim = wait.NextPoll(ctx, ownershipEvery)
 			if p.claim() {
+				p.followMachines(ctx)
 				p.compare(ctx, everything())
 			}
 		case <-fold:
@@ -183,7 +195,7 @@ func (p *Publisher) affectedServices(ch catalog.Changes) scope {
 	p.mu.Lock()
 	owner, probing := p.owns, p.probing
 	var said []*source.Update
-	for _, f := range p.Feeds {
+	for _, f := range p.allFeeds() {
 		if f.latest != nil {
 			said = append(said, f.latest)
 		}
@@ -252,8 +264,8 @@ func (p *Publisher) reconcileSoon() {
 func (p *Publisher) healthChangesIn(f *Feed, sets []*catalog.EndpointSet) []catalog.HealthChange {
 	var changes []catalog.HealthChange
 	for _, said := range sets {
-		if b, ok := p.Catalog.Part(p.Self.Region, said.SetKey); ok && b.Set.Source == f.Origin {
-			changes = append(changes, healthChanges(said, &b)...)
+		if b, ok := p.Catalog.Part(p.Self.Region, said.SetKey); ok {
+			changes = append(changes, healthChanges(f.Origin, said, &b)...)
 		}
 	}
 	return changes

@@ -30,6 +30,10 @@ func (l *fakeLedger) PutSets(context.Context, string, string, uint64, source.Cha
 	return nil
 }
 
+func (l *fakeLedger) ReplaceSets(context.Context, string, string, uint64, source.Changes) error {
+	return nil
+}
+
 func (l *fakeLedger) FoldHealth(_ context.Context, _ string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -45,6 +45,17 @@ func (l raftLedger) PutSets(ctx context.Context, cluster, origin string, term ui
 	return nil
 }
 
+// ReplaceSets implements [Ledger].
+func (l raftLedger) ReplaceSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
+	for _, cmd := range commandsFor(cluster, origin, term, c) {
+		cmd.Replaces = true
+		if err := l.write(ctx, cmd); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // commandsFor divides a change into commands of bounded size.
 func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state.PutSets {
 	var commands []*state.PutSets

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/setmerge"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/hostnames"
 	"github.com/federator/federator/source"
 )
 
@@ -61,7 +63,7 @@ func (s scope) of(sets []*catalog.EndpointSet) (in []*catalog.EndpointSet) {
 
 // supportedFields lists the fields of a set that all replicas of the region support. The other fields are omitted
 // until they do.
-type supportedFields struct{ affinities, properties, checks, identities, sidecars bool }
+type supportedFields struct{ affinities, properties, checks, identities, sidecars, origins bool }
 
 func (p *Publisher) understood() supportedFields {
 	return supportedFields{
@@ -70,6 +72,7 @@ func (p *Publisher) understood() supportedFields {
 		checks:     p.Understands(state.ChecksProtocol),
 		identities: p.Understands(state.IdentitiesProtocol),
 		sidecars:   p.Understands(state.SidecarProtocol),
+		origins:    p.Understands(state.MachineProtocol),
 	}
 }
 
@@ -91,7 +94,7 @@ func (p *Publisher) reconcile(ctx context.Context) {
 	mine, owner := p.owned, p.owns
 	said := make([]sourceState, 0, len(p.Feeds))
 	in := p.backlog
-	for _, f := range p.Feeds {
+	for _, f := range p.allFeeds() {
 		if f.latest == nil {
 			continue
 		}
@@ -130,28 +133,50 @@ func (p *Publisher) leaveCache(ctx context.Context) {
 // succeeded.
 func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, in scope) bool {
 	own := p.publishedIn(in)
-	desired := make([][]*catalog.EndpointSet, len(said))
+	shared := p.share(own, said, in, p.knows)
+	plans := make([]plan, len(said))
 	for i := range said {
-		if w := &said[i]; w.latest.SaysServices() {
-			desired[i], w.wasBare = p.withinLimits(w, own, w.ownedSets(own, in)), false
-		} else {
+		w := &said[i]
+		if !w.latest.SaysServices() {
 			w.bare = p.isBare(w.Feed, own)
+			continue
 		}
+		view := shared.viewOf(w.Origin)
+		all := w.changes(view, p.withinLimits(w, view, w.ownedSets(view, in)), p.knows)
+		plans[i] = plan{view: view, all: all, unshared: shared.absorb(w.Origin, all)}
+		w.wasBare = false
 	}
-	if len(said) == len(p.Feeds) && !p.describe(ctx, term, said) {
+	merged := shared.merge(func(name catalog.ServiceName, reason string) {
+		for _, w := range said {
+			if w.Origin == setmerge.Kube && w.latest.SaysServices() {
+				w.refused[name] = reason
+			}
+		}
+	})
+	configured := slices.DeleteFunc(slices.Clone(said), func(w sourceState) bool { return w.Origin == setmerge.Machine })
+	if len(configured) > 0 && len(configured) == len(p.Feeds) && !p.describe(ctx, term, configured) {
 		return false
 	}
-	if in.all && len(own) == 0 && !p.cached {
+	if in.all && len(own) == 0 && !p.cached && len(configured) > 0 {
 		p.filling.Store(true)
 		defer p.endFilling(ctx)
 	}
-	done := true
+	done := p.publishShared(ctx, term, merged)
+	sharedDone := done
 	for i, w := range said {
 		if w.latest.SaysServices() {
-			done = p.publish(ctx, term, w, own, desired[i]) && done
+			done = p.publish(ctx, term, w, plans[i], sharedDone) && done
 		}
 	}
 	return done
+}
+
+// plan is what one source changes.
+type plan struct {
+	// view is what the source was compared with; see [sharing.viewOf].
+	view map[catalog.ServiceName]*catalog.EndpointSet
+	// unshared are those of all changes that concern no other source.
+	all, unshared source.Changes
 }
 
 // endFilling waits until the catalog has the first services, or until ctx ends.
@@ -257,20 +282,28 @@ func (p *Publisher) describe(ctx context.Context, term uint64, said []sourceStat
 	return true
 }
 
-// publish writes the differences between one source and the published state, and reports whether that
-// succeeded.
-func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, own map[catalog.ServiceName]*catalog.EndpointSet, desired []*catalog.EndpointSet) bool {
-	if changes := w.changes(own, desired, p.knows); !changes.Empty() {
+// publish writes the unshared changes of one source, and reports whether that succeeded. sharedDone is true if
+// its other changes are written.
+func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, todo plan, sharedDone bool) bool {
+	if !todo.unshared.Empty() {
 		if p.cached {
 			return false
 		}
-		if err := p.Ledger.PutSets(ctx, p.Self.Cluster, w.Origin, term, changes); err != nil {
+		if err := p.Ledger.PutSets(ctx, p.Self.Cluster, w.Origin, term, todo.unshared); err != nil {
 			p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "source", w.Origin, "error", err)
 			return false
 		}
-		p.record(ctx, w.Origin, summarize(changes, own), w.publishedTerm != term)
 	}
-	w.publishedTerm = term
+	written := todo.unshared
+	if sharedDone {
+		written = todo.all
+	}
+	if !written.Empty() {
+		p.record(ctx, w.Origin, summarize(written, todo.view), w.publishedTerm != term)
+	}
+	if sharedDone {
+		w.publishedTerm = term
+	}
 	return true
 }
 
@@ -310,6 +343,7 @@ func isUnchanged(set catalog.EndpointSet, published *catalog.EndpointSet) bool {
 
 // toPublish returns what to write for a set of the source. published may be nil.
 func (w sourceState) toPublish(set catalog.EndpointSet, published *catalog.EndpointSet, knows supportedFields) catalog.EndpointSet {
+	set = hostnames.KeepAddresses(set, published)
 	if w.latest.Unfinished && (published == nil || !isUnchanged(set, published)) {
 		set = source.Outlast(set, published, maxSetEndpoints)
 	}

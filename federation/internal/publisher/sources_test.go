@@ -57,6 +57,10 @@ func (l *sourceLedger) PutSets(ctx context.Context, _, origin string, _ uint64, 
 	return l.c.Apply(d, time.Now())
 }
 
+func (l *sourceLedger) ReplaceSets(ctx context.Context, cluster, origin string, term uint64, ch source.Changes) error {
+	return l.PutSets(ctx, cluster, origin, term, ch)
+}
+
 func (l *sourceLedger) FoldHealth(context.Context, string, catalog.HealthVersion, []catalog.HealthChange) error {
 	return errors.New("no leader")
 }

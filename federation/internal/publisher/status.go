@@ -75,8 +75,9 @@ func (p *Publisher) difference(w sourceState, published []catalog.Backend) Diffe
 	if !w.latest.SaysServices() {
 		return Difference{}
 	}
-	own := setsByName(published)
-	return summarize(w.changes(own, w.ownedSets(own, everything()), p.understood()), own)
+	knows := p.understood()
+	own := p.share(setsByName(published), []sourceState{w}, everything(), knows).viewOf(w.Origin)
+	return summarize(w.changes(own, w.ownedSets(own, everything()), knows), own)
 }
 
 // networksDiffer reports whether the client networks of a source are not the published ones.

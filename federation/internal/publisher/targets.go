@@ -20,7 +20,11 @@ func (p *Publisher) retarget(in scope) {
 		if before[b.Set.SetKey] == b.Set {
 			delete(before, b.Set.SetKey)
 		} else if b.Set.Check != nil {
-			targets = append(targets, probe.Targets(b.Set)...)
+			for i, target := range probe.Targets(b.Set) {
+				if b.Set.Endpoints[i].Origin == "" { // another source reports the health of its own endpoints
+					targets = append(targets, target)
+				}
+			}
 			for i := range b.Set.Endpoints {
 				known[probe.Key{Set: b.Set.SetKey, Endpoint: b.Set.Endpoints[i].ID}] = b.Health[i]
 			}

@@ -1,0 +1,171 @@
+package publisher
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/setmerge"
+	"github.com/federator/federator/source"
+)
+
+// The limits of one write of merged sets. Machines choose the size of their endpoints and ports, so they
+// are lower than those of one command.
+const (
+	maxMergedSets      = 100
+	maxMergedEndpoints = 2000
+)
+
+// sharing holds the services in scope that machines, or several sources, contribute to.
+//
+// Each source is compared with its own part of such a service, as if that were a whole set. Its changes
+// are then applied to the parts here, and the merged result is written.
+type sharing struct {
+	own   map[catalog.ServiceName]*catalog.EndpointSet
+	parts map[catalog.ServiceName]setmerge.Parts
+	// withKube is true if Kubernetes may add endpoints to the services of the file.
+	withKube bool
+}
+
+// share finds the shared services in scope.
+func (p *Publisher) share(own map[catalog.ServiceName]*catalog.EndpointSet, said []sourceState, in scope, knows supportedFields) *sharing {
+	s := &sharing{own: own, parts: map[catalog.ServiceName]setmerge.Parts{}, withKube: p.MergeKubernetes && knows.origins}
+	for name, set := range own {
+		if setmerge.HasOrigins(set) {
+			s.include(name)
+		}
+	}
+	for _, w := range said {
+		if w.Origin == setmerge.Machine || s.withKube && (w.Origin == setmerge.File || w.Origin == setmerge.Kube) {
+			for _, set := range in.of(w.latest.Sets) {
+				if w.Origin == setmerge.Machine || hasOtherSource(w.Origin, set.Service, own, said) {
+					s.include(set.Service)
+				}
+			}
+		}
+	}
+	return s
+}
+
+func hasOtherSource(origin string, name catalog.ServiceName, own map[catalog.ServiceName]*catalog.EndpointSet, said []sourceState) bool {
+	if published := own[name]; published != nil && published.Source != origin {
+		return true
+	}
+	return slices.ContainsFunc(said, func(w sourceState) bool {
+		_, has := source.Find(w.latest.Sets, name)
+		return has && w.Origin != origin
+	})
+}
+
+func (s *sharing) include(name catalog.ServiceName) {
+	published := s.own[name]
+	if s.parts[name] != nil || published != nil && !setmerge.CanShare(published.Source) {
+		return
+	}
+	parts := setmerge.Parts{}
+	for _, origin := range []string{setmerge.File, setmerge.Kube, setmerge.Machine} {
+		if part := setmerge.Part(published, origin); part != nil {
+			parts[origin] = part
+		}
+	}
+	s.parts[name] = parts
+}
+
+// viewOf returns the published sets as one source must see them: with only its own part of the services that it may share.
+func (s *sharing) viewOf(origin string) map[catalog.ServiceName]*catalog.EndpointSet {
+	if len(s.parts) == 0 || !setmerge.CanShare(origin) {
+		return s.own
+	}
+	view := maps.Clone(s.own)
+	for name, parts := range s.parts {
+		published := s.own[name]
+		isOthers := published != nil && published.Source != origin && published.Source != setmerge.Machine
+		switch {
+		case isOthers && origin != setmerge.Machine && !s.withKube:
+		case parts[origin] == nil:
+			delete(view, name)
+		default:
+			view[name] = parts[origin]
+		}
+	}
+	return view
+}
+
+// absorb applies a source's changes of shared services to their parts, and returns its other changes.
+func (s *sharing) absorb(origin string, c source.Changes) (rest source.Changes) {
+	if len(s.parts) == 0 || !setmerge.CanShare(origin) {
+		return c
+	}
+	for i, set := range c.Upserts {
+		if parts := s.parts[set.Service]; parts != nil {
+			parts[origin] = &c.Upserts[i]
+		} else {
+			rest.Upserts = append(rest.Upserts, set)
+		}
+	}
+	for _, key := range c.Deletes {
+		if parts := s.parts[key.Service]; parts != nil {
+			parts[origin] = nil
+		} else {
+			rest.Deletes = append(rest.Deletes, key)
+		}
+	}
+	return rest
+}
+
+// merge returns the writes for the shared services, by the source of their sets. It reports the exports
+// of Kubernetes that it leaves out. The lease keeper tells machines about their own conflicts.
+func (s *sharing) merge(refuseKube func(catalog.ServiceName, string)) map[string]*source.Changes {
+	writes := map[string]*source.Changes{setmerge.File: {}, setmerge.Kube: {}, setmerge.Machine: {}}
+	for _, name := range slices.SortedFunc(maps.Keys(s.parts), catalog.ServiceName.Compare) {
+		parts, published := s.parts[name], s.own[name]
+		if !s.withKube && parts[setmerge.File] != nil {
+			delete(parts, setmerge.Kube)
+		}
+		set, refused := setmerge.Merge(parts, published)
+		if err := refused[setmerge.Kube]; err != nil {
+			refuseKube(name, fmt.Sprintf("service %s of Kubernetes cannot be merged with that of the %s source: %v", name, set.Source, err))
+		}
+		switch {
+		case set == nil && published != nil:
+			writes[published.Source].Deletes = append(writes[published.Source].Deletes, published.SetKey)
+		case set != nil && (published == nil || source.Compare(published, set) != source.Same):
+			writes[set.Source].Upserts = append(writes[set.Source].Upserts, *set)
+		}
+	}
+	return writes
+}
+
+// publishShared writes the merged sets, and reports whether that succeeded.
+func (p *Publisher) publishShared(ctx context.Context, term uint64, writes map[string]*source.Changes) bool {
+	for origin, all := range writes {
+		for _, changes := range batches(*all) {
+			if p.cached {
+				return false
+			}
+			if err := p.Ledger.ReplaceSets(ctx, p.Self.Cluster, origin, term, changes); err != nil {
+				p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "source", origin, "error", err)
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func batches(c source.Changes) (out []source.Changes) {
+	if len(c.Deletes) > 0 {
+		out = append(out, source.Changes{Deletes: c.Deletes})
+	}
+	for rest := c.Upserts; len(rest) > 0; {
+		n, endpoints := 1, len(rest[0].Endpoints)
+		for n < min(len(rest), maxMergedSets) && endpoints+len(rest[n].Endpoints) <= maxMergedEndpoints {
+			endpoints += len(rest[n].Endpoints)
+			n++
+		}
+		out = append(out, source.Changes{Upserts: rest[:n]})
+		rest = rest[n:]
+	}
+	return out
+}
