@@ -32,7 +32,7 @@ func Install(c Config) error {
 
 func install(c Config, kernel features) error {
 	return transact(c.Namespace, func(conn *nftables.Conn) error {
-		table := conn.AddTable(deleteTable(conn))
+		table := conn.AddTable(deleteTable(conn, tableName))
 		return (&ruleset{conn: conn, table: table}).write(c, kernel)
 	})
 }
@@ -40,7 +40,7 @@ func install(c Config, kernel features) error {
 // Remove ends the capture of a network namespace, if there is one. An empty path means the caller's namespace.
 func Remove(namespace string) error {
 	err := transact(namespace, func(conn *nftables.Conn) error {
-		deleteTable(conn)
+		deleteTable(conn, tableName)
 		return nil
 	})
 	return explain("removing", err)
@@ -57,8 +57,8 @@ func Present(namespace string) (present bool, err error) {
 }
 
 // deleteTable adds the table first, because deleting one that does not exist would fail the transaction.
-func deleteTable(conn *nftables.Conn) *nftables.Table {
-	table := conn.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: tableName})
+func deleteTable(conn *nftables.Conn, name string) *nftables.Table {
+	table := conn.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: name})
 	conn.DelTable(table)
 	return table
 }
