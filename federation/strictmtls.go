@@ -4,11 +4,10 @@ import "github.com/federator/federator/federation/internal/strictmtls"
 
 // plaintextSurveyor connects "federator mtls require" to the reports that sidecars send to the xDS port.
 func (r *Replica) plaintextSurveyor() *strictmtls.Surveyor {
-	s := &strictmtls.Surveyor{Members: r.members, Catalog: r.catalog, Connect: r.peers.Client}
+	s := &strictmtls.Surveyor{Members: r.members, Catalog: r.catalog, Connect: r.peers.Client, Log: r.xds.Plaintext}
 	if r.xds.Local != nil {
 		s.Cluster = &strictmtls.Cluster{
 			Directory: r.xds.Local,
-			Log:       r.xds.Plaintext,
 			Namespace: r.gatewayNamespace(),
 			Describe:  r.kube.DescribePod,
 		}

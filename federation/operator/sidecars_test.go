@@ -47,7 +47,7 @@ func (w *world) newMeshedCluster(self catalog.Replica) *meshedCluster {
 	var running sync.WaitGroup
 	running.Go(func() { local.Run(w.t.Context()) })
 	w.t.Cleanup(running.Wait)
-	log := plaintext.NewLog(local)
+	log := plaintext.NewLog(local, nil)
 	log.Started = time.Now().Add(-time.Hour)
 	describe := func(_ context.Context, pod sidecar.PodName) (string, netip.Addr, bool) {
 		app, _, found := strings.Cut(pod.Name, "-")
@@ -57,7 +57,8 @@ func (w *world) newMeshedCluster(self catalog.Replica) *meshedCluster {
 		Members: &membership.Members{Self: self, TrustDomain: domain, Catalog: w.server.Catalog},
 		Catalog: w.server.Catalog,
 		Connect: func(catalog.Replica) (*grpc.ClientConn, error) { return nil, errors.New("no route") },
-		Cluster: &strictmtls.Cluster{Directory: local, Log: log, Namespace: "federator-system", Describe: describe},
+		Log:     log,
+		Cluster: &strictmtls.Cluster{Directory: local, Namespace: "federator-system", Describe: describe},
 	}}
 }
 

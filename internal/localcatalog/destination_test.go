@@ -191,7 +191,7 @@ func TestRangesStayFewAndStable(t *testing.T) {
 	w.Take()
 	w.SetPod(aPod("shop/b", "web", "10.0.200.1"))
 	expect(t, w.Take().All, "false")
-	for i := range 2 * maxRanges {
+	for i := range 2 * sidecar.MaxRanges {
 		s.External = append(s.External, netip.AddrFrom4([4]byte{198, 51, byte(i / 64), byte(i)}))
 	}
 	w.SetService(s)

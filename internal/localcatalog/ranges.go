@@ -6,15 +6,12 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/sidecar"
 )
 
-const (
-	// The addresses of pods and Services are covered by networks of these sizes. A new node or pod then rarely
-	// adds one, which would change the configuration of every sidecar.
-	coverIPv4, coverIPv6 = 16, 56
-	// maxRanges limits the list. Beyond it, the smallest networks are widened.
-	maxRanges = 128
-)
+// The addresses of pods and Services are covered by networks of these sizes. A new node or pod then rarely
+// adds one, which would change the configuration of every sidecar.
+const coverIPv4, coverIPv6 = 16, 56
 
 // ranges covers all known addresses with a few networks.
 type ranges struct {
@@ -71,7 +68,7 @@ func cover(p netip.Prefix) netip.Prefix {
 }
 
 func (r *ranges) declare(list *[]netip.Prefix, networks []netip.Prefix) {
-	networks = outermost(slices.Clone(networks))
+	networks = sidecar.Outermost(slices.Clone(networks))
 	if slices.Equal(*list, networks) {
 		return
 	}
@@ -118,31 +115,10 @@ func (r *ranges) rebuild() bool {
 		return false
 	}
 	r.stale = false
-	next := outermost(slices.Concat(r.services, r.clients, slices.Collect(maps.Keys(r.covers))))
-	for step := 1; len(next) > maxRanges; step++ {
-		for i, p := range next {
-			limit := p.Addr().BitLen() - step*p.Addr().BitLen()/8
-			next[i] = netip.PrefixFrom(p.Addr(), min(p.Bits(), limit))
-		}
-		next = outermost(next)
-	}
+	next := sidecar.FewRanges(slices.Concat(r.services, r.clients, slices.Collect(maps.Keys(r.covers))))
 	if slices.Equal(r.list, next) {
 		return false
 	}
 	r.list = next
 	return true
-}
-
-// outermost returns, in order, the networks that no other contains. It changes its argument.
-func outermost(networks []netip.Prefix) (out []netip.Prefix) {
-	for i, p := range networks {
-		networks[i] = p.Masked()
-	}
-	slices.SortFunc(networks, netip.Prefix.Compare)
-	for _, p := range networks {
-		if len(out) == 0 || !out[len(out)-1].Contains(p.Addr()) {
-			out = append(out, p)
-		}
-	}
-	return out
 }

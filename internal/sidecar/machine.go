@@ -35,6 +35,9 @@ type Machine struct {
 // MachinePod returns the name under which a [Lookup] and [Changes] know the machines of a service. No pod has it.
 func MachinePod(service string) string { return "machine:" + service }
 
+// EveryMachine stands in [Changes] for the conditions and the ranges of all machines.
+func EveryMachine() PodName { return PodName{Name: MachinePod("")} }
+
 func (m *Machine) validate() error {
 	switch {
 	case m.OutboundPort == 0 || m.OutboundPort == m.InboundPort:

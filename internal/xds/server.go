@@ -27,7 +27,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/meshpb"
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/machinecatalog"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
@@ -49,7 +51,7 @@ type Config struct {
 	// GatewayNamespace is the namespace in the SPIFFE ID of this replica's gateways. If it is empty, no
 	// stream gets the role of a gateway.
 	GatewayNamespace string
-	// Local describes the Services and pods of the replica's cluster. If it is nil, no sidecar is served.
+	// Local describes the Services and pods of the replica's cluster. If it is nil, only machines get a sidecar.
 	Local sidecar.Directory
 	// Ingress has the Gateways of the Gateway API. If it is nil, no ingress gateway is served.
 	Ingress ingress.Directory
@@ -64,10 +66,11 @@ type Config struct {
 // Server serves xDS.
 type Server struct {
 	Config
-	// Plaintext has the callers that reach sidecars in plaintext. It is nil without Config.Local.
+	// Plaintext has the callers that reach sidecars in plaintext.
 	Plaintext *plaintext.Log
 
 	view     *ir.View
+	machines *machinecatalog.Catalog
 	cache    *cache
 	quota    quota
 	metrics  *metrics
@@ -99,8 +102,9 @@ func New(c Config) *Server {
 	}
 	if c.Local != nil {
 		v.Local = ir.NewLocalView(c.Local, c.TrustDomain)
-		s.Plaintext = plaintext.NewLog(c.Local)
 	}
+	s.machines = machinecatalog.New(c.Catalog)
+	s.Plaintext = plaintext.NewLog(c.Local, s.machines)
 	s.loads = lrs.New(v, c.Zone, s.report)
 	return s
 }
@@ -173,9 +177,8 @@ func (s *Server) newGRPC() *grpc.Server {
 	)
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(server, ads{s})
 	lrsv3.RegisterLoadReportingServiceServer(server, loadReporting{s})
-	if s.Plaintext != nil {
-		alsv3.RegisterAccessLogServiceServer(server, plaintextLog{s})
-	}
+	alsv3.RegisterAccessLogServiceServer(server, plaintextLog{s})
+	meshpb.RegisterNamesServer(server, newNames(s))
 	if s.Register != nil {
 		s.Register(server)
 	}
@@ -184,6 +187,7 @@ func (s *Server) newGRPC() *grpc.Server {
 
 func (s *Server) take(ch catalog.Changes) {
 	changed, all := s.view.Take(ch, time.Now())
+	maps.Copy(changed, ir.LookupTopics(s.machines.Apply(ch)))
 	s.cache.invalidate(changed)
 	if all {
 		for _, c := range s.connected() {

@@ -28,6 +28,8 @@ func (c *client) becomeSidecar(metadata *structpb.Value) (translate.Translator, 
 	switch {
 	case err != nil:
 		return nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; restart the pod to get a new bootstrap", sidecar.MetadataKey, err)
+	case node.Machine != nil:
+		return c.becomeMachine(node), nil
 	case s.Local == nil:
 		return nil, status.Errorf(codes.FailedPrecondition, "replica %s does not serve sidecars; enable them with \"federator install --context CLUSTER --sidecars\"", s.Self.Name)
 	case !s.Local.Ready():
@@ -57,6 +59,9 @@ func (c *client) noteDestinations(k translate.Kind, added []string, r request) [
 		}
 	}
 	added = slices.DeleteFunc(slices.Clone(added), func(name string) bool { return name != ir.Wildcard && !c.addDestination(name) })
+	if c.sidecar.Machine != nil { // no other sidecar has its virtual addresses
+		return added
+	}
 	if k == translate.CDS {
 		c.server.rememberDialed(c.Identity, added)
 	}

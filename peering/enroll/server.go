@@ -98,6 +98,8 @@ type Server struct {
 	Reports func(context.Context, *pb.ReportRequest) (*pb.ReportResponse, error)
 	// Workloads answers their calls; it may be nil.
 	Workloads Workloads
+	// XDSAddress tells machines where their sidecars connect; see [pb.HelloResponse].
+	XDSAddress string
 
 	backend Backend
 	log     *slog.Logger
@@ -135,7 +137,7 @@ func (s *Server) Hello(ctx context.Context, req *pb.HelloRequest) (*pb.HelloResp
 		Nonce: req.GetNonce(), Time: timestamppb.New(s.now()),
 		TrustDomain: d.TrustDomain, Region: d.Region, Cluster: d.Cluster, Epoch: d.Epoch,
 		MinProtocol: uint32(d.MinProtocol), MaxProtocol: uint32(d.MaxProtocol), Build: d.Build,
-		TrustList: d.TrustList, Lineage: d.Lineage,
+		TrustList: d.TrustList, Lineage: d.Lineage, XdsAddress: s.XDSAddress,
 	}, nil
 }
 

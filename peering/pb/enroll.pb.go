@@ -96,7 +96,9 @@ type HelloResponse struct {
 	// The cluster that the server belongs to.
 	Cluster string `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// The signed lineage of package identity, for a client that follows.
-	Lineage       []byte `protobuf:"bytes,11,opt,name=lineage,proto3" json:"lineage,omitempty"`
+	Lineage []byte `protobuf:"bytes,11,opt,name=lineage,proto3" json:"lineage,omitempty"`
+	// HOST:PORT of the server's xDS port. HOST is empty if it is that of the peer port, and all of it if xDS is off.
+	XdsAddress    string `protobuf:"bytes,12,opt,name=xds_address,json=xdsAddress,proto3" json:"xds_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -206,6 +208,13 @@ func (x *HelloResponse) GetLineage() []byte {
 		return x.Lineage
 	}
 	return nil
+}
+
+func (x *HelloResponse) GetXdsAddress() string {
+	if x != nil {
+		return x.XdsAddress
+	}
+	return ""
 }
 
 // EnrollRequest asks for admission.
@@ -803,7 +812,7 @@ const file_federator_v1_enroll_proto_rawDesc = "" +
 	"\x19federator/v1/enroll.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x1bfederator/v1/workload.proto\x1a\x1fgoogle/protobuf/timestamp.proto\">\n" +
 	"\fHelloRequest\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12\x18\n" +
-	"\afollows\x18\x02 \x01(\bR\afollows\"\xd5\x02\n" +
+	"\afollows\x18\x02 \x01(\bR\afollows\"\xf6\x02\n" +
 	"\rHelloResponse\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\fR\x05nonce\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12!\n" +
@@ -817,7 +826,9 @@ const file_federator_v1_enroll_proto_rawDesc = "" +
 	"trust_list\x18\t \x01(\fR\ttrustList\x12\x18\n" +
 	"\acluster\x18\n" +
 	" \x01(\tR\acluster\x12\x18\n" +
-	"\alineage\x18\v \x01(\fR\alineage\"\xc6\x01\n" +
+	"\alineage\x18\v \x01(\fR\alineage\x12\x1f\n" +
+	"\vxds_address\x18\f \x01(\tR\n" +
+	"xdsAddress\"\xc6\x01\n" +
 	"\rEnrollRequest\x12\x19\n" +
 	"\btoken_id\x18\x01 \x01(\tR\atokenId\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x10\n" +

@@ -28,17 +28,18 @@ func (s *Surveyor) answer(ctx context.Context, r *plaintextpb.SurveyRequest) (*p
 	switch {
 	case err != nil:
 		return nil, status.Error(codes.InvalidArgument, err.Error())
-	case s.Cluster == nil:
-		return &plaintextpb.SurveyResponse{}, nil
-	case !s.Cluster.Directory.Ready():
+	case s.Cluster != nil && !s.Cluster.Directory.Ready():
 		return nil, status.Error(codes.Unavailable, "it has not listed the pods of its cluster yet")
 	}
 	wanted := func(port uint16) bool {
 		listed := len(r.GetPorts()) == 0 || slices.Contains(r.GetPorts(), uint32(port))
 		return listed && !slices.Contains(r.GetExceptPorts(), uint32(port))
 	}
-	out := &plaintextpb.SurveyResponse{Watched: durationpb.New(time.Since(s.Cluster.Log.Started))}
+	out := &plaintextpb.SurveyResponse{Watched: durationpb.New(time.Since(s.Log.Started))}
 	s.addPods(out, name, wanted)
+	if s.Cluster == nil && !out.HasSidecars { // its servers do not use sidecars at all
+		out.BarePods, out.BarePodCount = nil, 0
+	}
 	s.addCallers(ctx, out, name, wanted, r.GetWindow().AsDuration())
 	return out, nil
 }
@@ -46,7 +47,11 @@ func (s *Surveyor) answer(ctx context.Context, r *plaintextpb.SurveyRequest) (*p
 // addPods examines the pods that the ports lead to, by the cluster IP and by the clusterset IP.
 func (s *Surveyor) addPods(out *plaintextpb.SurveyResponse, name catalog.ServiceName, wanted func(uint16) bool) {
 	var uses []catalog.PortUse
-	for _, service := range []*catalog.Service{s.Catalog.Service(name), s.Cluster.Directory.Service(name, "")} {
+	services := []*catalog.Service{s.Catalog.Service(name)}
+	if s.Cluster != nil {
+		services = append(services, s.Cluster.Directory.Service(name, ""))
+	}
+	for _, service := range services {
 		if service != nil {
 			uses = append(uses, tenancy.GovernedUses(service)...)
 		}
@@ -75,6 +80,9 @@ func (s *Surveyor) addPods(out *plaintextpb.SurveyResponse, name catalog.Service
 
 // nameOf returns the pod that has an address, or else the address.
 func (s *Surveyor) nameOf(at netip.AddrPort, namespace string) string {
+	if s.Cluster == nil {
+		return at.Addr().String()
+	}
 	if pod := s.Cluster.Directory.Destination(at, namespace).Pod; pod != (sidecar.PodName{}) {
 		return pod.Namespace + "/" + pod.Name
 	}
@@ -85,7 +93,7 @@ func (s *Surveyor) addCallers(
 	ctx context.Context, out *plaintextpb.SurveyResponse, name catalog.ServiceName, wanted func(uint16) bool, window time.Duration,
 ) {
 	now := time.Now()
-	callers, more := s.Cluster.Log.Callers(name, wanted, now.Add(-window))
+	callers, more := s.Log.Callers(name, wanted, now.Add(-window))
 	callers = slices.DeleteFunc(callers, s.isProbe)
 	out.MoreCallers = more || len(callers) > maxListed
 
@@ -111,6 +119,6 @@ func (s *Surveyor) isProbe(c plaintext.Caller) bool {
 	}
 	return slices.ContainsFunc(s.Members.All(), func(r catalog.Replica) bool {
 		at, _ := netip.ParseAddrPort(r.PeerAddress) // a name matches no caller
-		return at.Addr().Unmap() == c.Address || c.Pod == sidecar.PodName{Namespace: s.Cluster.Namespace, Name: r.Name}
+		return at.Addr().Unmap() == c.Address || s.Cluster != nil && c.Pod == sidecar.PodName{Namespace: s.Cluster.Namespace, Name: r.Name}
 	})
 }

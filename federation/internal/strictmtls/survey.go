@@ -39,14 +39,15 @@ type Surveyor struct {
 	Catalog *catalog.Catalog
 	// Connect returns a connection to another replica, which stays open.
 	Connect func(catalog.Replica) (*grpc.ClientConn, error)
-	// Cluster is nil unless the replica serves sidecars.
+	// Log has the reports of the sidecars of pods and of machines.
+	Log *plaintext.Log
+	// Cluster is nil unless the replica serves the sidecars of pods.
 	Cluster *Cluster
 }
 
 // Cluster is what a replica knows about the pods of its own cluster.
 type Cluster struct {
 	Directory sidecar.Directory
-	Log       *plaintext.Log
 	// Namespace is that of federator's own pods.
 	Namespace string
 	// Describe asks the API server for a pod, which need not have a sidecar. The workload is KIND/NAME, or

@@ -132,6 +132,17 @@ func (p *Server) address() string {
 	return net.JoinHostPort(host, strconv.Itoa(p.Number))
 }
 
+// AddressForMachines returns the xDS address for a client that has reached the peer port. Its host is empty if it is the same.
+func (p *Server) AddressForMachines() string {
+	switch {
+	case p.Number == 0:
+		return ""
+	case p.Advertised.IsValid():
+		return p.address()
+	}
+	return ":" + strconv.Itoa(p.Number)
+}
+
 // Replicas returns the IP addresses of the region's replicas. DNS calls it, which must not
 // wait for the catalog's lock.
 func (p *Server) Replicas() []netip.Addr {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/netip"
+	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -25,7 +26,30 @@ const statusName = ir.StatusCluster
 // Sidecar returns the bootstrap of a transparent sidecar. adminSocket is the path of a Unix socket that the
 // program cannot reach. Envoy needs [EnvoyFlags], and should be given --concurrency.
 func (b *Config) Sidecar(node sidecar.Node, adminSocket string) Document {
+	return b.sidecar(node, adminSocket, b.replicasCluster(node.Secrets), statusListener(node.Addresses))
+}
+
+// relayTimeout limits a connection to the replicas through a machine's relay, which may have to try several.
+const relayTimeout = 15 * time.Second
+
+// MachineSidecar returns the bootstrap of the sidecar of a program on a machine. Envoy reaches the replicas through
+// the Unix socket of a relay, because a bootstrap cannot follow their addresses. TLS still ends at a replica. It serves
+// its readiness and metrics at status, unless that is zero.
+func (b *Config) MachineSidecar(node sidecar.Node, adminSocket, relaySocket string, status netip.AddrPort) Document {
 	replicas := b.replicasCluster(node.Secrets)
+	replicas.ConnectTimeout = durationpb.New(relayTimeout)
+	replicas.LoadAssignment = socketCluster(replicas.GetName(), relaySocket).GetLoadAssignment()
+	if !status.IsValid() {
+		return b.sidecar(node, adminSocket, replicas)
+	}
+	return b.sidecar(node, adminSocket, replicas, envoy.SocketListener(statusName, status, statusChain(statusRoutes(sidecar.ReadyPath, statusName))))
+}
+
+func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *clusterv3.Cluster, static ...*listenerv3.Listener) Document {
+	listeners := []json.RawMessage{}
+	for _, l := range static {
+		listeners = append(listeners, translate.EnvoyJSON(l))
+	}
 	admin := adminCluster(adminSocket)
 	// Envoy would otherwise be ready without its configuration after 15 seconds.
 	source := translate.OverADS()
@@ -45,7 +69,7 @@ func (b *Config) Sidecar(node sidecar.Node, adminSocket string) Document {
 		},
 		"static_resources": Document{
 			"clusters":  []json.RawMessage{translate.EnvoyJSON(replicas), translate.EnvoyJSON(admin)},
-			"listeners": []json.RawMessage{translate.EnvoyJSON(statusListener(node.Addresses))},
+			"listeners": listeners,
 		},
 		"cluster_manager": Document{
 			"load_stats_config":                Document{"api_type": "GRPC", "grpc_services": toReplicas},
@@ -58,8 +82,10 @@ func (b *Config) Sidecar(node sidecar.Node, adminSocket string) Document {
 	}
 }
 
-func adminCluster(socket string) *clusterv3.Cluster {
-	c := envoy.ListenerCluster(statusName, &endpointv3.Endpoint{
+func adminCluster(socket string) *clusterv3.Cluster { return socketCluster(statusName, socket) }
+
+func socketCluster(name, socket string) *clusterv3.Cluster {
+	c := envoy.ListenerCluster(name, &endpointv3.Endpoint{
 		Address: &corev3.Address{Address: &corev3.Address_Pipe{Pipe: &corev3.Pipe{Path: socket}}},
 	})
 	c.CircuitBreakers = nil

@@ -71,8 +71,8 @@ func (l *LocalView) compile(name catalog.ServiceName, consumer string, now time.
 	return s
 }
 
-// Take applies changes of the directory, and returns the topics that they affect.
-func (l *LocalView) Take(ch sidecar.Changes, now time.Time) map[Topic]bool {
+// LookupTopics returns the topics of the addresses, pods and egress rules that have changed.
+func LookupTopics(ch sidecar.Changes) map[Topic]bool {
 	changed := map[Topic]bool{}
 	for _, address := range ch.Addresses {
 		changed[Topic{Aspect: DestinationOf, Address: address}] = true
@@ -83,6 +83,12 @@ func (l *LocalView) Take(ch sidecar.Changes, now time.Time) map[Topic]bool {
 	for _, namespace := range ch.Egress {
 		changed[EgressTopic(namespace)] = true
 	}
+	return changed
+}
+
+// Take applies changes of the directory, and returns the topics that they affect.
+func (l *LocalView) Take(ch sidecar.Changes, now time.Time) map[Topic]bool {
+	changed := LookupTopics(ch)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if ch.All {

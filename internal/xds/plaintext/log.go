@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/machinecatalog"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/translate/transparent"
 )
@@ -23,17 +24,18 @@ import (
 // with so many connections is among the rest.
 const entriesPerSecond = 500
 
-// Log receives the reports of the sidecars of one cluster.
+// Log receives the reports of the sidecars of one cluster, and of machines.
 type Log struct {
 	Table
 	// Started is when the replica began to listen.
 	Started   time.Time
 	directory sidecar.Directory
+	machines  *machinecatalog.Catalog
 }
 
-// NewLog returns an empty log.
-func NewLog(directory sidecar.Directory) *Log {
-	return &Log{Started: time.Now(), directory: directory}
+// NewLog returns an empty log. directory is nil if the replica serves no pods.
+func NewLog(directory sidecar.Directory, machines *machinecatalog.Catalog) *Log {
+	return &Log{Started: time.Now(), directory: directory, machines: machines}
 }
 
 // Serve reads one stream of an authenticated workload until it ends.
@@ -53,7 +55,7 @@ func (l *Log) Serve(stream alsv3.AccessLogService_StreamAccessLogsServer, sender
 				return err
 			}
 		}
-		pod := l.directory.Pod(sender.Namespace, node.Pod)
+		pod, serves := l.reporter(node, sender)
 		if pod != nil && pod.Account != sender.Name {
 			return status.Errorf(codes.PermissionDenied, "pod %s/%s does not run as %s", sender.Namespace, node.Pod, sender)
 		}
@@ -65,10 +67,23 @@ func (l *Log) Serve(stream alsv3.AccessLogService_StreamAccessLogsServer, sender
 				return status.FromContextError(err).Err()
 			}
 			if pod != nil { // otherwise it has been deleted, or is not listed yet
-				l.record(pod, node, entry)
+				l.record(pod, serves, entry)
 			}
 		}
 	}
+}
+
+// reporter returns the pod or the program of a sidecar, or nil. serves tells which connections it may report.
+func (l *Log) reporter(node *sidecar.Node, sender identity.ID) (pod *sidecar.Pod, serves func(netip.AddrPort) bool) {
+	switch {
+	case node.Machine != nil:
+		// Nothing but its registration shows that a machine belongs to a service. That may have an address behind NAT.
+		machine := l.machines.Machine(node.Machine, sender.Namespace, sender.Name)
+		return machine.Pod("", ""), func(to netip.AddrPort) bool { return machine.Serves(netip.AddrPortFrom(node.Addresses[0], to.Port())) }
+	case l.directory == nil:
+		return nil, nil
+	}
+	return l.directory.Pod(sender.Namespace, node.Pod), func(to netip.AddrPort) bool { return slices.Contains(node.Addresses, to.Addr()) }
 }
 
 func readIdentifier(id *alsv3.StreamAccessLogsMessage_Identifier) (*sidecar.Node, error) {
@@ -87,16 +102,19 @@ func readIdentifier(id *alsv3.StreamAccessLogsMessage_Identifier) (*sidecar.Node
 }
 
 // record notes a connection for every service that leads to its port. Those are in the pod's own namespace.
-func (l *Log) record(pod *sidecar.Pod, node *sidecar.Node, entry *accesslogv3.TCPAccessLogEntry) {
+func (l *Log) record(pod *sidecar.Pod, serves func(netip.AddrPort) bool, entry *accesslogv3.TCPAccessLogEntry) {
 	from := addressOf(entry.GetCommonProperties().GetDownstreamRemoteAddress())
 	to := addressOf(entry.GetCommonProperties().GetDownstreamLocalAddress())
-	if !from.IsValid() || !slices.Contains(node.Addresses, to.Addr()) {
+	if !from.IsValid() || !serves(to) {
 		return
 	}
 	caller := Caller{
-		Source:   Source{Address: from.Addr(), Pod: l.directory.Destination(from, pod.Namespace).Pod},
+		Source:   Source{Address: from.Addr()},
 		LastSeen: time.Now(),
 		SentData: entry.GetConnectionProperties().GetReceivedBytes() > 0,
+	}
+	if l.directory != nil {
+		caller.Pod = l.directory.Destination(from, pod.Namespace).Pod
 	}
 	for _, use := range pod.Port(to.Port()).Uses {
 		caller.Port = use.Port.Number

@@ -38,6 +38,8 @@ type Relay struct {
 	Servers []string // HOST:PORT
 	SVID    string   // its directory, which is read for each connection
 	Log     *slog.Logger
+	// Dial replaces the connection to one of Servers, for a client that has a certificate of its own. It may be nil.
+	Dial func(context.Context) (net.Conn, error)
 }
 
 // Listen opens the relay's port.
@@ -103,7 +105,10 @@ func (r *Relay) pass(ctx context.Context, local net.Conn) error {
 
 // dial tries the replicas in any order.
 func (r *Relay) dial(ctx context.Context) (net.Conn, error) {
-	config, err := r.tls(time.Now())
+	if r.Dial != nil {
+		return r.Dial(ctx)
+	}
+	config, err := ClientTLS(r.SVID, time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("the certificate in %s: %w; \"federator svid issue --renew\" keeps one there", r.SVID, err)
 	}
@@ -121,9 +126,9 @@ func (r *Relay) dial(ctx context.Context) (net.Conn, error) {
 	return nil, errors.Join(errs...)
 }
 
-// tls accepts any replica of the SVID's trust domain, under whatever name it is dialled.
-func (r *Relay) tls(now time.Time) (*tls.Config, error) {
-	own, err := tls.LoadX509KeyPair(filepath.Join(r.SVID, svid.CertificateFile), filepath.Join(r.SVID, svid.KeyFile))
+// ClientTLS presents the SVID in a directory. It accepts any replica of its trust domain, under whatever name it is dialled.
+func ClientTLS(dir string, now time.Time) (*tls.Config, error) {
+	own, err := tls.LoadX509KeyPair(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +139,7 @@ func (r *Relay) tls(now time.Time) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	roots, err := x509bundle.Load(self.TrustDomain(), filepath.Join(r.SVID, svid.BundleFile))
+	roots, err := x509bundle.Load(self.TrustDomain(), filepath.Join(dir, svid.BundleFile))
 	if err != nil {
 		return nil, err
 	}

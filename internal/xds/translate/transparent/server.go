@@ -20,7 +20,12 @@ type server struct {
 	observer envoy.Observer
 }
 
-func (s server) topics() []ir.Topic { return []ir.Topic{ir.PodTopic(s.pod), {Aspect: ir.AnyLocal}} }
+func (s server) topics() []ir.Topic {
+	if s.machine != nil {
+		return []ir.Topic{ir.PodTopic(s.pod), ir.PodTopic(sidecar.EveryMachine())}
+	}
+	return []ir.Topic{ir.PodTopic(s.pod), {Aspect: ir.AnyLocal}}
+}
 
 // inboundPort is what a sidecar does with the connections to one port.
 type inboundPort struct {

@@ -1,0 +1,67 @@
+package xds
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/meshpb"
+	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/internal/xds/translate/transparent"
+)
+
+// becomeMachine gives a stream the role of the sidecar of a program on a machine. Its namespace is that of its identity.
+func (c *client) becomeMachine(node *sidecar.Node) translate.Translator {
+	s := c.server
+	workload, namespace := ir.WorkloadName(c.Identity)
+	account := strings.TrimSuffix(workload, "."+namespace)
+	// The cluster selects the routes and policies that a cluster has declared for itself. A machine could ignore those anyway.
+	cond := s.Catalog.Conditions()
+	cluster := cmp.Or(node.Machine.Cluster, cond.ClusterOf(c.Address, s.Self.Cluster), s.Self.Cluster)
+	if region, known := cond.ClusterRegion[cluster]; known && region != s.Self.Region {
+		cluster = s.Self.Cluster
+	}
+	c.sidecar, c.destinations = node, map[string]bool{}
+	return transparent.NewMachine(node, namespace, cluster, s.machines.Machine(node.Machine, namespace, account))
+}
+
+// resolveRate limits the names that all machines together resolve in a second, because each one scans all services.
+const resolveRate = 5000
+
+// names answers the machines' questions about the federation's names.
+type names struct {
+	meshpb.UnimplementedNamesServer
+	server *Server
+	pace   *rate.Limiter
+}
+
+func newNames(s *Server) names {
+	return names{server: s, pace: rate.NewLimiter(resolveRate, resolveRate)}
+}
+
+func (n names) Describe(context.Context, *meshpb.DescribeRequest) (*meshpb.DescribeResponse, error) {
+	return &meshpb.DescribeResponse{Zone: n.server.Zone, DnsAddress: n.server.Self.DNSAddress}, nil
+}
+
+func (n names) Resolve(ctx context.Context, r *meshpb.ResolveRequest) (*meshpb.ResolveResponse, error) {
+	name, err := catalog.ParseServiceName(r.GetService())
+	if err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "%.300s", err)
+	}
+	if err := n.pace.Wait(ctx); err != nil {
+		return nil, status.Errorf(codes.ResourceExhausted, "replica %s resolves at most %d names a second", n.server.Self.Name, resolveRate)
+	}
+	address, exists := n.server.machines.Resolve(name, r.GetKey())
+	out := &meshpb.ResolveResponse{Exists: exists}
+	if address.IsValid() {
+		out.Address = address.String()
+	}
+	return out, nil
+}
