@@ -1,0 +1,167 @@
+package mesh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/xds/bootstrap"
+)
+
+const (
+	defaultConcurrency = 2
+	// The pause before Envoy is started again doubles from firstRestart to lastRestart.
+	firstRestart, lastRestart = 100 * time.Millisecond, 5 * time.Second
+	// flushTimeout is how long Envoy may pass on what the program wrote before it ended.
+	flushTimeout = 2 * time.Second
+	// exitTimeout is how long Envoy may take to end.
+	exitTimeout = 5 * time.Second
+	pollEvery   = 20 * time.Millisecond
+)
+
+// envoy runs the sidecar's Envoy as [sidecar.User]. The kernel kills it if this process crashes.
+type envoy struct {
+	path    string
+	args    []string
+	log     *slog.Logger
+	admin   *http.Client
+	starter *child.Starter
+}
+
+func newEnvoy(path string, concurrency int, at layout, log *slog.Logger) *envoy {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", at.adminSocket())
+	}
+	args := append(bootstrap.EnvoyFlags(), "-c", at.bootstrap(), "--concurrency", strconv.Itoa(cmp.Or(concurrency, defaultConcurrency)))
+	return &envoy{
+		path:    path,
+		args:    append(args, "--log-level", "warn", "--component-log-level", "misc:error,main:error", "--file-flush-interval-msec", "1000"),
+		log:     log,
+		admin:   &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: 5 * time.Second},
+		starter: child.NewStarter(),
+	}
+}
+
+// start starts the process. All its output goes to standard error, because standard output belongs to the program.
+func (e *envoy) start() (*child.Process, error) {
+	cmd := e.command(e.path)
+	err := e.starter.Start(cmd)
+	if errors.Is(err, os.ErrPermission) { // its user may not enter the directory, such as root's home
+		var file *os.File
+		if file, err = os.Open(e.path); err == nil {
+			defer file.Close()
+			cmd = e.command("/proc/self/fd/3")
+			cmd.ExtraFiles = []*os.File{file}
+			err = e.starter.Start(cmd)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start %s as user %d: %w; every user must be allowed to execute that file", e.path, sidecar.User, err)
+	}
+	p := &child.Process{Cmd: cmd, Gone: make(chan struct{})}
+	go func() {
+		defer close(p.Gone)
+		_ = cmd.Wait() // how it ended is in ProcessState
+	}()
+	return p, nil
+}
+
+func (e *envoy) command(path string) *exec.Cmd {
+	return &exec.Cmd{
+		Path: path, Args: append([]string{e.path}, e.args...),
+		Env:    []string{}, // that of this process may have the machine's token
+		Stdout: os.Stderr, Stderr: os.Stderr,
+		SysProcAttr: &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sidecar.User, Gid: sidecar.User}},
+	}
+}
+
+// keepRunning starts Envoy again whenever it ends, and stops it when ctx does.
+func (e *envoy) keepRunning(ctx context.Context, p *child.Process) {
+	for pause, started := firstRestart, time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			p.End(syscall.SIGTERM, exitTimeout)
+			return
+		case <-p.Gone:
+		}
+		if time.Since(started) > time.Minute {
+			pause = firstRestart
+		}
+		e.log.Error("Envoy has ended; starting it again", "status", p.Cmd.ProcessState.String())
+		for p = nil; p == nil; pause = wait.Backoff(pause, firstRestart, lastRestart) {
+			if !wait.For(ctx, pause) {
+				return
+			}
+			var err error
+			if p, err = e.start(); err != nil {
+				e.log.Error("could not start Envoy; trying again", "error", err)
+			}
+		}
+		started = time.Now()
+	}
+}
+
+// ready returns nil if Envoy has its listeners. It is also ready without them if it could not open a port.
+func (e *envoy) ready(ctx context.Context) error {
+	if _, err := e.get(ctx, sidecar.ReadyPath); err != nil {
+		return fmt.Errorf("the sidecar has no configuration: %w", err)
+	}
+	return nil
+}
+
+// listens returns an error unless Envoy has opened all of some ports.
+func (e *envoy) listens(ctx context.Context, ports ...uint16) error {
+	listeners, err := e.get(ctx, "/listeners")
+	if err != nil {
+		return err
+	}
+	for _, port := range ports {
+		if port != 0 && !strings.Contains(listeners, fmt.Sprintf(":%d\n", port)) {
+			return fmt.Errorf("the sidecar does not listen on port %d; see Envoy's messages above", port)
+		}
+	}
+	return nil
+}
+
+// flush waits for Envoy's connections to end. It still holds data that the program has written and then exited.
+func (e *envoy) flush() {
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	defer cancel()
+	for {
+		stats, err := e.get(ctx, `/stats?filter=^server.total_connections$`)
+		if err != nil || strings.HasSuffix(stats, ": 0\n") || !wait.For(ctx, pollEvery) {
+			return
+		}
+	}
+}
+
+func (e *envoy) get(ctx context.Context, path string) (string, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy"+path, nil)
+	if err != nil {
+		return "", err
+	}
+	response, err := e.admin.Do(request)
+	if err != nil {
+		return "", errors.New("its Envoy does not answer")
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = errors.New("its Envoy is waiting for a replica")
+	}
+	return string(body), err
+}

@@ -1,0 +1,39 @@
+package mesh
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// maxNameservers is more than any C library uses.
+const maxNameservers = 8
+
+// nameservers returns the servers in the text of resolv.conf. Without any, resolvers use the local machine.
+func nameservers(text string) (servers []netip.Addr) {
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line)
+		if len(fields) < 2 || fields[0] != "nameserver" {
+			continue
+		}
+		server, err := netip.ParseAddr(fields[1])
+		if err == nil && len(servers) < maxNameservers && !slices.Contains(servers, server.Unmap()) {
+			servers = append(servers, server.Unmap())
+		}
+	}
+	if servers == nil {
+		return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
+	}
+	return servers
+}
+
+// hostSources returns where the text of nsswitch.conf looks for addresses.
+func hostSources(text string) []string {
+	for line := range strings.Lines(text) {
+		line, _, _ = strings.Cut(line, "#")
+		if sources, ok := strings.CutPrefix(strings.TrimSpace(line), "hosts:"); ok {
+			return strings.Fields(sources)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+// Package mesh gives one program on a machine a transparent sidecar. It keeps a certificate, runs Envoy, answers the
+// program's queries for the federation's names, and captures the program's connections.
+//
+// The program is known by its cgroup, so its children belong to it whatever user they become.
+package mesh
+
+import (
+	"log/slog"
+	"net/netip"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/spiffe/machinekey"
+)
+
+// Options describe the program and its sidecar.
+type Options struct {
+	// Machine gives the sidecar its identity. [Preflight] does not need it.
+	Machine *machinekey.Machine
+	// Service, Ports and Address are those of the program's endpoint. They are zero if the program only calls others.
+	Service catalog.ServiceName
+	Ports   []catalog.Port
+	Address netip.Addr
+	// Cluster and Zone say where the machine is. They may be empty.
+	Cluster, Zone string
+
+	// Envoy is the path of Envoy, or its name in $PATH.
+	Envoy string
+	// Concurrency is the number of Envoy's worker threads.
+	Concurrency int
+	// Metrics is where Envoy serves its metrics. The zero value opens no port.
+	Metrics netip.AddrPort
+	// ExcludeOutboundPorts and ExcludeOutboundNetworks are destinations that the program reaches directly.
+	ExcludeOutboundPorts    []uint16
+	ExcludeOutboundNetworks []netip.Prefix
+
+	Log *slog.Logger
+}
