@@ -33,6 +33,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.plaintextSurveyor().Feature(),
 		r.publicDNSFeature(),
 		r.hostEndpoints(),
+		r.machineLeases(),
 	}
 }
 

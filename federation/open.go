@@ -156,6 +156,9 @@ func (r *Replica) openHealth() error {
 		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: kubeexports.Origin, Source: r.kube.Exports})
 	}
 	c.Feeds = append(c.Feeds, r.publicFeeds()...)
+	if err := r.openLeases(&c, once); err != nil {
+		return err
+	}
 	r.publisher = publisher.New(c, once, r.metrics)
 	return nil
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/internal/rolloutrun"
+	"github.com/federator/federator/federation/internal/setmerge"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kube/gatewaysync"
@@ -202,11 +203,7 @@ func (k *Cluster) Directory() sidecar.Directory {
 // PublishedOf returns the cluster's published export of a service. It returns nil if there is none, or if it
 // came from another source.
 func (k *Cluster) PublishedOf(name catalog.ServiceName) *catalog.EndpointSet {
-	set := k.Catalog.Set(k.self.Region, catalog.SetKey{Cluster: k.self.Cluster, Service: name})
-	if set == nil || set.Source != kubeexports.Origin {
-		return nil
-	}
-	return set
+	return setmerge.Part(k.Catalog.Set(k.self.Region, catalog.SetKey{Cluster: k.self.Cluster, Service: name}), kubeexports.Origin)
 }
 
 // verdict returns the status of a local ServiceExport: whether its Service can be exported, and what refuses
@@ -226,7 +223,7 @@ func (k *Cluster) verdict(name catalog.ServiceName) *kubeimports.Verdict {
 // refusal returns why a valid local export is not accepted, or "" if it is accepted.
 func refusal(c *catalog.Catalog, self catalog.Replica, name catalog.ServiceName) string {
 	key := catalog.SetKey{Cluster: self.Cluster, Service: name}
-	if set := c.Set(self.Region, key); set != nil && set.Source != kubeexports.Origin {
+	if set := c.Set(self.Region, key); set != nil && set.Source != setmerge.Machine && setmerge.Part(set, kubeexports.Origin) == nil {
 		return fmt.Sprintf("the %s source of cluster %s already has a service of this name; delete it there, and then this one is exported", set.Source, self.Cluster)
 	}
 	for _, r := range c.RefusalsOf(name) {
