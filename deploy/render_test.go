@@ -319,7 +319,7 @@ func TestTheCRDsAreThoseOfTheVersionThatTheCodeUses(t *testing.T) {
 	}
 	all := kustomize(t, "clusters/crds")
 	names := []string{"serviceexports.multicluster.x-k8s.io", "serviceimports.multicluster.x-k8s.io", "resolutionpolicies.federator.dev", "drills.federator.dev"}
-	names = append(names, "egresspolicies.federator.dev", "edgepolicies.federator.dev")
+	names = append(names, "egresspolicies.federator.dev", "externalservices.federator.dev", "edgepolicies.federator.dev")
 	for _, r := range objectsync.Resources() {
 		if r.Group != objectsync.GatewayGroup {
 			names = append(names, r.GroupResource().String())

@@ -23,6 +23,9 @@ func (r *Replica) receiveLoad(report lrs.Report) {
 		if l.Local {
 			rows[i].Kind = loadreport.Local
 		}
+		if l.External {
+			rows[i].Kind = loadreport.External
+		}
 		if l.Mirrored {
 			rows[i].Kind, rows[i].Service = loadreport.Mirror, l.Version
 		}

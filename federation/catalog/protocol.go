@@ -14,6 +14,9 @@ const NetworkProtocol = 10
 // pathParsingProtocol is the Raft protocol that came with the field pathParsing of access policies.
 const pathParsingProtocol = 11
 
+// machineProtocol is the Raft protocol that came with registered machines, maintenance and external services.
+const machineProtocol = 14
+
 // ProtocolFor is like [ObjectKind.Protocol], and also considers the fields of a spec.
 func (k ObjectKind) ProtocolFor(spec []byte) int {
 	if (k == KindAccessPolicy || k == KindClusterAccessPolicy) && access.UsesPathParsing(spec) {
@@ -43,6 +46,8 @@ func (k ObjectKind) Protocol() int {
 		return NetworkProtocol
 	case "ingressgateway", "listenerset", "tlsroute", "tcproute", "backendtlspolicy", "edgepolicy":
 		return traffic.IngressProtocol
+	case "externalservice":
+		return machineProtocol
 	}
 	return traffic.ProtocolOf(string(k))
 }

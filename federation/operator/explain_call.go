@@ -121,7 +121,11 @@ func egressReason(rules *sidecar.EgressRules, namespace string, to netip.AddrPor
 			return fmt.Sprintf("the exception for %s in %s matches", exception.Network, policies)
 		}
 	}
-	return fmt.Sprintf("no exception in %s matches, and other calls to the outside are denied", policies)
+	reason := fmt.Sprintf("no exception in %s matches, and other calls to the outside are denied", policies)
+	if len(rules.Services) > 0 {
+		reason += ", unless they match one of the external services " + strings.Join(most(rules.Services, maxSuggested), ", ")
+	}
+	return reason
 }
 
 // explainDirect explains a call to a pod, or to another address in the cluster.

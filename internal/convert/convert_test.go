@@ -167,7 +167,7 @@ func TestWhatCannotBeConvertedIsNamed(t *testing.T) {
 		{"consul", "\xff\xfe{\x00", "save it as UTF-8"},
 		{"consul", `{"datacenter": "dc1"}`, "no service was found"},
 		{"prometheus", "- targets: ['10.0.0.1:9100']\n", "--name"},
-		{"prometheus", "- targets: ['node1:9100']\n  labels: {job: node}\n", `found "node1:9100"`},
+		{"prometheus", "- targets: ['node/1:9100']\n  labels: {job: node}\n", `found "node/1:9100"`},
 		{"prometheus", "scrape_configs: []\n", "expected a file_sd file"},
 		{"endpoints", "kind: Deployment\nmetadata: {name: web}\n", `Deployment "web" is left out`},
 		{"endpoints", "kind: EndpointSlice\nmetadata: {name: web}\n", "kubernetes.io/service-name"},

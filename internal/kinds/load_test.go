@@ -59,7 +59,7 @@ var mistakes = map[string]string{
 	header("MTLSPolicy", "name: a, namespace: b") + "spec:\n  callers: []\n":          "f:5: mtlspolicy/b/a: callers: the list is empty",
 	header("RegionTrust", "name: a") + "spec: {}\n":                                   "f:3: regiontrust/a: expected either",
 	header("TrustDomain", "name: a.example") + "spec:\n  bundle: text\n":              "f:5: trustdomain/a.example: bundle: ",
-	service + "spec:\n\n  # note\n  ports: [{port: 80}]\n  endpoints: [{address: x}]": `f:8: address "x"`,
+	service + "spec:\n\n  # note\n  ports: [{port: 80}]\n  endpoints: [{address: x/y}]": `f:8: address "x/y"`,
 	service + "spec:\n  ports: [{port: 80}]\n  prots: 1\n":                            "f:6: spec.prots: unknown field",
 	service + "spec:\n  ports: [{port: 80}]\n  check:\n    https: {caFile: ca.pem}\n": `f:7: caFile "ca.pem"`,
 	"# note\n\nservices:\n  - name: a/b\n\n    ports: [{port: 0}]\n":                  "f:6: services[0].ports[0].port: ",

@@ -16,6 +16,8 @@ type EgressRules struct {
 	// Policies are the names of the policies that they come from, in order.
 	Policies []string
 	Allow    []EgressException
+	// Services are the names of the allowed external services, in order. "*" stands for all of the namespace.
+	Services []string
 }
 
 // EgressException allows the calls to one network.
@@ -28,6 +30,23 @@ type EgressException struct {
 // Allows reports whether the rules allow a call. Nil rules allow all.
 func (r *EgressRules) Allows(to netip.AddrPort) bool {
 	return r == nil || slices.ContainsFunc(r.Allow, func(e EgressException) bool {
-		return e.Network.Contains(to.Addr()) && (len(e.Ports) == 0 || slices.Contains(e.Ports, to.Port()))
+		return e.Network.Contains(to.Addr()) && e.HasPort(to.Port())
 	})
+}
+
+// AllowsNetwork reports whether one exception allows the calls to a port of a whole network. Nil rules allow all.
+func (r *EgressRules) AllowsNetwork(network netip.Prefix, port uint16) bool {
+	return r == nil || slices.ContainsFunc(r.Allow, func(e EgressException) bool {
+		return e.Network.Bits() <= network.Bits() && e.Network.Contains(network.Addr()) && e.HasPort(port)
+	})
+}
+
+// AllowsService reports whether the rules allow an external service by its name. Nil rules allow all.
+func (r *EgressRules) AllowsService(name string) bool {
+	return r == nil || slices.Contains(r.Services, name) || slices.Contains(r.Services, "*")
+}
+
+// HasPort reports whether the exception applies to a port.
+func (e EgressException) HasPort(port uint16) bool {
+	return len(e.Ports) == 0 || slices.Contains(e.Ports, port)
 }

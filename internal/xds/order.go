@@ -77,7 +77,7 @@ func (q *sequencer) stage(k translate.Kind, name string, latest *translate.Resou
 		interim, timeout = q.beforeClosing(name), ir.RemovalTimeout
 	case k == translate.EDS && q.awaitsIdentities(held, latest):
 		interim = held
-	case k == translate.CDS || k == translate.EDS || k == translate.LDS && latest == nil && envoy.IsObserved(name):
+	case k == translate.CDS || k == translate.EDS || k == translate.LDS && latest == nil && (envoy.IsObserved(name) || ir.IsExternal(name)):
 		interim, timeout = q.beforeRemoval(held, latest), ir.RemovalTimeout
 	case latest != nil:
 		latest = q.revocations.apply(latest)
@@ -196,10 +196,19 @@ func (q *sequencer) usable(cluster string) bool {
 	if eastwest.IsTunnelCluster(cluster) { // there is none for an unknown region
 		return clusters.repliedTo(cluster) || cluster == eastwest.TunnelClusterPrefix
 	}
+	if ir.IsExternal(cluster) { // it has no endpoints to wait for
+		return clusters.repliedTo(cluster) && q.hasListenerOf(clusters.held[cluster].resource)
+	}
 	if envoy.IsObserved(cluster) { // its listener starts when it has its routes
 		return clusters.repliedTo(cluster) && q.subscriptions[translate.RDS].repliedTo(cluster)
 	}
 	return clusters.repliedTo(cluster) && (clusters.refused[cluster] != "" || endpoints.repliedTo(ir.BaseName(cluster)))
+}
+
+// hasListenerOf reports whether the client has replied to the listener and the routes to which a cluster leads, if any.
+func (q *sequencer) hasListenerOf(cluster *translate.Resource) bool {
+	return cluster == nil || (!cluster.HasListener || q.subscriptions[translate.LDS].repliedTo(cluster.Name)) &&
+		(!cluster.HasRoutes || q.subscriptions[translate.RDS].repliedTo(cluster.Name))
 }
 
 // presumedRoutes reconstructs the routes that a gRPC client has from an earlier stream. If it

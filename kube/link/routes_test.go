@@ -39,7 +39,7 @@ func clusterWithRoutes(t *testing.T) (*laptop.Cluster, *dynamicfake.FakeDynamicC
 		gatewayResource("httproutes"): "HTTPRouteList", gatewayResource("grpcroutes"): "GRPCRouteList",
 		{Group: "multicluster.x-k8s.io", Version: "v1beta1", Resource: "serviceexports"}: "ServiceExportList",
 	}
-	for _, resource := range append(ownKinds(), "egresspolicies") {
+	for _, resource := range append(ownKinds(), "egresspolicies", "externalservices") {
 		lists[v1alpha1.GroupVersion().WithResource(resource)] = resource + "List"
 	}
 	for _, k := range gatewayfeed.AllKinds() {

@@ -130,7 +130,7 @@ func TestEveryMistakeIsNamedWithItsLine(t *testing.T) {
 		{"check host", service("check: {http: {host: a/b}}"), "check host"},
 		{"tcp with a path", service("check: {tcp: {path: /}}"), `services[0].check.tcp.path: unknown field; expected one of caFile, port, serverName, skipVerify, tls`},
 		{"check without port", "services: [{name: a/b, headless: true, check: {tcp: {}}}]", "no port to check"},
-		{"address", service("endpoints: [{address: localhost}]"), "line 4: address \"localhost\": expected an IPv4"},
+		{"address", service("endpoints: [{address: 10.1.0}]"), "line 4: address \"10.1.0\": expected an IPv4"},
 		{"address with a port", service("endpoints: [{address: '10.0.0.1:80'}]"), "without a port"},
 		{"network as address", service("endpoints: [{address: 10.0.0.1/32}]"), "found a network"},
 		{"unspecified", service("endpoints: [{address: 0.0.0.0}]"), "unicast"},

@@ -51,7 +51,7 @@ func target(set *catalog.EndpointSet, e *catalog.Endpoint, port catalog.Port, ch
 		check.Ask(catalog.CheckTCP, catalog.CheckDetail{}) // the check was written for the endpoints of another source
 	}
 	if name := hostnames.NameOf(e); name != "" && check.Host == "" {
-		check.Host = authority(name, number, check.Detail.TLS)
+		check.Host = hostHeader(name, number, check.Detail.TLS)
 	}
 	return Target{
 		Key:     Key{Set: set.SetKey, Endpoint: e.ID},
@@ -62,8 +62,8 @@ func target(set *catalog.EndpointSet, e *catalog.Endpoint, port catalog.Port, ch
 	}
 }
 
-// authority is the Host header that a client sends to a name. It is also the default name of the TLS server.
-func authority(name, port string, tls bool) string {
+// hostHeader is the Host header that a client sends to a name. It is also the default name of the TLS server.
+func hostHeader(name, port string, tls bool) string {
 	if tls && port == "443" || !tls && port == "80" {
 		return name
 	}

@@ -54,7 +54,8 @@ func TestRoutesAndPoliciesOfOrdinaryServicesWithSidecarsEnabled(t *testing.T) {
 		"TelemetryPolicy": "{" + target + ", accessLog: {}}",
 		"AccessPolicy":    "{" + target + ", allow: [{callers: [bank/web]}]}",
 		"MTLSPolicy":      "{}",
-		"EgressPolicy":    `{allow: [{networks: [192.0.2.0/24, "2001:db8::1"], ports: [443]}]}`,
+		"EgressPolicy":    `{allow: [{networks: [192.0.2.0/24, "2001:db8::1"], ports: [443]}, {externalServices: [v2]}]}`,
+		"ExternalService": `{hosts: [api.example], ports: [{port: 80, protocol: HTTP, tls: {}}], timeouts: {request: 1s, connect: 1s}}`,
 	}
 	for kind, spec := range policies {
 		shop.write(west, kind, "v2", spec)
@@ -69,14 +70,23 @@ func TestRoutesAndPoliciesOfOrdinaryServicesWithSidecarsEnabled(t *testing.T) {
 	}
 
 	for spec, says := range map[string]string{
-		`{allow: [{networks: [example.org]}]}`:           "host names are not supported",
+		`{allow: [{networks: [example.org]}]}`:           "declare an ExternalService",
 		`{allow: [{networks: [192.0.2.1/24]}]}`:          "host bits are zero",
 		`{allow: [{networks: [192.0.2.1], ports: [0]}]}`: "greater than or equal to 1",
 		`{allow: [{networks: [192.0.2.1], ports: []}]}`:  "at least 1 items",
-		`{allow: [{ports: [443]}]}`:                      "networks: Required",
+		`{allow: [{ports: [443]}]}`:                      "either networks or externalServices",
 	} {
 		err := try(t.Context(), s.Cluster, "egresspolicies", "{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: p}, spec: "+spec+"}")
 		if err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: got %v, want an error with %q", spec, err, says)
+		}
+	}
+	for spec, says := range map[string]string{
+		`{hosts: ["*.a.example"], ports: [{port: 80, protocol: HTTP}]}`:     "a wildcard requires",
+		`{hosts: [a.example], ports: [{port: 80, protocol: TCP, tls: {}}]}`: "tls requires the protocol HTTP",
+	} {
+		object := "{apiVersion: federator.dev/v1alpha1, kind: ExternalService, metadata: {name: p}, spec: " + spec + "}"
+		if err := try(t.Context(), s.Cluster, "externalservices", object); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: got %v, want an error with %q", spec, err, says)
 		}
 	}

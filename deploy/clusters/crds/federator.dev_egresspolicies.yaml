@@ -63,8 +63,19 @@ spec:
                 description: Allow lists the connections that are allowed, in addition
                   to those that other policies of the namespace allow.
                 items:
-                  description: Rule allows the connections to some ports of some networks.
+                  description: Rule allows the connections to some ports of some networks,
+                    or to some external services.
                   properties:
+                    externalServices:
+                      description: ExternalServices are the names of ExternalServices
+                        in the namespace, or "*" for all of them.
+                      items:
+                        pattern: ^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$
+                        type: string
+                      maxItems: 64
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: atomic
                     networks:
                       description: Networks are written as 203.0.113.0/24 or 2001:db8::/32,
                         or as a single address.
@@ -73,7 +84,8 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - message: expected an IP address, or a network such as 203.0.113.0/24
-                            whose host bits are zero; host names are not supported
+                            whose host bits are zero; for a host name, declare an
+                            ExternalService
                           rule: isIP(self) || isCIDR(self) && cidr(self) == cidr(self).masked()
                       maxItems: 64
                       minItems: 1
@@ -91,9 +103,13 @@ spec:
                       minItems: 1
                       type: array
                       x-kubernetes-list-type: atomic
-                  required:
-                  - networks
                   type: object
+                  x-kubernetes-validations:
+                  - message: expected either networks or externalServices
+                    rule: has(self.networks) != has(self.externalServices)
+                  - message: ports requires networks; an ExternalService lists its
+                      own ports
+                    rule: has(self.networks) || !has(self.ports)
                 maxItems: 64
                 minItems: 1
                 type: array

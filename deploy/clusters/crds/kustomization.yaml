@@ -14,6 +14,7 @@ resources:
   - federator.dev_drills.yaml
   - federator.dev_edgepolicies.yaml
   - federator.dev_egresspolicies.yaml
+  - federator.dev_externalservices.yaml
   - federator.dev_mtlspolicies.yaml
   - federator.dev_resolutionpolicies.yaml
   - federator.dev_rollouts.yaml

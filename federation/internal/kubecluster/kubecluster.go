@@ -26,6 +26,7 @@ import (
 	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/federation/internal/setmerge"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kube/gatewaysync"
 	"github.com/federator/federator/internal/kube/ingressreport"
@@ -89,7 +90,9 @@ type Config struct {
 	Loaded    func() bool // whether the own region is in the catalog
 	// PathsKnown reports whether the paths to other networks have been probed.
 	PathsKnown func() bool
-	// Sidecars is true if they are enabled. The replica then also watches pods and egress policies.
+	// External gets the cluster's external services.
+	External *external.Directory
+	// Sidecars is true if they are enabled. The replica then also watches pods, egress policies and external services.
 	Sidecars bool
 	// Ingress gets the cluster's Gateways if it has a source for them. TLS connects to the ingress controller.
 	Ingress *compile.Store

@@ -28,7 +28,7 @@ func (k *Cluster) openObjects() error {
 		API: objectsync.ClusterAPI{Cluster: k.API, Interface: client}, Services: k.Exports,
 		Cluster: k.self.Cluster, Region: k.self.Region, TrustDomain: k.Members.TrustDomain, Catalog: k.Catalog,
 		Federation: objectStore{k.Members, Intents{Region: k.Region, Catalog: k.Catalog}}, Leading: k.Writer.Leading,
-		Rollouts: rolloutStarter{k}, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
+		Rollouts: rolloutStarter{k}, External: k.External, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
 	}
 	if k.Local != nil {
 		config.Local, config.WithoutSidecars = k.Local, !k.Sidecars

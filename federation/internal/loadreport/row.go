@@ -25,13 +25,15 @@ const (
 	// Local is an ingress gateway that calls a Service of its own cluster. No decision rests on that either,
 	// because a federated service may have the same name.
 	Local ClientKind = "local"
+	// External is a sidecar that calls an external service. It counts a connection of TLS or TCP as one request.
+	External ClientKind = "external"
 )
 
 // CallsFederation reports whether the kind's requests are those of real callers to federated services.
-func (k ClientKind) CallsFederation() bool { return k != Mirror && k != Local }
+func (k ClientKind) CallsFederation() bool { return k != Mirror && k != Local && k != External }
 
 func (k ClientKind) countsRequests() bool {
-	return k == GRPC || k == Envoy || k == Mirror || k == Local
+	return k == GRPC || k == Envoy || k == Mirror || k == Local || k == External
 }
 
 // Key says who sent requests, and where they went.

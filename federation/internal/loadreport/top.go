@@ -50,7 +50,7 @@ func (x *Exchange) filterOf(f *loadpb.Key) (accept func(Key) bool, service catal
 		return nil, service, invalid("%.300s", err)
 	}
 	if kind := ClientKind(f.GetClientKind()); kind != "" && !kind.countsRequests() {
-		return nil, service, invalid("client kind %.80q: expected grpc, envoy, mirror or local", kind)
+		return nil, service, invalid("client kind %.80q: expected grpc, envoy, mirror, local or external", kind)
 	}
 	caller, _ := catalog.SPIFFEID(x.TrustDomain, f.GetCaller())
 	return func(k Key) bool {

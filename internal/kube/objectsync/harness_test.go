@@ -28,6 +28,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/localcatalog"
 	"github.com/federator/federator/internal/traffic/canary"
 )
@@ -44,8 +45,9 @@ var definitions = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Ver
 type harness struct {
 	*testing.T
 	*fake.FakeDynamicClient
-	catalog *catalog.Catalog
-	local   *localcatalog.Catalog // nil without sidecars
+	catalog  *catalog.Catalog
+	local    *localcatalog.Catalog // nil without sidecars
+	external *external.Directory
 
 	mu sync.Mutex
 	conditions
@@ -70,7 +72,7 @@ type conditions struct {
 }
 
 func resourceOf(name string) schema.GroupVersionResource {
-	for _, k := range append(storedKinds(), rolloutKind(), egressKind()) {
+	for _, k := range append(storedKinds(), rolloutKind(), egressKind(), externalKind()) {
 		if string(k.name) == name {
 			return schema.GroupVersionResource{Group: k.group, Version: k.versions[0], Resource: k.resource}
 		}
@@ -88,7 +90,7 @@ func serviceName(s string) catalog.ServiceName {
 func scenario(t *testing.T, initially conditions, test func(*harness)) {
 	synctest.Test(t, func(t *testing.T) {
 		lists := map[schema.GroupVersionResource]string{}
-		for _, k := range append(storedKinds(), rolloutKind(), egressKind()) {
+		for _, k := range append(storedKinds(), rolloutKind(), egressKind(), externalKind()) {
 			lists[resourceOf(string(k.name))] = string(k.name) + "List"
 		}
 		h := &harness{
@@ -105,6 +107,8 @@ func scenario(t *testing.T, initially conditions, test func(*harness)) {
 		}
 		if initially.sidecars || initially.onlyIngress {
 			h.local = newLocalCatalog(h.catalog)
+			h.external = external.NewDirectory(h.catalog, "clusterset.local", nil, nil) // it does not run
+			config.External = h.external
 			config.Local, config.WithoutSidecars = h.local, initially.onlyIngress
 		}
 		s, err := New(config)
@@ -283,7 +287,7 @@ func (h *harness) Served(context.Context, schema.GroupVersion) ([]string, error)
 	if h.injected().uninstalled {
 		return nil, nil
 	}
-	served := []string{egressKind().resource}
+	served := []string{egressKind().resource, externalKind().resource}
 	for _, r := range Resources() {
 		served = append(served, r.Resource)
 	}

@@ -4,6 +4,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/internal/traffic/egress"
@@ -47,10 +48,18 @@ func egressKind() *kind {
 	}
 }
 
+// externalKind returns the kind of external services, which also stay in the cluster.
+func externalKind() *kind {
+	return &kind{
+		name: external.Kind, group: v1alpha1.Group, resource: external.Plural, versions: []string{v1alpha1.Version},
+		convert: func(*converter, *item) {}, localize: localizeExternal,
+	}
+}
+
 // localKinds returns the kinds of a cluster with a local catalog. Without sidecars, nothing there enforces access.
 func localKinds(stored []*kind, sidecars bool) []*kind {
 	if sidecars {
-		return append(stored, egressKind())
+		return append(stored, egressKind(), externalKind())
 	}
 	for _, k := range stored {
 		if k.name == access.AccessPolicy || k.name == access.MTLSPolicy {
@@ -110,7 +119,7 @@ func Resources() (all []schema.GroupVersionResource) {
 
 // RoutesAndPolicies returns the resources whose status says whether an object is accepted.
 func RoutesAndPolicies() (all []schema.GroupVersionResource) {
-	for _, k := range append(storedKinds(), egressKind()) {
+	for _, k := range append(storedKinds(), egressKind(), externalKind()) {
 		if !k.name.Is(traffic.CategoryGrant) {
 			all = append(all, k.preferredResource())
 		}

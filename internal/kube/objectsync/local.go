@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/localcatalog"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/traffic"
@@ -25,10 +26,11 @@ type Local interface {
 // localItem is an object as the cluster's sidecars get it. Unless there is a problem, the field of its kind is set.
 // With a problem, they get the version that the federation has stored, if any.
 type localItem struct {
-	traffic *traffic.Object
-	access  *access.Object
-	mtls    *access.MTLS
-	egress  *egress.Object
+	traffic  *traffic.Object
+	access   *access.Object
+	mtls     *access.MTLS
+	egress   *egress.Object
+	external *external.Object
 	// denyAll replaces access if it exceeds a limit.
 	denyAll  *access.Object
 	size     int
@@ -89,12 +91,13 @@ func localizeEgress(it *item) {
 }
 
 // applyLocally gives the objects to the sidecars. The limits are those of stored objects, and the oldest come first.
-// MTLSPolicies and EgressPolicies are not counted: there is one of the former for each Service, and the latter have
-// a limit of their own.
+// MTLSPolicies are not counted, because there is one for each Service. EgressPolicies and ExternalServices have
+// limits of their own.
 func (s *Syncer) applyLocally(in *input) {
 	objects := localcatalog.Objects{MTLS: map[catalog.ServiceName]access.MTLS{}}
 	in.local.overLimit = map[traffic.Origin]*problem{}
 	egressItems := map[string][]*item{}
+	var externals []*external.Object
 	for _, k := range s.kinds {
 		used := localUsage{}
 		for _, it := range oldestLocalItems(in.items[k]) {
@@ -104,6 +107,8 @@ func (s *Syncer) applyLocally(in *input) {
 				objects.MTLS[catalog.ServiceName{Namespace: namespace, Name: it.origin.Name}] = *local.mtls
 			case local.egress != nil:
 				egressItems[namespace] = append(egressItems[namespace], it)
+			case local.external != nil:
+				externals = append(externals, local.external)
 			case local.problem != nil:
 				if previous := in.stored[it.key]; previous.exists() && previous.decoded != nil {
 					objects.Traffic = append(objects.Traffic, previous.decoded)
@@ -122,6 +127,7 @@ func (s *Syncer) applyLocally(in *input) {
 		}
 	}
 	objects.Egress, in.local.egress = combineEgress(egressItems)
+	s.applyExternal(externals, objects.Egress, in.local.egress) // first, because the other objects make the sidecars ready
 	s.Local.SetObjects(objects)
 }
 

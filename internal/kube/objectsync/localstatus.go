@@ -13,8 +13,9 @@ import (
 
 // localVerdicts says what became of the objects that the cluster's sidecars get.
 type localVerdicts struct {
-	traffic   map[traffic.Origin][]traffic.Status
-	access    map[traffic.Origin]access.Status
+	traffic map[traffic.Origin][]traffic.Status
+	access  map[traffic.Origin]access.Status
+	// egress has the verdicts on EgressPolicies and ExternalServices.
 	egress    map[traffic.Origin]traffic.Condition
 	overLimit map[traffic.Origin]*problem
 }
@@ -59,7 +60,7 @@ func (in *input) policyVerdicts(d decision) []traffic.Status {
 	return all
 }
 
-// accessVerdict returns the verdict on an AccessPolicy, an MTLSPolicy or an EgressPolicy.
+// accessVerdict returns the verdict on an AccessPolicy, an MTLSPolicy, an EgressPolicy or an ExternalService.
 func (in *input) accessVerdict(d decision) (access.Status, bool) {
 	if acceptance, ok := in.local.egress[d.origin]; ok {
 		return access.Status{Origin: d.origin, Acceptance: acceptance}, true

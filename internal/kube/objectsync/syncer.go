@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/internal/wait"
@@ -63,6 +64,8 @@ type Config struct {
 	Rollouts                     Rollouts
 	// Local gets the objects for the cluster's sidecars. It is nil unless they or ingress are enabled.
 	Local Local
+	// External gets the cluster's ExternalServices. It may be nil.
+	External *external.Directory
 	// WithoutSidecars gives Local only the policies that the Envoys of Gateways apply.
 	WithoutSidecars bool
 	// Leading reports whether this replica is the cluster's writer.

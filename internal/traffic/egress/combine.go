@@ -13,6 +13,7 @@ type Object struct {
 	name           string
 	denies, dryRun bool
 	allow          []sidecar.EgressException
+	services       []string
 	// invalid says what is wrong with the policy. It then denies by default, and allows nothing.
 	invalid string
 }
@@ -26,7 +27,7 @@ func NewObject(name string, p Policy, unreadable error) *Object {
 	if err != nil {
 		return &Object{name: name, denies: true, dryRun: p.DryRun, invalid: err.Error()}
 	}
-	return &Object{name: name, denies: p.DefaultDeny || p.Allow != nil, dryRun: p.DryRun, allow: allow}
+	return &Object{name: name, denies: p.DefaultDeny || p.Allow != nil, dryRun: p.DryRun, allow: allow, services: p.services()}
 }
 
 // Combine returns the effect of a namespace's policies, and a verdict on each. Their allow rules add up. The
@@ -46,10 +47,13 @@ func Combine(objects []*Object) (effect sidecar.Egress, verdicts []traffic.Condi
 		}
 		if applies && invalid == "" {
 			rules.Allow = append(rules.Allow, o.allow...)
+			rules.Services = append(rules.Services, o.services...)
 		}
 		verdicts = append(verdicts, o.verdict(invalid, enforcing))
 	}
 	slices.Sort(rules.Policies)
+	slices.Sort(rules.Services)
+	rules.Services = slices.Compact(rules.Services)
 	switch {
 	case enforcing:
 		effect.Enforced = &rules

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/traffic"
 )
@@ -38,16 +39,26 @@ type Policy struct {
 	DryRun bool `json:"dryRun,omitempty"`
 }
 
-// Rule allows the connections to some ports of some networks.
+// Rule allows the connections to some ports of some networks, or to some external services.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.networks) != has(self.externalServices)",message="expected either networks or externalServices"
+// +kubebuilder:validation:XValidation:rule="has(self.networks) || !has(self.ports)",message="ports requires networks; an ExternalService lists its own ports"
 type Rule struct {
+	// ExternalServices are the names of ExternalServices in the namespace, or "*" for all of them.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:Pattern=`^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$`
+	ExternalServices []string `json:"externalServices,omitzero"`
 	// Networks are written as 203.0.113.0/24 or 2001:db8::/32, or as a single address.
-	// +required
+	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=49
-	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || isCIDR(self) && cidr(self) == cidr(self).masked()",message="expected an IP address, or a network such as 203.0.113.0/24 whose host bits are zero; host names are not supported"
-	Networks []string `json:"networks"`
+	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || isCIDR(self) && cidr(self) == cidr(self).masked()",message="expected an IP address, or a network such as 203.0.113.0/24 whose host bits are zero; for a host name, declare an ExternalService"
+	Networks []string `json:"networks,omitzero"`
 	// Ports are TCP ports. Without them, all ports are allowed.
 	// +optional
 	// +listType=atomic
@@ -65,6 +76,12 @@ func (p *Policy) exceptions() (all []sidecar.EgressException, err error) {
 	}
 	for i, rule := range p.Allow {
 		at := fmt.Sprintf("allow[%d]", i)
+		if rule.ExternalServices != nil {
+			if err := rule.checkServices(at); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		ports, err := rule.ports(at + ".ports")
 		if err != nil {
 			return nil, err
@@ -73,7 +90,7 @@ func (p *Policy) exceptions() (all []sidecar.EgressException, err error) {
 			return nil, traffic.FieldErrorf(at+".networks", "expected 1 to %d entries, found %d", maxList, len(rule.Networks))
 		}
 		for j, written := range rule.Networks {
-			network, err := parseNetwork(fmt.Sprintf("%s.networks[%d]", at, j), written)
+			network, err := ParseNetwork(fmt.Sprintf("%s.networks[%d]", at, j), written)
 			if err != nil {
 				return nil, err
 			}
@@ -81,6 +98,27 @@ func (p *Policy) exceptions() (all []sidecar.EgressException, err error) {
 		}
 	}
 	return all, nil
+}
+
+// services returns the names of the external services that the policy allows.
+func (p *Policy) services() (names []string) {
+	for _, rule := range p.Allow {
+		names = append(names, rule.ExternalServices...)
+	}
+	return names
+}
+
+func (r *Rule) checkServices(at string) error {
+	if r.Networks != nil || r.Ports != nil {
+		return traffic.FieldErrorf(at, "a rule with externalServices cannot have networks or ports; write a second rule")
+	}
+	for i, name := range r.ExternalServices {
+		if name != "*" && catalog.ValidateLabel("", name) != nil {
+			field := fmt.Sprintf("%s.externalServices[%d]", at, i)
+			return traffic.FieldErrorf(field, `expected the name of an ExternalService in the namespace, or "*", found %.80q`, name)
+		}
+	}
+	return checkLength(at+".externalServices", r.ExternalServices)
 }
 
 // checkLength refuses an empty list, which a reader could take for "all" or for "none". The list may be absent.
@@ -105,7 +143,8 @@ func (r *Rule) ports(field string) (ports []uint16, err error) {
 	return slices.Compact(ports), nil
 }
 
-func parseNetwork(field, written string) (netip.Prefix, error) {
+// ParseNetwork reads a network or a single address, which is the value of a field.
+func ParseNetwork(field, written string) (netip.Prefix, error) {
 	network, err := netip.ParsePrefix(written)
 	if address, notAddress := netip.ParseAddr(written); notAddress == nil && address.Zone() == "" {
 		network, err = netip.PrefixFrom(address, address.BitLen()), nil

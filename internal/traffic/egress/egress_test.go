@@ -25,6 +25,8 @@ func TestAnInvalidPolicySaysWhyAndAllowsNothing(t *testing.T) {
 		"from 1 to 65535, found 65616":              allowing("192.0.2.1", 65616),
 		"allow[0].ports: expected 1 to 64":          allowing("192.0.2.1", []int32{}...),
 		"allow[1].networks: expected 1 to 64":       {Allow: append(valid, Rule{})},
+		"cannot have networks or ports":             {Allow: []Rule{{ExternalServices: []string{"a"}, Ports: []int32{80}}}},
+		`or "*", found "a.example"`:                 {Allow: []Rule{{ExternalServices: []string{"a.example"}}}},
 		"allow: expected 1 to 64 entries, found 0":  {Allow: []Rule{}},
 		"allow: expected 1 to 64 entries, found 65": {Allow: slices.Repeat(valid, 65)},
 	} {
@@ -48,13 +50,14 @@ func TestThePoliciesOfANamespaceAddUp(t *testing.T) {
 		want    string
 	}{
 		{nil, "<nil> <nil>"},
+		{[]*Object{NewObject("names", Policy{Allow: []Rule{{ExternalServices: []string{"b", "a", "b"}}}}, nil)}, "&{[names] [] [a b]} <nil>"},
 		{[]*Object{NewObject("empty", Policy{}, nil)}, "<nil> <nil>"},
-		{[]*Object{NewObject("deny", Policy{DefaultDeny: true}, nil)}, "&{[deny] []} <nil>"},
-		{[]*Object{web, database}, "&{[db web] [{192.0.2.0/24 [80 443]} {2001:db8::1/128 []}]} <nil>"},
-		{[]*Object{NewObject("dry", dry, nil)}, "<nil> &{[dry] [{0.0.0.0/0 []}]}"},
-		{[]*Object{NewObject("dry", dry, nil), database}, "&{[db] [{2001:db8::1/128 []}]} <nil>"},
-		{[]*Object{broken, database}, "&{[broken db] [{2001:db8::1/128 []}]} <nil>"},
-		{[]*Object{database, large}, "&{[db large] [{2001:db8::1/128 []}]} <nil>"},
+		{[]*Object{NewObject("deny", Policy{DefaultDeny: true}, nil)}, "&{[deny] [] []} <nil>"},
+		{[]*Object{web, database}, "&{[db web] [{192.0.2.0/24 [80 443]} {2001:db8::1/128 []}] []} <nil>"},
+		{[]*Object{NewObject("dry", dry, nil)}, "<nil> &{[dry] [{0.0.0.0/0 []}] []}"},
+		{[]*Object{NewObject("dry", dry, nil), database}, "&{[db] [{2001:db8::1/128 []}] []} <nil>"},
+		{[]*Object{broken, database}, "&{[broken db] [{2001:db8::1/128 []}] []} <nil>"},
+		{[]*Object{database, large}, "&{[db large] [{2001:db8::1/128 []}] []} <nil>"},
 	} {
 		effect, _ := Combine(c.objects)
 		if got := fmt.Sprint(effect.Enforced, effect.DryRun); got != c.want {

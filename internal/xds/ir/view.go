@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/follow"
 	"github.com/federator/federator/locality"
 )
@@ -47,7 +48,9 @@ type View struct {
 	Follower *follow.Follower
 	Gateways *GatewayView
 	// Local is nil unless the replica serves sidecars.
-	Local       *LocalView
+	Local *LocalView
+	// External has the external services of sidecars. It may be nil.
+	External    *external.Directory
 	TrustDomain string
 	rebuildAt   map[catalog.ServiceName]time.Time // for the next step of a ramp, or when a policy expires
 

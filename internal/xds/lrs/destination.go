@@ -10,6 +10,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/xds/ir"
 )
 
@@ -21,6 +22,8 @@ type Destination struct {
 	Cluster          string
 	// Local is true if Service is a Service of the replica's cluster, and not the federated service of that name.
 	Local bool
+	// External is true if Service is an external service of the caller's namespace.
+	External bool
 }
 
 // serviceOfCluster returns the service of an xDS cluster, whose name starts with
@@ -47,6 +50,9 @@ func destinationOf(service catalog.ServiceName, at *corev3.Locality) Destination
 
 // exists reports whether the catalog has endpoints at the destination.
 func (d *Destination) exists(v *ir.View) bool {
+	if d.External {
+		return slices.ContainsFunc(v.External.Services(d.Service.Namespace), func(s *external.Service) bool { return s.Name == d.Service.Name })
+	}
 	var s *ir.Service
 	if d.Local {
 		s = v.Local.Service(d.Service, "")

@@ -208,6 +208,10 @@ func isLate(stats *endpointv3.ClusterStats) bool {
 func (s *Server) readLoads(clusters []*endpointv3.ClusterStats, report *Report, now time.Time) (entries int) {
 	for _, cluster := range clusters {
 		entries += 1 + len(cluster.GetUpstreamLocalityStats())
+		if ir.IsExternal(cluster.GetClusterName()) {
+			s.readExternalLoad(cluster, report, now)
+			continue
+		}
 		service, _, local := ir.ParseLocalCluster(cluster.GetClusterName())
 		if !local || !report.Ingress {
 			service = serviceOfCluster(cluster.GetClusterName())

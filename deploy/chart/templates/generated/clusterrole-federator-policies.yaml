@@ -21,6 +21,7 @@ rules:
   - accesspolicies
   - mtlspolicies
   - egresspolicies
+  - externalservices
   - rollouts
   - drills
   verbs:

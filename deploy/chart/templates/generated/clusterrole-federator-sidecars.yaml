@@ -28,6 +28,7 @@ rules:
   - federator.dev
   resources:
   - egresspolicies
+  - externalservices
   verbs:
   - list
   - watch
@@ -35,6 +36,7 @@ rules:
   - federator.dev
   resources:
   - egresspolicies/status
+  - externalservices/status
   verbs:
   - update
 - apiGroups:

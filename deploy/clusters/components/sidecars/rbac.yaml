@@ -13,10 +13,10 @@ rules:
     resources: [servicecidrs]
     verbs: [list, watch]
   - apiGroups: [federator.dev]
-    resources: [egresspolicies]
+    resources: [egresspolicies, externalservices]
     verbs: [list, watch]
   - apiGroups: [federator.dev]
-    resources: [egresspolicies/status]
+    resources: [egresspolicies/status, externalservices/status]
     verbs: [update]
   # Keeps the webhook's CA bundle current.
   - apiGroups: [admissionregistration.k8s.io]

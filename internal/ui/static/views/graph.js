@@ -7,6 +7,8 @@ import {icon} from '../icons.js';
 import {card, checkbox, command, empty, heading, loaded, note, notice, select, serviceLink, status, table} from '../widgets.js';
 
 const [MAX_DRAWN, MAX_LISTED] = [40, 200];
+// The region of every external service.
+const EXTERNAL = 'external';
 
 export default {
   section: 'graph',
@@ -24,14 +26,16 @@ function edgesOf(page, rows) {
   const edges = new Map();
   for (const {key, requestsPerSecond, errorsPerSecond, latencySeconds} of rows.filter(r => r.requestsPerSecond > 0)) {
     const from = key.caller ? callerName(key.caller, page.overview.status.trustDomain) : key.clientRegion;
-    const id = `${from} ${key.service}`;
-    if (!edges.has(id)) edges.set(id, {id, from, to: key.service, named: Boolean(key.caller), mtls: mtls.get(key.service), requests: 0, errors: 0, remote: 0, timed: 0, seconds: 0, regions: new Set()});
+    const external = key.region === EXTERNAL;
+    const to = external ? `${key.service} (external)` : key.service;
+    const id = `${from} ${to}`;
+    if (!edges.has(id)) edges.set(id, {id, from, to, external, named: Boolean(key.caller), mtls: mtls.get(to), requests: 0, errors: 0, remote: 0, timed: 0, seconds: 0, regions: new Set()});
     const edge = edges.get(id);
     edge.requests += requestsPerSecond;
     edge.errors += errorsPerSecond;
     edge.timed += latencySeconds ? requestsPerSecond : 0;
     edge.seconds += (latencySeconds ?? 0) * requestsPerSecond;
-    if (key.region && key.region !== key.clientRegion) {
+    if (!external && key.region && key.region !== key.clientRegion) {
       edge.remote += requestsPerSecond;
       edge.regions.add(key.region);
     }
@@ -73,7 +77,7 @@ function filters(page, edges, others) {
 
 function calls(edges) {
   return table(['Caller', 'Service', '#Requests/s', '#Errors', '#Latency', 'Crosses regions', 'mTLS'], edges.map(e => [
-    e.named ? e.from : `clients in ${e.from}`, serviceLink(e.to), rate(e.requests),
+    e.named ? e.from : `clients in ${e.from}`, e.external ? e.to : serviceLink(e.to), rate(e.requests),
     e.errors / e.requests >= FAILING ? status('warn', percent(e.errors / e.requests)) : percent(e.errors / e.requests),
     latency(e.seconds / e.timed), e.remote ? `${percent(e.remote / e.requests)} to ${list([...e.regions].sort())}` : h('span.soft', 'no'), e.mtls ?? h('span.soft', 'not required'),
   ]));

@@ -1,0 +1,90 @@
+package federation
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	mdns "github.com/miekg/dns"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/nameserver"
+	"github.com/federator/federator/peering/pb"
+)
+
+// The test is not parallel, because it replaces the resolver of the process.
+func TestADatabaseWithHostNamesFailsOverAndOutlastsItsResolver(t *testing.T) {
+	names := nameserver.New(t)
+	net.DefaultResolver.Dial = names.Dial
+	t.Cleanup(func() { net.DefaultResolver.Dial = nil })
+	names.Set("db.west.test. 1 CNAME primary.test.", "primary.test. 1 A 127.0.0.1", "db.east.test. 1 A 127.0.0.21", "cache.test. 1 A 127.0.0.31")
+
+	primary, standby := got(net.Listen("tcp", "127.0.0.1:0"))(t), got(net.Listen("tcp", "127.0.0.21:0"))(t)
+	defer primary.Close()
+	defer standby.Close()
+	services := func(host string, database net.Listener) string {
+		path := filepath.Join(t.TempDir(), "services.yaml")
+		const text = "services: [{name: shop/db, ports: [{port: %d}], check: {tcp: {}, interval: 200ms}, endpoints: [{address: %s}]}]\n"
+		if err := os.WriteFile(path, fmt.Appendf(nil, text, database.Addr().(*net.TCPAddr).Port, host), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	westFile, westPlace := services("db.west.test", primary), place(t, "west", "a")
+	westPlace.DNSAddress = freeAddress(t)
+	got(Init(InitOptions{Place: westPlace, TrustDomain: "test.example"}))(t)
+	west := start(t, westPlace, westFile)
+	answer := func(service, want string) {
+		t.Helper()
+		works(t, "DNS to answer "+want+" for "+service, func() error {
+			reply, err := mdns.Exchange(new(mdns.Msg).SetQuestion(service+".shop.svc.clusterset.local.", mdns.TypeA), westPlace.DNSAddress)
+			if err == nil && (len(reply.Answer) != 1 || reply.Answer[0].(*mdns.A).A.String() != want) {
+				err = fmt.Errorf("found %v", reply.Answer)
+			}
+			return err
+		})
+	}
+	answer("db", "127.0.0.1")
+
+	apply := func() *pb.ApplyServicesResponse {
+		const document = "services: [{name: shop/cache, ports: [{port: 6379}], endpoints: [{address: cache.test}, {address: missing.test}]}]"
+		return got(west.operatorServer().ApplyServices(t.Context(), &pb.ApplyServicesRequest{Document: []byte(document)}))(t)
+	}
+	if warnings := apply().GetWarnings(); slices.ContainsFunc(warnings, func(w string) bool { return !strings.Contains(w, "missing.test") }) {
+		t.Errorf("got the warnings %q", warnings)
+	}
+	answer("cache", "127.0.0.31")
+	west.reports(t, "host-name-unresolved", "missing.test", "no client is sent to it")
+	east := west.admit(t, "east", "a", services("db.east.test", standby))
+
+	_ = primary.Close()
+	answer("db", "127.0.0.21")
+
+	names.Fail(mdns.TypeA, mdns.TypeAAAA)
+	if err := west.stop(); err != nil {
+		t.Fatal(err)
+	}
+	promoted := got(net.Listen("tcp", primary.Addr().String()))(t)
+	defer promoted.Close()
+	west = start(t, westPlace, westFile)
+	west.reports(t, "host-name-unresolved", "db.west.test", "stay in use")
+	answer("db", "127.0.0.1")
+	answer("cache", "127.0.0.31")
+	if action := apply().GetChanges()[0].GetAction(); action != "unchanged" {
+		t.Errorf("the same document has %s the service", action)
+	}
+
+	names.Set("db.west.test. 1 A 127.0.0.12", "db.east.test. 1 A 127.0.0.21", "cache.test. 1 A 127.0.0.32")
+	names.Fail()
+	answer("cache", "127.0.0.32")
+	answer("db", "127.0.0.21") // nothing listens at the new address
+	eventually(t, patience, "the other region has the new address", func() bool {
+		set := east.catalog.Set("west", catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "db"}})
+		return set != nil && len(set.Endpoints) == 1 && set.Endpoints[0].Address == netip.MustParseAddr("127.0.0.12")
+	})
+}
