@@ -259,6 +259,7 @@ func (r *Replica) openServers() (err error) {
 	r.openLive(operators, access)
 	strangers := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
 	strangers.Reports, strangers.Workloads = r.rotator.Reported, r.workloads
+	strangers.XDSAddress = r.xds.AddressForMachines()
 	pb.RegisterEnrollmentServer(r.servers.Enroll, strangers)
 	return nil
 }

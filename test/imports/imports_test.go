@@ -88,7 +88,7 @@ federation/internal/ca/federatedbundles: federation/internal/ca/issuer federatio
 federation/internal/drillrun: internal/host/files dns federation/drill federation/internal/loadreport federation/internal/consensus federation/internal/membership federation/state peering/port source/probe federation/internal/reconcile
 federation/internal/rollout: federation/internal/loadreport
 federation/internal/rolloutrun: federation/internal/consensus federation/internal/drillrun federation/internal/loadreport federation/internal/membership federation/internal/rollout federation/state federation/internal/apierror federation/internal/feature federation/internal/reconcile internal/api/rolloutpb
-federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents kube/pod internal/kube/localsource internal/localcatalog internal/ingress/compile internal/kube/gatewaysync internal/kube/ingressreport internal/kube/ingresssetup federation/internal/setmerge
+federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents kube/pod internal/kube/localsource internal/localcatalog internal/ingress/compile internal/kube/gatewaysync internal/kube/ingressreport internal/kube/ingresssetup federation/internal/setmerge internal/external
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
 federation: federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck federation/internal/hostendpoints internal/hostnames/lookup federation/internal/leases
@@ -118,8 +118,8 @@ internal/version:
 internal/kube/podsigner: peering/svid
 internal/kube/ratelimit:
 internal/kube/connectiontest: peering/enroll
-internal/kube/api/v1alpha1: internal/traffic/egress internal/ingress/edge
-internal/kube/objectsync: internal/kube/api/v1alpha1 internal/kube/ratelimit internal/traffic/gatewayapi kube kube/api/v1alpha1 internal/localcatalog internal/traffic/egress
+internal/kube/api/v1alpha1: internal/traffic/egress internal/ingress/edge internal/external
+internal/kube/objectsync: internal/kube/api/v1alpha1 internal/kube/ratelimit internal/traffic/gatewayapi kube kube/api/v1alpha1 internal/localcatalog internal/traffic/egress internal/external
 internal/host/accounts:
 internal/pemfile:
 internal/spiffe/bundle: internal/pemfile
@@ -132,17 +132,17 @@ internal/spiffe/workloadapi: internal/host/accounts internal/spiffe/bundle inter
 internal/host/logqueue:
 internal/spiffe/reload:
 internal/host/systemd:
-internal/xds: internal/xds/plaintext internal/xds/ir internal/xds/lrs internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc locality internal/xds/translate/transparent internal/ingress internal/xds/translate/edgeproxy
+internal/xds: internal/xds/plaintext internal/xds/ir internal/xds/lrs internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc locality internal/xds/translate/transparent internal/ingress internal/xds/translate/edgeproxy internal/api/meshpb internal/machinecatalog
 internal/xds/bootstrap: internal/xds/ir internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc peering/svid internal/ingress
 internal/xds/inprocess: internal/xds/translate/grpc
-internal/xds/ir: internal/follow internal/tunnel locality
-internal/xds/lrs: internal/xds/ir internal/xds/translate
-internal/xds/plaintext: internal/xds/translate/transparent
+internal/xds/ir: internal/follow internal/tunnel locality internal/external
+internal/xds/lrs: internal/xds/ir internal/xds/translate internal/external
+internal/xds/plaintext: internal/xds/translate/transparent internal/machinecatalog
 internal/xds/relay: peering/svid
 internal/xds/summary: internal/xds/ir internal/xds/translate internal/xds/translate/envoy
 internal/xds/translate: internal/xds/ir
 internal/xds/translate/eastwest: internal/tunnel internal/xds/ir internal/xds/translate internal/xds/translate/envoy
-internal/xds/translate/envoy: internal/xds/ir internal/xds/translate internal/ratelimit/descriptor
+internal/xds/translate/envoy: internal/xds/ir internal/xds/translate internal/ratelimit/descriptor internal/external
 internal/xds/translate/grpc: internal/xds/ir internal/xds/translate
 internal/kube/inject: internal/capture internal/xds/bootstrap kube/attest
 internal/kube/localsource: internal/kube/inject internal/localcatalog kube kube/imports
@@ -181,6 +181,12 @@ internal/machine/program: internal/host/accounts
 internal/machine/registrar: internal/host/files internal/lease internal/machine/check internal/machine/definition internal/spiffe/machinekey internal/spiffe/machinetoken peering/enroll peering/token
 federation/internal/leases: federation/internal/feature federation/internal/limits federation/internal/setmerge internal/lease internal/spiffe/machinetoken peering/enroll peering/port peering/token source source/probe
 federation/internal/setmerge:
+federation/internal/externalcheck: federation/internal/feature internal/external
+internal/api/meshpb:
+internal/external: internal/hostnames internal/hostnames/lookup internal/traffic/egress
+internal/machine/mesh: internal/api/meshpb internal/capture internal/host/files internal/machine/mesh/resolver internal/retry internal/spiffe/machinekey internal/version internal/xds/bootstrap internal/xds/relay peering/enroll peering/rpc peering/svid
+internal/machine/mesh/resolver: internal/api/meshpb
+internal/machinecatalog: internal/traffic/egress
 `
 
 func TestPackagesImportWhatThePlanSays(t *testing.T) {
