@@ -8,11 +8,14 @@ import (
 
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/errorfailover"
+	"github.com/federator/federator/federation/internal/externalcheck"
 	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/federation/internal/gateways"
 	"github.com/federator/federator/federation/internal/lanes"
 	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/internal/rolloutrun"
+	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/internal/tunnel"
 )
 
@@ -33,7 +36,11 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.plaintextSurveyor().Feature(),
 		r.publicDNSFeature(),
 		r.hostEndpoints(),
+<<<<<<< Updated upstream
 		r.machineLeases(),
+=======
+		externalcheck.Feature(r.external),
+>>>>>>> Stashed changes
 	}
 }
 
@@ -46,6 +53,7 @@ func (r *Replica) openFeatures() error {
 		Store: loadreport.NewStore(), Region: r.info.Replica.Region, TrustDomain: r.info.TrustDomain,
 		Members: r.members, Dial: r.peers.Dial, IsLeader: r.region.IsLeader, Metrics: r.metrics,
 	})
+	r.external = external.NewDirectory(r.catalog, r.cfg.Zone, lookup.System, r.log)
 	r.rollouts = &rolloutrun.Runner{
 		Region: r.region, Members: r.members, Catalog: r.catalog, Load: r.load.Store, Log: r.log,
 		AlarmCredentials: r.cfg.AlarmCredentials,

@@ -146,7 +146,7 @@ func (r *Replica) openHealth() error {
 		var err error
 		r.kube, err = kubecluster.Open(kubecluster.Config{
 			Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace, Rights: r.rights, Sidecars: k.Sidecars.Enabled,
-			Ingress: r.ingress, TLS: r.tls(),
+			Ingress: r.ingress, External: r.external, TLS: r.tls(),
 			Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded, PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		})
 		if err != nil {
@@ -205,7 +205,7 @@ func (r *Replica) openXDS() error {
 	r.xds = &xdsserver.Server{
 		Server: xds.New(xds.Config{
 			Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics, Reported: r.receiveLoad,
-			GatewayNamespace: r.gatewayNamespace(), Local: r.kube.Directory(), Ingress: r.ingress,
+			GatewayNamespace: r.gatewayNamespace(), Local: r.kube.Directory(), Ingress: r.ingress, External: r.external,
 		}),
 		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.xdsPort(), SharedName: r.xdsName(), InPod: r.pod != nil,
 		Advertised: r.xdsAddress(),

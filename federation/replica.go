@@ -44,6 +44,7 @@ import (
 	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/federation/internal/xdsserver"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
@@ -126,6 +127,7 @@ type Replica struct {
 	load     *loadreport.Exchange
 	rollouts *rolloutrun.Runner
 	ingress  *compile.Store
+	external *external.Directory
 	applied  *applied.Follower
 	public   publicZone
 

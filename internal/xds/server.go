@@ -27,7 +27,11 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+<<<<<<< Updated upstream
 	"github.com/federator/federator/internal/api/meshpb"
+=======
+	"github.com/federator/federator/internal/external"
+>>>>>>> Stashed changes
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/machinecatalog"
 	"github.com/federator/federator/internal/sidecar"
@@ -53,6 +57,8 @@ type Config struct {
 	GatewayNamespace string
 	// Local describes the Services and pods of the replica's cluster. If it is nil, only machines get a sidecar.
 	Local sidecar.Directory
+	// External has the external services of sidecars. It may be nil.
+	External *external.Directory
 	// Ingress has the Gateways of the Gateway API. If it is nil, no ingress gateway is served.
 	Ingress ingress.Directory
 	// Register adds further gRPC services to the port; see [CallerOf]. It may be nil.
@@ -95,6 +101,7 @@ type Server struct {
 // New returns a server that is ready to [Server.Serve].
 func New(c Config) *Server {
 	v := ir.NewView(c.Catalog, c.TrustDomain)
+	v.External = c.External
 	s := &Server{
 		Config: c, view: v, cache: newCache(v), quota: quota{by: map[string]int{}}, metrics: newMetrics(c.Metrics),
 		arrivals: throttle.New(streamRate, streamBurst, 4096, time.Now), warnings: rate.NewLimiter(rate.Every(time.Second), 20),
@@ -154,6 +161,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 			s.take(watch.Take())
 		case <-localChanges:
 			s.cache.invalidate(s.view.Local.Take(s.Local.Take(), time.Now()))
+		case <-s.External.Changed():
+			s.cache.invalidate(s.view.TakeExternal())
 		case <-ingressChanges:
 			s.cache.invalidate(ingressTopics(ingressWatch.Take()))
 		case <-tick:

@@ -21,16 +21,20 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/capture"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/internal/localcatalog"
 	"github.com/federator/federator/internal/ratelimit"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/nameserver"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/lrs"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/internal/network"
 )
@@ -55,6 +59,10 @@ type world struct {
 	replica atomic.Pointer[xdsserver.Server]
 	// dir and envoy are accessible to the sidecar's user.
 	dir, envoy string
+	// names is the replica's DNS server. resolvConf, if set, is the file /etc/resolv.conf of new sidecars.
+	names      *nameserver.Server
+	resolvConf string
+	onReport   atomic.Pointer[func(lrs.Report)]
 
 	services map[catalog.ServiceName]localcatalog.Service
 	objects  localcatalog.Objects
@@ -84,8 +92,16 @@ func (w *world) startCluster(domain *xdsserver.Domain, in string) {
 	w.services, w.local = map[catalog.ServiceName]localcatalog.Service{}, xdsserver.Cluster(w, federated)
 	w.local.SetServiceRanges([]netip.Prefix{netip.MustParsePrefix("10.96.0.0/16")})
 	w.local.SetReady()
+	w.names = nameserver.New(w)
 	w.Server = xdsserver.With(w, domain, federated, func(c *xds.Config) {
 		c.Local = w.local
+		c.External = external.NewDirectory(federated, c.Zone, lookup.Through(w.names.Dial), c.Log)
+		go c.External.Run(w.Context())
+		c.Reported = func(r lrs.Report) {
+			if receive := w.onReport.Load(); receive != nil {
+				(*receive)(r)
+			}
+		}
 		c.Register = ratelimit.New(ratelimit.Config{
 			Region: ratelimit.Region{Siblings: func() []catalog.Replica { return nil }},
 			ServerLimits: func(service traffic.Name, server identity.ID) []traffic.RateLimit {
@@ -188,8 +204,12 @@ func (p *pod) startEnvoy(config any) {
 	file := filepath.Join(p.dir, "envoy.json")
 	w.must(os.WriteFile(file, text, 0o644))
 	w.must(filepath.WalkDir(p.dir, func(path string, _ fs.DirEntry, _ error) error { return os.Lchown(path, sidecar.User, sidecar.User) }))
-	cmd := exec.Command(w.envoy, append(bootstrap.EnvoyFlags(), "-c", file, "-l", "error", "--concurrency", "1")...)
+	cmd := exec.Command(w.envoy, append(bootstrap.EnvoyFlags(), "-c", file, "-l", "error", "--concurrency", "1", "--file-flush-interval-msec", "100")...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sidecar.User, Gid: sidecar.User}}
+	if w.resolvConf != "" {
+		script := fmt.Sprintf(`mount --bind "$0" /etc/resolv.conf && exec setpriv --reuid %d --regid %[1]d --clear-groups --pdeathsig KILL "$@"`, sidecar.User)
+		cmd = exec.Command("unshare", append([]string{"--mount", "sh", "-c", script, w.resolvConf}, cmd.Args...)...)
+	}
 	process, err := child.Launch(p.Start, p.log(), cmd)
 	w.must(err)
 	p.process = process

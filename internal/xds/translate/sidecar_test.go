@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/localcatalog"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/test/xdsserver"
@@ -31,6 +32,7 @@ func (c *goldenCase) translateForSidecar(t *testing.T) result {
 	local, pod := c.describeCluster(t, federated)
 	view := ir.NewView(federated, xdsserver.TrustDomain)
 	view.Local = ir.NewLocalView(local, xdsserver.TrustDomain)
+	view.External = external.NewDirectory(federated, "clusterset.local", nil, nil) // it does not run
 	view.Take(catalog.Changes{All: true}, time.Now())
 
 	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID}

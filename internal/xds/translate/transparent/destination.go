@@ -28,6 +28,7 @@ type destination struct {
 	// name is that of the address's resources; see [ir.DestinationPrefix].
 	name      string
 	namespace string
+	families  families
 }
 
 func (d destination) Topics() []ir.Topic {
@@ -37,8 +38,12 @@ func (d destination) Topics() []ir.Topic {
 func (d destination) address() netip.AddrPort { return ir.ParseDestination(d.name) }
 
 // egressFilters returns the filters that log the connections to an outside address which the egress rules deny, or
-// would deny. It returns nil if they allow it. Nodes, for example, can be inside the ranges of the pods.
+// would deny, or that look for an external service. It returns nil if there is nothing to do.
+// Nodes, for example, can be inside the ranges of the pods.
 func (d destination) egressFilters(v *ir.View) []*listenerv3.Filter {
+	if filters, _ := d.externalFilters(v); filters != nil {
+		return filters
+	}
 	switch egress := d.lookup(v).Egress(d.namespace); {
 	case !d.address().IsValid():
 		return nil
@@ -92,7 +97,7 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	found, s, port := b.resolve(v, m)
 	hasListener := s != nil && envoy.Observer{}.DialedFilters(s, port, b.name) != nil
 	if found.Kind == sidecar.Outside && b.egressFilters(v) != nil {
-		return b.checkedOutside()
+		return b.checkedOutside(v)
 	}
 	if s == nil || found.Kind == sidecar.Direct && !hasListener {
 		return []*translate.Resource{b.withoutService(v, found)}
@@ -144,13 +149,14 @@ func (b destinationClustersBuilder) withoutService(v *ir.View, found sidecar.Des
 }
 
 // checkedOutside returns the clusters that lead to the listener with the [destination.egressFilters], and on from there.
-func (b destinationClustersBuilder) checkedOutside() []*translate.Resource {
+func (b destinationClustersBuilder) checkedOutside(v *ir.View) []*translate.Resource {
 	toListener, onward := envoy.InternalCluster(b.name), passThrough(b.outsideCluster(), destinationStats)
 	toListener.AltStatName = destinationStats
 	onward.ClusterDiscoveryType, onward.LbPolicy, onward.CleanupInterval = nil, clusterv3.Cluster_ROUND_ROBIN, nil
 	onward.LoadAssignment = translate.StaticCluster(onward.GetName(), b.address().String()).GetLoadAssignment()
 	own := translate.Encode(b.name, toListener)
 	own.HasListener = true
+	_, own.Clusters = b.externalFilters(v)
 	return []*translate.Resource{translate.Encode(onward.GetName(), onward), own}
 }
 

@@ -15,6 +15,7 @@ import (
 // fixedListenersBuilder builds the listeners that every sidecar has.
 type fixedListenersBuilder struct {
 	server   server
+	caller   caller
 	families families
 	ports    listenerPorts
 	secrets  string
@@ -26,31 +27,36 @@ func (b fixedListenersBuilder) Topics() []ir.Topic {
 
 func (b fixedListenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 	directory := b.server.lookup(v)
-	outbound := outboundListener(b.families, b.ports.outbound, directory.Ranges(), directory.Egress(b.server.pod.Namespace))
+	x := b.caller.externals(v)
+	outbound := translate.Encode(outboundName, outboundListener(b.families, b.ports.outbound, directory.Ranges(), x))
+	outbound.Clusters = x.hops()
 	if b.ports.inbound == 0 {
-		return []*translate.Resource{translate.Encode(outboundName, outbound)}
+		return append(x.listeners(), outbound)
 	}
 	ports := b.server.ports(v, m)
 	inbound := translate.Encode(inboundName, inboundListener(b.families, b.ports.inbound, ports, b.secrets, v.TrustDomain))
 	inbound.MTLS = true
 	callers := translate.Encode(callersName, callersListener(b.ports.inbound, ports))
-	return []*translate.Resource{translate.Encode(outboundName, outbound), inbound, callers}
+	return append(x.listeners(), outbound, inbound, callers)
 }
 
 // fixedClustersBuilder builds the clusters of those listeners.
 type fixedClustersBuilder struct {
 	server        server
+	caller        caller
 	zone, secrets string
 }
 
-func (b fixedClustersBuilder) Topics() []ir.Topic { return b.server.topics() }
+func (b fixedClustersBuilder) Topics() []ir.Topic {
+	return append(b.server.topics(), ir.EgressTopic(b.server.pod.Namespace))
+}
 
 func (b fixedClustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 	var collectors [][]*translate.Resource
 	for _, port := range b.server.ports(v, m) {
 		collectors = append(collectors, envoy.SidecarCollector(v, m, envoy.ObservedService(port.services), b.zone, b.secrets))
 	}
-	return append(slices.Concat(collectors...),
+	return append(slices.Concat(slices.Concat(collectors...), b.caller.externals(v).clusters()),
 		translate.Encode(outsideName, passThrough(outsideName, outsideName)),
 		translate.Encode(programName, programCluster()),
 		translate.Encode(callersName, envoy.CallersCluster(callersName)))

@@ -3,6 +3,7 @@ package transparent
 import (
 	"net/netip"
 	"strconv"
+	"strings"
 
 	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
@@ -88,4 +89,53 @@ func restoreDestination() *listenerv3.ListenerFilter {
 func setState(value *statev3.FilterStateValue) *listenerv3.Filter {
 	config := &setstatev3.Config{OnNewConnection: []*statev3.FilterStateValue{value}}
 	return &listenerv3.Filter{Name: "destination", ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: translate.Pack(config)}}
+}
+
+type predicate = xdsmatcherv3.Matcher_MatcherList_Predicate
+
+// firstOf chooses by the first predicate that holds.
+func firstOf(entries []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher, otherwise *choice) *choice {
+	if len(entries) == 0 {
+		return otherwise
+	}
+	list := &xdsmatcherv3.Matcher_MatcherList_{MatcherList: &xdsmatcherv3.Matcher_MatcherList{Matchers: entries}}
+	return nested(&xdsmatcherv3.Matcher{MatcherType: list, OnNoMatch: otherwise})
+}
+
+func matches(name string, input proto.Message, value *xdsmatcherv3.StringMatcher) *predicate {
+	return &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
+		SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
+			Input:   extension(name, input),
+			Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_ValueMatch{ValueMatch: value},
+		},
+	}}
+}
+
+func exactly(text string) *xdsmatcherv3.StringMatcher {
+	return &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: text}}
+}
+
+func startsWith(text string) *xdsmatcherv3.StringMatcher {
+	return &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: text}}
+}
+
+// hasServerName holds for a TLS client that asks for a host. Envoy connects to the name that a wildcard has matched,
+// so that must be nothing but a name.
+func hasServerName(host string) *predicate {
+	serverName := func(value *xdsmatcherv3.StringMatcher) *predicate {
+		return matches("sni", &inputsv3.ServerNameInput{}, value)
+	}
+	suffix, isWildcard := strings.CutPrefix(host, "*")
+	if !isWildcard {
+		return serverName(exactly(host))
+	}
+	plain := &xdsmatcherv3.RegexMatcher{
+		Regex:      `[-a-z0-9_.]+`,
+		EngineType: &xdsmatcherv3.RegexMatcher_GoogleRe2{GoogleRe2: &xdsmatcherv3.RegexMatcher_GoogleRE2{}},
+	}
+	both := &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: []*predicate{
+		serverName(&xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Suffix{Suffix: suffix}}),
+		serverName(&xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_SafeRegex{SafeRegex: plain}}),
+	}}
+	return &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_AndMatcher{AndMatcher: both}}
 }

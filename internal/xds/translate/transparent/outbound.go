@@ -37,10 +37,10 @@ const (
 )
 
 // outboundListener accepts the connections of the program. It asks a replica about the addresses in ranges, and
-// applies the egress rules to all others.
-func outboundListener(f families, port uint16, ranges []netip.Prefix, egress sidecar.Egress) *listenerv3.Listener {
+// applies the external services and the egress rules to all others.
+func outboundListener(f families, port uint16, ranges []netip.Prefix, x externals) *listenerv3.Listener {
 	loopback := f.loopback()
-	outside, chains := egressChains(egress)
+	outside, chains := x.outsideChains()
 	l := envoy.SocketListener(outboundName, netip.AddrPortFrom(loopback[0], port), append(chains, onDemandChain()))
 	for _, a := range loopback[1:] {
 		l.AdditionalAddresses = append(l.AdditionalAddresses, &listenerv3.AdditionalAddress{Address: ir.SocketAt(netip.AddrPortFrom(a, port))})
@@ -125,12 +125,21 @@ func dryRunProxy(cluster, destination string) *tcpv3.TcpProxy {
 	proxy := outsideProxy()
 	proxy.ClusterSpecifier = &tcpv3.TcpProxy_Cluster{Cluster: cluster}
 	proxy.StatPrefix = "egress_dry_run_denied"
-	proxy.AccessLogOptions = &tcpv3.TcpProxy_TcpAccessLogOptions{FlushAccessLogOnConnected: true}
-	connected := &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_LogTypeFilter{
-		LogTypeFilter: &accesslogv3.LogTypeFilter{Types: []logdatav3.AccessLogType{logdatav3.AccessLogType_TcpUpstreamConnected}},
-	}}
-	proxy.AccessLog = []*accesslogv3.AccessLog{envoy.DecisionLog("egress", "dry run would deny egress", connected, egressFields(destination))}
+	logDryRun(proxy, egressFields(destination))
 	return proxy
+}
+
+// logDryRun logs each connection of a proxy as soon as it is established.
+func logDryRun(proxy *tcpv3.TcpProxy, fields map[string]string) {
+	proxy.AccessLogOptions = &tcpv3.TcpProxy_TcpAccessLogOptions{FlushAccessLogOnConnected: true}
+	connected := logType(logdatav3.AccessLogType_TcpUpstreamConnected)
+	proxy.AccessLog = append(proxy.AccessLog, envoy.DecisionLog("egress", "dry run would deny egress", connected, fields))
+}
+
+func logType(only logdatav3.AccessLogType) *accesslogv3.AccessLogFilter {
+	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_LogTypeFilter{
+		LogTypeFilter: &accesslogv3.LogTypeFilter{Types: []logdatav3.AccessLogType{only}},
+	}}
 }
 
 // passThrough returns a cluster that forwards connections unchanged. All clusters with the same stats name share their statistics.

@@ -95,7 +95,7 @@ func (*Translator) Traits() translate.Traits {
 }
 
 func (*Translator) MayLack(k translate.Kind, name string, latest *translate.Resource, _ translate.Gap) bool {
-	if _, _, local := ir.ParseLocalCluster(name); local {
+	if _, _, local := ir.ParseLocalCluster(name); local && !ir.IsExternal(name) {
 		return false
 	}
 	if k == translate.CDS && ir.IsDestination(name) && latest != nil { // an unknown address may be a pod of a missing region
@@ -108,20 +108,23 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 	c.HomeCluster = t.cluster
 	observer := envoy.Observer{Identity: c.Identity, Region: c.Place.Region}
 	server := server{source: t.source, pod: t.pod, cluster: t.cluster, observer: observer}
-	dialed := destination{source: t.source, name: name, namespace: t.pod.Namespace}
+	dialed := destination{source: t.source, name: name, namespace: t.pod.Namespace, families: t.families}
+	caller := server.caller(t.families, t.systemRoots)
 	switch {
 	case k == translate.EDS:
 		return translate.EndpointsFor(c, name, translate.EndpointsOptions{ReportsLoad: true, Sidecar: true})
 	case k == translate.CDS && name == ir.Wildcard:
-		return translate.Shared(fixedClustersBuilder{server: server, zone: c.Zone, secrets: t.secrets})
+		return translate.Shared(fixedClustersBuilder{server: server, caller: caller, zone: c.Zone, secrets: t.secrets})
 	case k == translate.LDS && name == ir.Wildcard:
-		return translate.Shared(fixedListenersBuilder{server: server, families: t.families, ports: t.ports, secrets: t.secrets})
+		return translate.Shared(fixedListenersBuilder{server: server, caller: caller, families: t.families, ports: t.ports, secrets: t.secrets})
 	case k == translate.CDS && ir.IsDestination(name):
 		return translate.Shared(destinationClustersBuilder{destination: dialed, zone: c.Zone, secrets: t.secrets})
 	case k == translate.LDS && ir.IsDestination(name):
 		return translate.Shared(destinationListenerBuilder{destination: dialed, observer: observer})
 	case k == translate.RDS && ir.IsDestination(name):
 		return translate.Shared(destinationRoutesBuilder{destination: dialed, region: c.Place.Region, zone: c.Zone, cluster: t.cluster})
+	case k == translate.RDS && ir.IsExternal(name):
+		return translate.Shared(externalRoutesBuilder{caller: caller, server: server, name: name})
 	case k == translate.RDS && strings.HasPrefix(name, ir.ServerPrefix):
 		if at, err := netip.ParseAddrPort(strings.TrimPrefix(name, ir.ServerPrefix)); err == nil && at == servedPort(at.Port()).At {
 			return translate.Shared(limitingRoutesBuilder{server: server, port: at.Port()})
