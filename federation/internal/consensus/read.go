@@ -39,6 +39,9 @@ func (r *Region) CatchUp(ctx context.Context) error {
 var errUnconfirmed = &state.Error{Code: "no-quorum", Message: "not consistent"}
 
 func (r *Region) catchUp(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err // without the cost of a barrier
+	}
 	index, err := r.Barrier(ctx)
 	var elsewhere *state.NotLeaderError
 	if errors.As(err, &elsewhere) && elsewhere.Leader != "" {
