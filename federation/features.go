@@ -36,11 +36,8 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.plaintextSurveyor().Feature(),
 		r.publicDNSFeature(),
 		r.hostEndpoints(),
-<<<<<<< Updated upstream
 		r.machineLeases(),
-=======
 		externalcheck.Feature(r.external),
->>>>>>> Stashed changes
 	}
 }
 

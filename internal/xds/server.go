@@ -27,11 +27,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
-<<<<<<< Updated upstream
 	"github.com/federator/federator/internal/api/meshpb"
-=======
 	"github.com/federator/federator/internal/external"
->>>>>>> Stashed changes
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/machinecatalog"
 	"github.com/federator/federator/internal/sidecar"

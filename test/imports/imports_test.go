@@ -91,7 +91,7 @@ federation/internal/rolloutrun: federation/internal/consensus federation/interna
 federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents kube/pod internal/kube/localsource internal/localcatalog internal/ingress/compile internal/kube/gatewaysync internal/kube/ingressreport internal/kube/ingresssetup federation/internal/setmerge internal/external
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
 
-federation: federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck federation/internal/hostendpoints internal/hostnames/lookup federation/internal/leases
+federation: federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck federation/internal/hostendpoints internal/hostnames/lookup federation/internal/leases federation/internal/externalcheck internal/external
 federation/inpod: federation/internal/datadir federation federation/gossip federation/internal/membership kube kube/pod peering/enroll peering/token
 
 internal/api/loadpb:
@@ -104,7 +104,7 @@ internal/capture:
 internal/kube/mesh: internal/kube/podsigner internal/xds/translate/envoy kube/exports kube/laptop internal/kube/inject
 internal/traffic/gatewayapi:
 internal/traffic/kindtest:
-internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file internal/ingress internal/ingress/edge internal/hostnames
+internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file internal/ingress internal/ingress/edge internal/hostnames internal/external
 internal/api/livepb:
 internal/ui: internal/api/livepb internal/api/loadpb internal/api/rolloutpb
 internal/api/routespb:
@@ -132,7 +132,7 @@ internal/spiffe/workloadapi: internal/host/accounts internal/spiffe/bundle inter
 internal/host/logqueue:
 internal/spiffe/reload:
 internal/host/systemd:
-internal/xds: internal/xds/plaintext internal/xds/ir internal/xds/lrs internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc locality internal/xds/translate/transparent internal/ingress internal/xds/translate/edgeproxy internal/api/meshpb internal/machinecatalog
+internal/xds: internal/xds/plaintext internal/xds/ir internal/xds/lrs internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc locality internal/xds/translate/transparent internal/ingress internal/xds/translate/edgeproxy internal/api/meshpb internal/machinecatalog internal/external
 internal/xds/bootstrap: internal/xds/ir internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc peering/svid internal/ingress
 internal/xds/inprocess: internal/xds/translate/grpc
 internal/xds/ir: internal/follow internal/tunnel locality internal/external
@@ -148,7 +148,7 @@ internal/kube/inject: internal/capture internal/xds/bootstrap kube/attest
 internal/kube/localsource: internal/kube/inject internal/localcatalog kube kube/imports
 internal/kube/sidecarsetup: internal/kube/inject internal/kube/installed
 internal/traffic/egress:
-internal/xds/translate/transparent: internal/xds/ir internal/xds/translate internal/xds/translate/envoy
+internal/xds/translate/transparent: internal/xds/ir internal/xds/translate internal/xds/translate/envoy internal/external
 internal/kube/cni: internal/capture internal/kube/inject
 internal/ingress: internal/ingress/edge
 internal/api/ratelimitpb:
