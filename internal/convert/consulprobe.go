@@ -127,7 +127,7 @@ func (r *consulReader) readHeaders(p *probe, o *value) {
 func (in *instance) isOwnHost(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	if err != nil {
-		return host == "" || strings.EqualFold(host, "localhost")
+		return host == "" || strings.EqualFold(host, "localhost") || strings.EqualFold(host, in.endpoint.Address)
 	}
 	return ip.IsLoopback() || ip.IsUnspecified() || ip.Unmap().String() == in.endpoint.Address
 }

@@ -33,3 +33,7 @@ const Local = "local"
 // ContextAlternative annotates a command with the name of a flag that replaces --context.
 // With that flag, --kubeconfig is valid without --context.
 const ContextAlternative = "instead"
+
+// StartsProgram annotates a command whose arguments after "--" are another program's. That program
+// inherits the resource limits of this process.
+const StartsProgram = "program"

@@ -50,7 +50,7 @@ func CheckLine(cmd *cobra.Command, args []string) (warnings []string, err error)
 	if err := again.ParseAll(args, l.check); err != nil {
 		return nil, Errorf("%w; see %s --help", err, cmd.CommandPath())
 	}
-	if i := slices.IndexFunc(cmd.Flags().Args(), isBlank); i >= 0 {
+	if i := slices.IndexFunc(cmd.Flags().Args(), isBlank); i >= 0 && cmd.Annotations[StartsProgram] == "" {
 		return nil, Errorf("argument %d is empty, perhaps because a shell variable is not set; see %s --help", i+1, cmd.CommandPath())
 	}
 	return l.warnings, nil

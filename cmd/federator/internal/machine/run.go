@@ -1,0 +1,187 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/machine/check"
+	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/machine/program"
+)
+
+// ttlVariable tells the program which file renews its TTL check.
+const ttlVariable = "FEDERATOR_TTL_FILE"
+
+type runFlags struct {
+	sharedFlags
+	mesh        meshFlags
+	user        string
+	stopName    string
+	stopSignal  syscall.Signal // zero for the signal that was received
+	stopTimeout time.Duration
+}
+
+func (a *app) runCmd() *cobra.Command {
+	var f runFlags
+	cmd := &cobra.Command{
+		Use:   "run --service NAMESPACE/NAME --port NAME=NUMBER [flags] -- PROGRAM [ARGUMENT...]",
+		Short: "Start a program, and register it while its checks pass",
+		Long: `Start a program, and register its endpoint once its health check passes. The machine needs
+a token from "federator svid token create", and no agent.
+
+On SIGTERM or SIGINT, the command withdraws the endpoint, waits for clients to move, and
+then passes the signal on. A second signal skips the wait. All other signals, the standard
+streams and the exit code are the program's. The program keeps running while the replicas
+are down.`,
+		Example: `  federator run --service shop/checkout --port http=8080 --check http:/healthz -- ./server
+  sudo federator run --mesh --user checkout --service shop/checkout --port http=8080 -- ./server
+  sudo federator run --mesh -- curl http://checkout.shop.svc.clusterset.local:8080/`,
+		Args:        usage.Args(programArgs),
+		Annotations: usage.WithLocal(map[string]string{usage.Service: "true", usage.StartsProgram: "true"}),
+		RunE:        func(cmd *cobra.Command, args []string) error { return a.run(cmd.Context(), &f, args) },
+	}
+	f.register(cmd)
+	f.mesh.register(cmd, a.Env)
+	flags := cmd.Flags()
+	flags.StringVar(&f.user, "user", "", "start the program and its check commands as USER[:GROUP]; requires root")
+	flags.StringVar(&f.stopName, "stop-signal", "", "the signal that stops the program, such as QUIT (default: the one received)")
+	flags.DurationVar(&f.stopTimeout, "stop-timeout", 30*time.Second, "how long the program may take to stop before it is killed")
+	usage.Within(cmd, "stop-timeout", &f.stopTimeout, time.Millisecond, 0)
+	usage.Before(cmd, func() error {
+		f.stopSignal = unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(f.stopName), "SIG"))
+		switch {
+		case f.stopName != "" && f.stopSignal == 0:
+			return fmt.Errorf("--stop-signal %q: expected the name of a signal, such as TERM or QUIT", f.stopName)
+		case !f.definesService() && !f.mesh.wanted:
+			return fmt.Errorf("expected --service, --file or --mesh; see %s --help", cmd.CommandPath())
+		}
+		return nil
+	})
+	return cmd
+}
+
+// programArgs requires "--", because the program's flags would otherwise be read as those of federator.
+func programArgs(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 || args[0] == "" || cmd.ArgsLenAtDash() != 0 {
+		return errors.New(`expected the flags, then "--", and then the program with its arguments`)
+	}
+	return nil
+}
+
+func (a *app) run(ctx context.Context, f *runFlags, args []string) error {
+	program.HideMemory()
+	if program.IsInit() {
+		return exitWith(program.RunAsInit())
+	}
+	exit, err := a.supervise(ctx, f, args)
+	if err == nil {
+		a.Logs.Flush()
+		exit.Repeat()
+	}
+	return exitWith(exit.Code(), err)
+}
+
+// supervise runs the program to its end, and returns how it ended.
+func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (program.Exit, error) {
+	signals, stopSignals := program.Signals()
+	defer stopSignals()
+	s, err := a.prepareRun(f, args[0])
+	if err != nil {
+		return program.Exit{}, err
+	}
+	removeTTLFile, err := provideTTLFile(&s.config.Checks, s.services)
+	if err != nil {
+		return program.Exit{}, err
+	}
+	defer removeTTLFile()
+	cmd := program.Command(args, s.config.Checks.Env, s.config.Checks.User)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.In, a.Out, a.Err
+	start := (*exec.Cmd).Start
+	if !f.mesh.wanted {
+		err = s.verify(ctx)
+	} else if sidecar, meshErr := f.mesh.start(ctx, s); meshErr != nil {
+		err = meshErr
+	} else {
+		defer stopSidecar(sidecar, s.log)
+		start = sidecar.StartProgram
+	}
+	if ctx.Err() != nil {
+		return program.Exit{Signal: syscall.SIGTERM}, nil
+	}
+	if err != nil {
+		return program.Exit{}, err
+	}
+	s.config.Checks.Since = time.Now()
+	p, err := program.Start(cmd, start)
+	if err != nil {
+		return program.Exit{}, cannotStart(err)
+	}
+	s.start(ctx)
+	err = f.follow(context.WithoutCancel(ctx), s, p, signals)
+	return p.Exit(), err
+}
+
+// prepareRun finds the mistakes that need no replica, before the token is spent.
+func (a *app) prepareRun(f *runFlags, name string) (*session, error) {
+	services, err := f.services(definition.Options{ProvidesTTLFile: true})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := exec.LookPath(name); err != nil {
+		return nil, cannotStart(err)
+	}
+	if err := f.mesh.preflight(services); err != nil {
+		return nil, err
+	}
+	level := "info"
+	if len(services) == 0 {
+		level = "warn"
+	}
+	s, err := a.newSession(&f.sharedFlags, services, a.logger(&f.sharedFlags, level))
+	if err != nil || f.user == "" {
+		return s, err
+	}
+	checks := &s.config.Checks
+	if checks.User, checks.Env, err = program.AsUser(f.user, checks.Env); err != nil {
+		return nil, usage.Errorf("--user: %w", err)
+	}
+	return s, nil
+}
+
+func cannotStart(err error) error {
+	return ExitError{Code: program.StartFailureCode(err), Cause: fmt.Errorf("start the program: %w", err)}
+}
+
+// provideTTLFile gives the program a directory for the file of TTL checks that name none.
+func provideTTLFile(e *check.Environment, services []definition.Service) (remove func(), err error) {
+	needsFile := func(c definition.Check) bool { return c.TTL > 0 && c.File == "" }
+	if !slices.ContainsFunc(services, func(s definition.Service) bool { return slices.ContainsFunc(s.Checks, needsFile) }) {
+		return func() {}, nil
+	}
+	dir, err := os.MkdirTemp("", "federator-ttl-")
+	if err != nil {
+		return nil, fmt.Errorf("create the directory of the TTL check: %w; name a file with --check ttl:DURATION:FILE", err)
+	}
+	remove = func() { _ = os.RemoveAll(dir) }
+	if e.User != nil {
+		if err := os.Chown(dir, int(e.User.Uid), int(e.User.Gid)); err != nil {
+			remove()
+			return nil, err
+		}
+	}
+	e.TTLFile = filepath.Join(dir, "alive")
+	e.Env = append(program.Without(e.Env, ttlVariable), ttlVariable+"="+e.TTLFile)
+	return remove, nil
+}

@@ -1,0 +1,237 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/internal/host/systemd"
+	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/machine/program"
+	"github.com/federator/federator/internal/machine/registrar"
+	"github.com/federator/federator/internal/retry"
+	"github.com/federator/federator/internal/spiffe/machinekey"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
+	"github.com/federator/federator/internal/wait"
+)
+
+const (
+	// replicaPatience is how long the start and the end of a program wait for the replicas.
+	replicaPatience = 5 * time.Second
+	// drainMargin is added to the DNS TTL, for the withdrawal to reach other regions and xDS clients.
+	drainMargin = time.Second
+	// maxDefaultDrain keeps a long TTL from outlasting a service manager's stop timeout.
+	maxDefaultDrain = 30 * time.Second
+	// refreshInterval is the least time between two requests for the region's roots.
+	refreshInterval = 2 * time.Hour
+)
+
+// session is the registration of one command, from redeeming the token to withdrawing the endpoints.
+type session struct {
+	enrollment registrar.Enrollment
+	// config lacks the fields that depend on the machine.
+	config   registrar.Config
+	services []definition.Service
+	// directory replaces services if it is set. The command then does not depend on any one of its services.
+	directory *definition.Directory
+	log       *slog.Logger
+	manager   *systemd.Manager
+
+	// machine is nil until the token is redeemed.
+	machine *machinekey.Machine
+	// refused gets the reason if the replicas refuse the machine before it has ever been registered.
+	refused chan error
+
+	// These are set by start, and by its goroutine until stopChecks returns.
+	stopChecks, stopLeases func()
+	leases                 *lease.Client
+	registered             bool
+
+	mu               sync.Mutex
+	status           registrar.Status
+	ready, published bool
+	impatient, ended bool
+}
+
+func (a *app) newSession(f *sharedFlags, services []definition.Service, log *slog.Logger) (*session, error) {
+	enrollment, err := a.enrollment(f)
+	s := &session{enrollment: enrollment, services: services, log: log, manager: systemd.Of(a.Env), refused: make(chan error, 1)}
+	// Programs and check commands get neither the token, nor the service manager's socket, which accepts only this process.
+	s.config.Checks.Env = program.Without(os.Environ(), joinVariable, stateVariable, "NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC")
+	return s, err
+}
+
+// enroll waits for the machine's credential until ctx ends.
+func (s *session) enroll(ctx context.Context) error {
+	return explainNoToken(retry.Do(ctx, s.log, "redeem the machine's token", registrar.IsTemporary, func() error {
+		m, err := s.enrollment.Open(ctx)
+		if err == nil {
+			s.machine = m
+		}
+		return err
+	}))
+}
+
+// verify fails if the token is refused, or does not allow the services. It does not fail if no replica answers soon.
+func (s *session) verify(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, replicaPatience)
+	defer cancel()
+	if s.machine == nil {
+		if err := s.enroll(ctx); err != nil && !registrar.IsTemporary(err) {
+			return err
+		}
+	}
+	for _, service := range s.services {
+		if s.machine == nil {
+			break
+		}
+		if _, err := registrar.Address(service, s.machine.Scope()); errors.Is(err, machinetoken.ErrNotAllowed) {
+			return err
+		}
+	}
+	return nil
+}
+
+// start registers the services in the background, until withdraw is called.
+func (s *session) start(ctx context.Context) {
+	ctx = context.WithoutCancel(ctx)
+	s.stopLeases = func() {}
+	if len(s.services) == 0 && s.directory == nil { // the program only calls others
+		s.stopChecks = func() {}
+		s.report(registrar.Status{})
+		return
+	}
+	s.report(registrar.Status{Unpublished: "a replica", Failing: s.failingAtFirst()})
+	patience := time.AfterFunc(replicaPatience, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.impatient = true
+		s.notifyManager()
+	})
+	stop := inBackground(ctx, func(checking context.Context) { s.register(ctx, checking) })
+	s.stopChecks = func() {
+		patience.Stop()
+		stop()
+	}
+}
+
+// failingAtFirst is empty without a credential, because the checks then have no address, and nothing to wait for.
+func (s *session) failingAtFirst() []string {
+	if s.machine == nil {
+		return nil
+	}
+	return []string{"the checks"}
+}
+
+// inBackground runs a function until the returned one is called, which also waits for it.
+func inBackground(ctx context.Context, run func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { run(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// register runs the checks until checking ends. The lease client outlives them, to withdraw the endpoints.
+func (s *session) register(ctx, checking context.Context) {
+	if s.machine == nil {
+		if err := s.enroll(checking); err != nil {
+			if checking.Err() == nil {
+				s.refuse(err)
+			}
+			return
+		}
+	}
+	s.leases = lease.New(lease.Config{Machine: s.machine, Log: s.log, Learned: s.machine.Learn, Refresh: s.machine.Refresh})
+	s.stopLeases = inBackground(ctx, func(ctx context.Context) { _ = s.leases.Run(ctx) }) // it ends only with ctx
+	defer inBackground(checking, s.refreshPins)()
+	config := s.config
+	config.Leases, config.Scope, config.Log, config.Report = s.leases, s.machine.Scope(), s.log, s.report
+	r := registrar.New(config)
+	r.Define(s.services)
+	if s.directory != nil {
+		defer inBackground(checking, func(ctx context.Context) { s.directory.Watch(ctx, s.log, r.Define) })()
+	}
+	s.registered = r.Run(checking)
+}
+
+// refreshPins keeps the stored pins current, so that the machine needs no long chain of roots at its next start.
+func (s *session) refreshPins(ctx context.Context) {
+	for wait.For(ctx, refreshInterval+rand.N(refreshInterval)) {
+		if err := s.machine.Refresh(ctx); err != nil {
+			s.log.Debug("could not refresh the pins of the roots", "error", err)
+		}
+	}
+}
+
+func (s *session) refuse(err error) {
+	select {
+	case s.refused <- err:
+	default:
+	}
+}
+
+func (s *session) report(status registrar.Status) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status = status
+	s.published = s.published || len(status.Failing) == 0 && status.Unpublished == ""
+	if status.Refused != nil && !s.published && s.directory == nil {
+		s.refuse(status.Refused)
+	}
+	s.notifyManager()
+}
+
+// notifyManager reports the status to systemd. The service is ready when its endpoint is published. An outage of the
+// replicas must not fail its start, so passing checks are enough after a while. The caller must hold the lock.
+func (s *session) notifyManager() {
+	if s.ended {
+		return
+	}
+	waiting := append([]string{}, s.status.Failing...)
+	if s.status.Unpublished != "" {
+		waiting = append(waiting, s.status.Unpublished)
+	}
+	var err error
+	if !s.ready && len(waiting) > 0 && (s.directory != nil || s.impatient && len(s.status.Failing) == 0) {
+		s.ready, err = true, s.manager.Waiting(nil)
+	}
+	s.ready = s.ready || len(waiting) == 0
+	if err = errors.Join(err, s.manager.Waiting(waiting)); err != nil {
+		s.log.Warn("could not notify the service manager", "error", err)
+	}
+}
+
+// withdraw ends the registration, and then waits for the drain time unless ctx ends. A negative one is the default.
+func (s *session) withdraw(ctx context.Context, drain time.Duration) {
+	s.mu.Lock()
+	s.ended = true
+	s.mu.Unlock()
+	_ = s.manager.Stopping() // it is only shown
+	s.stopChecks()
+	defer s.stopLeases()
+	if !s.registered {
+		return
+	}
+	began := time.Now()
+	patient, cancel := context.WithTimeout(ctx, replicaPatience)
+	defer cancel()
+	err := errors.Join(s.leases.Set(nil), s.leases.Wait(patient))
+	if status, _ := s.leases.Status(); drain < 0 {
+		drain = min(status.TTL+drainMargin, maxDefaultDrain)
+	}
+	if err != nil {
+		s.log.Warn("the replicas have not confirmed the withdrawal; they remove the endpoint when its lease ends", "error", err)
+		drain -= time.Since(began)
+	} else {
+		s.log.Info("withdrawn", "drain", drain)
+	}
+	wait.For(ctx, drain)
+}
