@@ -14,7 +14,7 @@ var helpSections = []struct{ title, commands string }{
 	{"Try it out", "dev"},
 	{"Set up Kubernetes clusters", "install join dns manifests pod unlink uninstall"},
 	{"Set up replicas on machines", "init token agent gateway ingress leave"},
-	{"Publish services and connect clients", "export unexport services export-rule mesh xds"},
+	{"Publish services and connect clients", "run register export unexport services export-rule mesh xds"},
 	{"Manage routes, policies and other objects", "apply get delete validate policy"},
 	{"Inspect and troubleshoot", "ui status check members endpoints resolve explain top audit debug"},
 	{"Manage regions, failover and rollouts", "region evacuate drill rollout"},

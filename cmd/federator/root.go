@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/drill"
 	"github.com/federator/federator/cmd/federator/internal/gateway"
 	"github.com/federator/federator/cmd/federator/internal/identity"
+	"github.com/federator/federator/cmd/federator/internal/machine"
 	"github.com/federator/federator/cmd/federator/internal/objects"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/replica"
@@ -95,7 +96,7 @@ Exit codes:
 	flags.StringVarP(&a.Format, "output", "o", output.Text, "output format: text, json or yaml")
 	flags.DurationVar(&a.Timeout, "timeout", 30*time.Second, "how long to wait for an agent")
 	a.Connection.Register(flags, a.Env)
-	for _, commands := range []func(*cli.App) []*cobra.Command{replica.Commands, cluster.Commands, service.Commands, gateway.Commands, drill.Commands, rollout.Commands, identity.Commands, objects.Commands, sidecar.Commands} {
+	for _, commands := range []func(*cli.App) []*cobra.Command{replica.Commands, cluster.Commands, service.Commands, gateway.Commands, drill.Commands, rollout.Commands, identity.Commands, objects.Commands, sidecar.Commands, machine.Commands} {
 		root.AddCommand(commands(a.App)...)
 	}
 	root.AddCommand(completionCmd())
@@ -108,7 +109,9 @@ Exit codes:
 func (a *app) prepare(cmd *cobra.Command) error {
 	cancelOnHangup(cmd)
 	// Disable core dumps, which would contain private keys. Lowering a limit cannot fail.
-	_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{})
+	if cmd.Annotations[usage.StartsProgram] == "" { // such a command disables only its own
+		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{})
+	}
 	warnings, err := usage.CheckLine(cmd, a.args)
 	if err != nil {
 		return err
@@ -153,6 +156,9 @@ const (
 )
 
 func exitCode(err error) int {
+	if exit, ok := errors.AsType[machine.ExitError](err); ok {
+		return exit.Code
+	}
 	switch {
 	case err == nil:
 		return exitOK
