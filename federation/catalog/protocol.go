@@ -14,9 +14,6 @@ const NetworkProtocol = 10
 // pathParsingProtocol is the Raft protocol that came with the field pathParsing of access policies.
 const pathParsingProtocol = 11
 
-// machineProtocol is the Raft protocol that came with registered machines, maintenance and external services.
-const machineProtocol = 14
-
 // ProtocolFor is like [ObjectKind.Protocol], and also considers the fields of a spec.
 func (k ObjectKind) ProtocolFor(spec []byte) int {
 	if (k == KindAccessPolicy || k == KindClusterAccessPolicy) && access.UsesPathParsing(spec) {
