@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -129,6 +130,7 @@ func (w *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
 	out := &pb.EndpointInfo{
 		Id: e.ID, Address: e.Address.String(), Region: b.Region, Zone: e.Zone, Cluster: b.Set.Cluster,
 		Hostname: e.Hostname, Weight: e.Weight, Health: b.Health[i].String(), HealthFrom: w.sourceOf(e, b.Health[i]), Stale: b.Stale,
+		Origin: cmp.Or(e.Origin, b.Set.Source),
 	}
 	for _, p := range b.Set.Ports {
 		if out.Ports == nil {

@@ -76,8 +76,11 @@ func (s *Server) machineScope(r *pb.CreateMachineTokenRequest) (machinetoken.Sco
 		return scope, invalid("cluster %s has no replica in region %s; create the token on a replica of that cluster",
 			scope.Cluster, s.Self.Region)
 	}
-	if err := s.Known.RequireProtocol(state.MachineProtocol); err != nil {
-		return scope, unmet("OLD_REPLICAS", "cannot create a token with which machines register: %v", err)
+	for _, r := range s.regionReplicas() { // other regions never read the token, and see ordinary endpoints
+		if r.MaxProtocol < state.MachineProtocol {
+			return scope, unmet("OLD_REPLICAS", "machines can register only when every replica of the region supports protocol %d; "+
+				"upgrade %s/%s first", state.MachineProtocol, r.Region, r.Name)
+		}
 	}
 	return scope, nil
 }

@@ -2058,10 +2058,12 @@ type EndpointInfo struct {
 	// unknown, healthy, degraded, unhealthy or draining; the effective one.
 	Health string `protobuf:"bytes,8,opt,name=health,proto3" json:"health,omitempty"`
 	// Who decided it: source, region, gossip or probe.
-	HealthFrom    string                 `protobuf:"bytes,9,opt,name=health_from,json=healthFrom,proto3" json:"health_from,omitempty"`
-	Stale         bool                   `protobuf:"varint,10,opt,name=stale,proto3" json:"stale,omitempty"`
-	Ports         map[string]uint32      `protobuf:"bytes,11,rep,name=ports,proto3" json:"ports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	Since         *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=since,proto3" json:"since,omitempty"`
+	HealthFrom string                 `protobuf:"bytes,9,opt,name=health_from,json=healthFrom,proto3" json:"health_from,omitempty"`
+	Stale      bool                   `protobuf:"varint,10,opt,name=stale,proto3" json:"stale,omitempty"`
+	Ports      map[string]uint32      `protobuf:"bytes,11,rep,name=ports,proto3" json:"ports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Since      *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=since,proto3" json:"since,omitempty"`
+	// Where the endpoint comes from: file, api, kube, or machine/TOKEN/KEY.
+	Origin        string `protobuf:"bytes,20,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2178,6 +2180,13 @@ func (x *EndpointInfo) GetSince() *timestamppb.Timestamp {
 		return x.Since
 	}
 	return nil
+}
+
+func (x *EndpointInfo) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
 }
 
 // ResolveRequest asks for a service as seen from a locality.
@@ -10552,7 +10561,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x11EndpointsResponse\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x128\n" +
 	"\tendpoints\x18\x02 \x03(\v2\x1a.federator.v1.EndpointInfoR\tendpoints\x12\x1b\n" +
-	"\tnext_page\x18\x03 \x01(\tR\bnextPage\"\xaa\x03\n" +
+	"\tnext_page\x18\x03 \x01(\tR\bnextPage\"\xc2\x03\n" +
 	"\fEndpointInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -10567,7 +10576,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x05stale\x18\n" +
 	" \x01(\bR\x05stale\x12;\n" +
 	"\x05ports\x18\v \x03(\v2%.federator.v1.EndpointInfo.PortsEntryR\x05ports\x120\n" +
-	"\x05since\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x1a8\n" +
+	"\x05since\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x16\n" +
+	"\x06origin\x18\x14 \x01(\tR\x06origin\x1a8\n" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -71,7 +71,7 @@ federation/internal/addresses: federation/gossip federation/internal/datadir fed
 federation/internal/consensus: federation/internal/limits federation/internal/membership federation/state peering/enroll peering/port
 federation/internal/readiness: dns federation/internal/consensus federation/internal/addresses
 federation/internal/publisher: federation/internal/limits federation/state source source/probe federation/internal/setmerge internal/hostnames
-federation/internal/diagnose: federation/internal/limits federation/drill federation/gossip federation/internal/ca/provenance federation/internal/ca/rotation federation/internal/membership federation/internal/publisher federation/state internal/spiffe/bundle locality peering/replication peering/rpc source/file federation/internal/feature internal/ingress/publiczone
+federation/internal/diagnose: federation/internal/limits federation/drill federation/gossip federation/internal/ca/provenance federation/internal/ca/rotation federation/internal/membership federation/internal/publisher federation/state internal/spiffe/bundle locality peering/replication peering/rpc source/file federation/internal/feature internal/ingress/publiczone peering/token
 federation/internal/loadreport: internal/api/loadpb peering/rpc federation/internal/feature
 federation/internal/errorfailover: federation/internal/loadreport federation/state locality federation/internal/feature federation/internal/reconcile
 federation/internal/lanes: federation/state federation/internal/feature federation/internal/reconcile internal/ingress/publiczone

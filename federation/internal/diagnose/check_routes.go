@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/peering/token"
 )
 
 // checkRoutes reports the routes and policies that do not take effect as they were written.
@@ -130,7 +131,7 @@ func (v *View) replicasWithoutRoutes() (out []problem) {
 	var newest *catalog.Object
 	var protocol int
 	for _, o := range v.Objects {
-		if p := o.Kind.ProtocolFor(o.Spec); !o.Deleted && p > protocol {
+		if p := o.Kind.ProtocolFor(o.Spec); !o.Deleted && p > protocol && o.Kind != token.KindMachine { // only its own region reads a token
 			newest, protocol = o, p
 		}
 	}
