@@ -185,7 +185,7 @@ func parseZone(s string) (string, error) { return s, catalog.ValidateLabel("zone
 func parseAddress(s string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(s)
 	a = a.Unmap()
-	if err != nil || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() {
+	if err != nil || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
 		return netip.Addr{}, fmt.Errorf("address %q: expected one IP address of this machine, without a port", strictyaml.Clip(s))
 	}
 	return a, nil

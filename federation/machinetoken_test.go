@@ -1,0 +1,75 @@
+package federation
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
+	"github.com/federator/federator/peering/enroll"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/token"
+)
+
+func TestAGroupTokenAdmitsMachinesUntilItExpiresAndStoresNothingOfThem(t *testing.T) {
+	t.Parallel()
+	p, clock := place(t, "west", "a"), &wrongClock{}
+	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	west := clock.start(t, p)
+	settled(t, west)
+	operator := west.local(t)
+	request := &pb.CreateMachineTokenRequest{
+		Workload: "shop/db", Services: []string{"shop/db"}, Cidrs: []string{"10.0.0.0/8"}, Machines: 5, Ttl: durationpb.New(time.Minute),
+	}
+	group := got(token.Parse(got(operator.CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
+	stored := func() (text string) {
+		west.region.Read(func(s *state.State) { text = fmt.Sprint(s.Object(token.MachineKey(group.ID))) })
+		return text
+	}
+	before := stored()
+	joiner := &enroll.Joiner{Now: time.Now}
+	first := got(joiner.Redeem(t.Context(), group, got(identity.NewKey())(t)))(t)
+	second := got(joiner.Redeem(t.Context(), group, got(identity.NewKey())(t)))(t)
+	if after := stored(); after != before {
+		t.Errorf("expected the token to stay %s, found %s", before, after)
+	}
+	authenticate := func(m enroll.Machine) (machinetoken.Grant, error) {
+		challenge := []byte("a challenge of a replica")
+		return west.workloads.Authenticate(t.Context(), got(machinetoken.Prove(m, challenge))(t), challenge)
+	}
+	refused := func(err error, words string) {
+		t.Helper()
+		if !errors.Is(err, enroll.ErrMachineToken) || !strings.Contains(err.Error(), words) {
+			t.Errorf("expected a refusal that says %q, found %v", words, err)
+		}
+	}
+
+	clock.set(2 * time.Minute)
+	_, err := joiner.Redeem(t.Context(), group, got(identity.NewKey())(t))
+	refused(err, "it expired")
+	if grant := got(authenticate(first))(t); grant.Machines != 5 || grant.Cluster != "west-1" {
+		t.Errorf("expected 5 machines in the replica's cluster, found %+v", grant)
+	}
+	got(joiner.MachineSVID(t.Context(), &second, identity.WorkloadID("test.example", "shop", "db"), got(identity.NewKey())(t)))(t)
+	second.Ticket = first.Ticket
+	_, err = authenticate(second)
+	refused(err, "for this machine")
+	if audit := fmt.Sprint(got(operator.ListAudit(t.Context(), &pb.ListAuditRequest{}))(t)); !strings.Contains(audit, "ticketKey") || strings.Contains(audit, "salt") {
+		t.Errorf("expected the token in the audit trail, without its salt, found %s", audit)
+	}
+
+	got(operator.RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: group.ID}))(t)
+	_, err = authenticate(first)
+	refused(err, "revoked")
+	refused(west.workloads.CheckToken(t.Context(), group.ID), "revoked")
+
+	request.Cluster = "east-1"
+	_, err = operator.CreateMachineToken(t.Context(), request)
+	refusedWith(t, err, "cluster east-1 has no replica in region west")
+}

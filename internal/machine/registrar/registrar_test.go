@@ -1,0 +1,122 @@
+package registrar
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
+)
+
+func ok(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// recorder is a lease client that is never connected, and notes what it is given.
+type recorder struct {
+	*lease.Client
+	mu     sync.Mutex
+	sets   []string
+	status Status
+}
+
+func (r *recorder) Set(all []lease.Registration) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var names []string
+	for _, one := range all {
+		names = append(names, fmt.Sprintf("%s %s %d", one.Service.Name, one.Health, one.Weight))
+	}
+	r.sets = append(r.sets, "["+strings.Join(names, ", ")+"]")
+	return r.Client.Set(all)
+}
+
+func (r *recorder) report(s Status) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.status = s
+}
+
+func TestAnEndpointIsRegisteredFromItsFirstPassUntilItIsUndefined(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "alive")
+	synctest.Test(t, func(t *testing.T) {
+		scope, err := machinetoken.ParseScope([]string{"shop/*"}, "c", []string{"192.0.2.0/24"})
+		ok(t, err)
+		leases := &recorder{Client: lease.New(lease.Config{})}
+		r := New(Config{Leases: leases, Scope: scope, Log: slog.New(slog.DiscardHandler), Report: leases.report})
+		service := func(name, check, weight string) definition.Service {
+			flags := definition.Flags{Service: name, Address: "192.0.2.1", Ports: []string{"80"}, Checks: []string{check}, Weight: weight}
+			s, err := flags.Parse(definition.Options{})
+			ok(t, err)
+			return s
+		}
+		expect := func(step, want string) {
+			t.Helper()
+			time.Sleep(time.Second) // of the test's own clock
+			synctest.Wait()
+			leases.mu.Lock()
+			defer leases.mu.Unlock()
+			if got := strings.Join(leases.sets, " "); got != want {
+				t.Fatalf("%s: expected the updates %q, found %q", step, want, got)
+			}
+			leases.sets = nil
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go r.Run(ctx)
+
+		r.Define([]definition.Service{service("shop/a", "ttl:1m:"+file, "")})
+		expect("before the check passes", "")
+		ok(t, os.WriteFile(file, nil, 0o600))
+		expect("when it passes", "[a healthy 1]")
+		r.Define([]definition.Service{service("shop/a", "ttl:2m:"+file, "")})
+		expect("when only the check changes", "")
+		r.Define([]definition.Service{service("shop/a", "ttl:2m:"+file, "5"), service("bank/b", "none", "")})
+		expect("when the weight changes, beside a service that is not allowed", "[a healthy 5]")
+		if !errors.Is(leases.status.Refused, machinetoken.ErrNotAllowed) {
+			t.Errorf("expected a refusal, found %+v", leases.status)
+		}
+		time.Sleep(2 * time.Minute)
+		expect("when the check fails", "[a unhealthy 5]")
+		r.Define(nil)
+		expect("when it is undefined", "[]")
+	})
+}
+
+func TestTheMachineChoosesAnAddressThatItsTokenAllows(t *testing.T) {
+	m := interfaces.Machine{Default4: "eth0", Default6: "eth0", Passing: []netip.Addr{netip.MustParseAddr("2001:db8::99")}}
+	for _, a := range []string{
+		"lo 127.0.0.1/8", "docker0 172.17.0.1/16", "eth0 fe80::1/64", "eth0 2001:db8::99/64", "eth0 2001:db8::1/64", "eth0 10.1.0.7/16",
+	} {
+		link, prefix, _ := strings.Cut(a, " ")
+		m.Addresses = append(m.Addresses, interfaces.Address{Prefix: netip.MustParsePrefix(prefix), Link: link})
+	}
+	for cidrs, want := range map[string]string{
+		"0.0.0.0/0 ::/0":          "10.1.0.7",
+		"172.16.0.0/12":           "172.17.0.1",
+		"::/0":                    "2001:db8::1",
+		"127.0.0.0/8":             "127.0.0.1",
+		"127.0.0.0/8 10.2.0.0/16": "invalid IP",
+	} {
+		scope, err := machinetoken.ParseScope([]string{"a/b"}, "c", strings.Fields(cidrs))
+		ok(t, err)
+		if got, err := chooseAddress(m, scope); got.String() != want || got.IsValid() != (err == nil) {
+			t.Errorf("%s: expected %s, found %s, %v", cidrs, want, got, err)
+		}
+	}
+}
