@@ -10,7 +10,12 @@ import (
 
 const unit = "systemd/federator.service"
 
-func TestSystemdTakesTheUnit(t *testing.T) {
+func TestSystemdTakesTheUnits(t *testing.T) {
+	t.Run("agent", func(t *testing.T) { verifyUnit(t, unit, "2.0") })
+	t.Run("register", func(t *testing.T) { verifyUnit(t, "systemd/federator-register.service", "2.5") }) // check commands need more
+}
+
+func verifyUnit(t *testing.T, unit, exposure string) {
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("no systemd-analyze here; install the package systemd (Debian, Ubuntu, Fedora)")
@@ -27,7 +32,7 @@ func TestSystemdTakesTheUnit(t *testing.T) {
 	if !strings.Contains(string(text), installed) {
 		t.Fatalf("expected the unit to start %s", installed)
 	}
-	file := filepath.Join(t.TempDir(), "federator.service")
+	file := filepath.Join(t.TempDir(), filepath.Base(unit))
 	if err := os.WriteFile(file, []byte(strings.Replace(string(text), installed, program+" ", 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -36,10 +41,11 @@ func TestSystemdTakesTheUnit(t *testing.T) {
 		t.Errorf("expected no complaint, found %v\n%s", err, said)
 	}
 	// The threshold is ten times the exposure level that it prints.
-	said, err := exec.Command(analyze, "security", "--offline=true", "--no-pager", "--threshold=20", file).CombinedOutput()
+	threshold := "--threshold=" + strings.Replace(exposure, ".", "", 1)
+	said, err := exec.Command(analyze, "security", "--offline=true", "--no-pager", threshold, file).CombinedOutput()
 	if strings.Contains(string(said), "offline") {
 		t.Log("this systemd cannot judge a unit that is not installed; from version 250 on it can")
 	} else if err != nil {
-		t.Errorf("expected an exposure level of at most 2.0, found %v\n%s", err, said)
+		t.Errorf("expected an exposure level of at most %s, found %v\n%s", exposure, err, said)
 	}
 }

@@ -13,6 +13,7 @@ description: |
 contents:
   - {src: "${PREFIX}/bin/federator", dst: /usr/bin/federator, expand: true}
   - {src: "${PREFIX}/lib/systemd/system/federator.service", dst: /usr/lib/systemd/system/federator.service, expand: true}
+  - {src: "${PREFIX}/lib/systemd/system/federator-register.service", dst: /usr/lib/systemd/system/federator-register.service, expand: true}
   - {src: sysusers.conf, dst: /usr/lib/sysusers.d/federator.conf, file_info: {mode: 0644}}
   - {src: "${PREFIX}/share/man/man1/*", dst: /usr/share/man/man1/, expand: true}
   - {src: "${PREFIX}/share/bash-completion/completions/federator", dst: /usr/share/bash-completion/completions/federator, expand: true}
@@ -22,6 +23,7 @@ contents:
   - {src: "${PREFIX}/share/doc/federator/LICENSE", dst: /usr/share/doc/federator/copyright, expand: true, packager: deb}
   - {src: "${PREFIX}/share/doc/federator/LICENSE", dst: /usr/share/licenses/federator/LICENSE, expand: true, packager: rpm}
   - {dst: /etc/federator, type: dir, file_info: {mode: 0755}}
+  - {dst: /etc/federator/register.d, type: dir, file_info: {mode: 0755}}
   - {src: config.yaml, dst: /etc/federator/config.yaml, type: config|noreplace, file_info: {mode: 0644}}
 scripts:
   postinstall: postinstall.sh

@@ -7,6 +7,11 @@ if ! getent passwd federator >/dev/null; then
 	useradd --system --gid federator --home-dir /var/lib/federator --no-create-home \
 		--shell /usr/sbin/nologin --comment "federator agent" federator
 fi
+if ! getent passwd federator-register >/dev/null; then
+	getent group federator-register >/dev/null || groupadd --system federator-register
+	useradd --system --gid federator-register --home-dir /var/lib/federator-register --no-create-home \
+		--shell /usr/sbin/nologin --comment "federator service registration" federator-register
+fi
 [ -d /var/lib/federator ] || install -d -o federator -g federator -m 0700 /var/lib/federator
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
 

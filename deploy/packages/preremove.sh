@@ -1,7 +1,7 @@
 #!/bin/sh
-# Stops the agent when the package is removed, but not when it is upgraded.
+# Stops the services when the package is removed, but not when it is upgraded.
 set -e
 
 case "$1" in
-remove | 0) [ ! -d /run/systemd/system ] || systemctl disable --now federator.service || true ;;
+remove | 0) [ ! -d /run/systemd/system ] || systemctl disable --now federator-register.service federator.service || true ;;
 esac

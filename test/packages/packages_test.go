@@ -67,7 +67,8 @@ func TestPackages(t *testing.T) {
 	t.Run("the checksums are right, and the rpm has the same files", func(t *testing.T) {
 		expect(t, root.shell(t, "cd /srv/"+newer+" && sha256sum -c SHA256SUMS"), ".deb: OK", ".rpm: OK", ".tar.gz: OK")
 		expect(t, run(t, "rpm", "--query", "--list", "--scripts", "--package", string(root)+file(newer, ".rpm")),
-			"/usr/bin/federator\n", "/etc/federator/config.yaml", "/usr/lib/systemd/system/federator.service", "/usr/share/man/man1/federator-ca-status.1.gz", "useradd")
+			"/usr/bin/federator\n", "/etc/federator/config.yaml", "/usr/lib/systemd/system/federator.service",
+			"/usr/lib/systemd/system/federator-register.service", "/etc/federator/register.d", "/usr/share/man/man1/federator-ca-status.1.gz", "useradd")
 	})
 	t.Run("the deb installs a replica", func(t *testing.T) {
 		expect(t, root.shell(t, "dpkg -i "+file(older, ".deb")+`

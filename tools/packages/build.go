@@ -24,6 +24,8 @@ type files map[string][]byte
 const (
 	programPath = "bin/federator"
 	unitPath    = "lib/systemd/system/federator.service"
+	// registerUnitPath is the unit of "federator register".
+	registerUnitPath = "lib/systemd/system/federator-register.service"
 )
 
 type builder struct {
@@ -141,6 +143,7 @@ func (b *builder) buildPlatform(ctx context.Context, platform string, all files)
 	if goos == "linux" {
 		err := b.addSources(all, map[string]string{
 			unitPath:                        "deploy/systemd/federator.service",
+			registerUnitPath:                "deploy/systemd/federator-register.service",
 			"lib/sysusers.d/federator.conf": "deploy/packages/sysusers.conf",
 		})
 		if err != nil {
@@ -163,6 +166,8 @@ func (b *builder) writePackages(ctx context.Context, name, arch string, all file
 		return fmt.Errorf("expected the systemd unit to start %s", started)
 	}
 	all[unitPath] = bytes.Replace(unit, []byte(started), []byte("/usr/bin/federator agent --config /etc/federator/config.yaml"), 1)
+	_, unit, _ = bytes.Cut(all[registerUnitPath], []byte("\n\n"))
+	all[registerUnitPath] = bytes.Replace(unit, []byte("/usr/local/bin/federator "), []byte("/usr/bin/federator "), 1)
 	prefix := filepath.Join(b.work, name)
 	for path, content := range all {
 		to := filepath.Join(prefix, path)
