@@ -8,8 +8,10 @@ import "net/netip"
 // even if they listen on one of Ports, and even if it is left behind by a crash.
 type Program struct {
 	// Slot tells the table from those of the other programs in the network namespace.
-	Slot   int
-	Cgroup Cgroup
+	Slot int
+	// Cgroup is that of the program. Its connections go only to a listener in SidecarCgroup, and not to another
+	// user who takes the port while the sidecar is down.
+	Cgroup, SidecarCgroup Cgroup
 	// OutboundPort and InboundPort are those of its sidecar, and DNSPort is that of its resolver on loopback.
 	OutboundPort, InboundPort, DNSPort uint16
 	// Ports are those on which it serves. Address is where the sidecars on the same machine reach them.

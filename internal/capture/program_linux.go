@@ -93,15 +93,16 @@ func (r *programRules) write() error {
 	if len(r.Ports) > 0 {
 		r.redirectInbound(served)
 	}
-	r.guard(served)
+	r.guardInput(served)
+	r.guardOutput()
 	return nil
 }
 
-// ifProgram adds the rule that applies an action to a packet that matches, and that belongs to a socket of the program.
-func (r *programRules) ifProgram(add func(...match), condition, action match) {
-	for level := r.Cgroup.MinLevel; level <= r.Cgroup.MaxLevel; level++ {
+// ifSocket adds the rule that applies an action to a packet that matches, and that belongs to a socket of the cgroup.
+func (c Cgroup) ifSocket(add func(...match), condition, action match) {
+	for level := c.MinLevel; level <= c.MaxLevel; level++ {
 		socket := &expr.Socket{Key: expr.SocketKeyCgroupv2, Level: level, Register: register}
-		add(condition, match{socket, equals(binaryutil.NativeEndian.PutUint64(r.Cgroup.ID)...)}, action)
+		add(condition, match{socket, equals(binaryutil.NativeEndian.PutUint64(c.ID)...)}, action)
 	}
 }
 
@@ -134,7 +135,7 @@ func (r *programRules) redirectQueries() {
 	})
 	add := func(parts ...match) { r.rule(chain, parts...) }
 	for _, protocol := range []byte{unix.IPPROTO_UDP, unix.IPPROTO_TCP} {
-		r.ifProgram(add, slices.Concat(overProtocol(protocol), toPort(dnsPort)), enter)
+		r.Cgroup.ifSocket(add, slices.Concat(overProtocol(protocol), toPort(dnsPort)), enter)
 	}
 }
 
@@ -147,12 +148,12 @@ func (r *programRules) redirectOutbound(excluded match) {
 		program(toNetwork(network), accept())
 	}
 	program(redirectTo(r.OutboundPort))
-	r.ifProgram(r.chain("outbound", nftables.ChainTypeNAT, nftables.ChainHookOutput, natPriority()), nil, enter)
+	r.Cgroup.ifSocket(r.chain("outbound", nftables.ChainTypeNAT, nftables.ChainHookOutput, natPriority()), nil, enter)
 
 	// While the sidecar restarts, a call is dropped, and succeeds when its SYN is retransmitted.
 	add := r.chain("sidecar_listens", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityMangle)
 	call := slices.Concat(metaIs(expr.MetaKeyIIF, loopbackIndex), toPort(r.OutboundPort), inState(expr.CtStateBitNEW), redirected(true))
-	add(call, hasSocket(), accept())
+	r.SidecarCgroup.ifSocket(add, call, accept())
 	add(call, drop())
 }
 
@@ -163,7 +164,7 @@ func (r *programRules) redirectInbound(served match) {
 		toSidecar(translatePort(family, r.InboundPort))
 	}
 	add := r.chain("inbound", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, natPriority())
-	r.ifProgram(add, slices.Concat(served, toLocalAddress()), enter)
+	r.Cgroup.ifSocket(add, slices.Concat(served, toLocalAddress()), enter)
 
 	// The connection of any sidecar on this machine is an inbound one too, unless it is the last hop to the program.
 	add = r.chain("local_sidecars", nftables.ChainTypeNAT, nftables.ChainHookOutput, natPriority())
@@ -172,9 +173,9 @@ func (r *programRules) redirectInbound(served match) {
 	add(fromSidecar, served, toAddress(r.Address), toLocalAddress(), enter)
 }
 
-// guard keeps everything else from the ports of the sidecar and of the resolver, and from the program's own. It also drops
-// the invalid packets that NAT leaves unchanged: an inbound one would get a reset, and an outbound one would leave in plaintext.
-func (r *programRules) guard(served match) {
+// guardInput keeps whatever was not redirected from the ports of the sidecar and of the resolver. It also keeps other
+// machines from the program's ports: their invalid packets, which NAT leaves unchanged, would get a reset.
+func (r *programRules) guardInput(served match) {
 	chain := r.conn.AddChain(&nftables.Chain{
 		Table: r.table, Name: "guard_input", Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookInput,
 		Priority: nftables.ChainPriorityFilter,
@@ -183,15 +184,21 @@ func (r *programRules) guard(served match) {
 	direct := slices.Concat(inState(expr.CtStateBitNEW), redirected(false))
 	add(overProtocol(unix.IPPROTO_UDP), toPort(r.DNSPort), metaIs(expr.MetaKeyIIF, loopbackIndex), direct, drop())
 	add(notTCP(), accept())
-	for _, port := range []uint16{r.OutboundPort, r.InboundPort, r.DNSPort} {
-		if port != 0 {
-			add(toPort(port), direct, reset())
-		}
+	add(toPort(r.OutboundPort), direct, reset())
+	add(toPort(r.DNSPort), direct, reset())
+	if len(r.Ports) == 0 {
+		return
 	}
+	inbound := slices.Concat(toPort(r.InboundPort), inState(expr.CtStateBitNEW))
+	r.SidecarCgroup.ifSocket(add, slices.Concat(inbound, redirected(true)), accept())
+	add(inbound, reset())
 	add(metaIs(expr.MetaKeyIIF, loopbackIndex), accept())
-	r.ifProgram(add, served, drop())
+	r.Cgroup.ifSocket(add, served, drop())
+}
 
-	add = r.chain("guard_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter)
-	r.ifProgram(add, inState(expr.CtStateBitINVALID), drop())
-	add(inState(expr.CtStateBitINVALID), metaIs(expr.MetaKeySKUID, sidecar.User), drop())
+// guardOutput drops the invalid packets that NAT leaves unchanged, which would leave the machine in plaintext.
+func (r *programRules) guardOutput() {
+	add := r.chain("guard_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter)
+	r.Cgroup.ifSocket(add, inState(expr.CtStateBitINVALID), drop())
+	r.SidecarCgroup.ifSocket(add, inState(expr.CtStateBitINVALID), drop())
 }

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// cgroupPrefix starts the name of a program's cgroup.
+	// cgroupPrefix starts the name of the cgroup that contains those of a program and of its Envoy.
 	cgroupPrefix = "federator-mesh-"
 	// initialCgroupNamespace is the inode of the cgroup namespace in which the whole hierarchy is visible.
 	initialCgroupNamespace = 0xEFFFFFFB
@@ -114,23 +114,33 @@ func (c *ownCgroup) child(name string) string {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", c.dir.Fd(), name)
 }
 
-// create returns a new cgroup, and how the rules recognize it.
-func (c *ownCgroup) create(name string) (*os.File, capture.Cgroup, error) {
-	var found capture.Cgroup
-	if err := unix.Mkdir(c.child(name), 0o755); err != nil {
-		return nil, found, fmt.Errorf("create the cgroup %s for the program: %w; under systemd, set Delegate=yes", filepath.Join(c.path, name), err)
+// cgroup is one that processes can be started in.
+type cgroup struct {
+	capture.Cgroup
+	dir *os.File
+}
+
+// create returns a new cgroup. It also creates its parents.
+func (c *ownCgroup) create(name string) (found cgroup, err error) {
+	if err := os.MkdirAll(c.child(name), 0o755); err != nil {
+		return found, fmt.Errorf("create the cgroup %s for the program: %w; under systemd, set Delegate=yes", filepath.Join(c.path, name), err)
 	}
 	var own, namespace unix.Stat_t
 	if err := unix.Stat(c.child(name), &own); err != nil {
-		return nil, found, fmt.Errorf("read the cgroup of the program: %w", err)
+		return found, fmt.Errorf("read the cgroup of the program: %w", err)
 	}
 	level := uint32(strings.Count(filepath.Join(c.path, name), "/"))
-	found = capture.Cgroup{ID: own.Ino, MinLevel: level, MaxLevel: level}
+	found.Cgroup = capture.Cgroup{ID: own.Ino, MinLevel: level, MaxLevel: level}
 	if unix.Stat("/proc/self/ns/cgroup", &namespace) != nil || namespace.Ino != initialCgroupNamespace {
 		found.MaxLevel += hiddenLevels
 	}
-	dir, err := os.Open(c.child(name))
-	return dir, found, err
+	found.dir, err = os.Open(c.child(name))
+	return found, err
+}
+
+// enter makes a command start in the cgroup.
+func (c cgroup) enter(attributes *syscall.SysProcAttr) {
+	attributes.UseCgroupFD, attributes.CgroupFD = true, int(c.dir.Fd())
 }
 
 // remove kills the processes of a cgroup, and removes it. It need not exist.

@@ -1,7 +1,6 @@
 package mesh
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -23,7 +23,6 @@ import (
 )
 
 const (
-	defaultConcurrency = 2
 	// The pause before Envoy is started again doubles from firstRestart to lastRestart.
 	firstRestart, lastRestart = 100 * time.Millisecond, 5 * time.Second
 	// flushTimeout is how long Envoy may pass on what the program wrote before it ended.
@@ -37,23 +36,45 @@ const (
 type envoy struct {
 	path    string
 	args    []string
+	cgroup  cgroup
 	log     *slog.Logger
 	admin   *http.Client
 	starter *child.Starter
+
+	cancel  context.CancelFunc
+	running sync.WaitGroup
 }
 
-func newEnvoy(path string, concurrency int, at layout, log *slog.Logger) *envoy {
+func newEnvoy(path string, concurrency int, at layout, in cgroup, log *slog.Logger) *envoy {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", at.adminSocket())
 	}
-	args := append(bootstrap.EnvoyFlags(), "-c", at.bootstrap(), "--concurrency", strconv.Itoa(cmp.Or(concurrency, defaultConcurrency)))
+	args := append(bootstrap.EnvoyFlags(), "-c", at.bootstrap(), "--concurrency", strconv.Itoa(concurrency))
 	return &envoy{
 		path:    path,
 		args:    append(args, "--log-level", "warn", "--component-log-level", "misc:error,main:error", "--file-flush-interval-msec", "1000"),
+		cgroup:  in,
 		log:     log,
 		admin:   &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: 5 * time.Second},
 		starter: child.NewStarter(),
 	}
+}
+
+// run starts Envoy, and keeps it running until stop. It returns the first process.
+func (e *envoy) run() (*child.Process, error) {
+	var ctx context.Context
+	ctx, e.cancel = context.WithCancel(context.Background())
+	first, err := e.start()
+	if err == nil {
+		e.running.Go(func() { e.keepRunning(ctx, first) })
+	}
+	return first, err
+}
+
+func (e *envoy) stop() {
+	e.cancel()
+	e.running.Wait()
+	e.starter.Close()
 }
 
 // start starts the process. All its output goes to standard error, because standard output belongs to the program.
@@ -81,12 +102,14 @@ func (e *envoy) start() (*child.Process, error) {
 }
 
 func (e *envoy) command(path string) *exec.Cmd {
-	return &exec.Cmd{
+	cmd := &exec.Cmd{
 		Path: path, Args: append([]string{e.path}, e.args...),
 		Env:    []string{}, // that of this process may have the machine's token
 		Stdout: os.Stderr, Stderr: os.Stderr,
 		SysProcAttr: &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sidecar.User, Gid: sidecar.User}},
 	}
+	e.cgroup.enter(cmd.SysProcAttr)
+	return cmd
 }
 
 // keepRunning starts Envoy again whenever it ends, and stops it when ctx does.

@@ -12,6 +12,9 @@ import (
 	"github.com/federator/federator/internal/spiffe/machinekey"
 )
 
+// MaxConcurrency limits Envoy's worker threads, as in a pod.
+const MaxConcurrency = 64
+
 // Options describe the program and its sidecar.
 type Options struct {
 	// Machine gives the sidecar its identity. [Preflight] does not need it.
@@ -25,7 +28,7 @@ type Options struct {
 
 	// Envoy is the path of Envoy, or its name in $PATH.
 	Envoy string
-	// Concurrency is the number of Envoy's worker threads.
+	// Concurrency is the number of Envoy's worker threads, 1 to [MaxConcurrency].
 	Concurrency int
 	// Metrics is where Envoy serves its metrics. The zero value opens no port.
 	Metrics netip.AddrPort

@@ -13,9 +13,6 @@ import (
 	"github.com/federator/federator/internal/sidecar"
 )
 
-// maxConcurrency limits Envoy's worker threads, as in a pod.
-const maxConcurrency = 64
-
 // Preflight reports what the machine lacks for a sidecar. It changes nothing, and contacts no replica.
 func Preflight(o Options) error {
 	if err := o.validate(); err != nil {
@@ -39,15 +36,13 @@ func Preflight(o Options) error {
 
 func (o *Options) validate() error {
 	switch ports := o.tcpPorts(); {
-	case o.Concurrency < 0 || o.Concurrency > maxConcurrency:
-		return fmt.Errorf("expected 1 to %d worker threads for Envoy, found %d", maxConcurrency, o.Concurrency)
 	case len(ports) > sidecar.MaxMachinePorts:
 		return fmt.Errorf("expected at most %d TCP ports with --mesh, found %d", sidecar.MaxMachinePorts, len(ports))
 	case len(ports) > 0 && sidecar.VirtualNetwork().Contains(o.Address):
-		return fmt.Errorf("the address %s is in %s, which --mesh uses for the addresses of services; pass another --address",
+		return fmt.Errorf("the address %s is in %s, which --mesh uses for the addresses of services; pass another --ip",
 			o.Address, sidecar.VirtualNetwork())
 	}
-	return capture.Config{ExcludeOutboundPorts: o.ExcludeOutboundPorts, ExcludeOutboundNetworks: o.ExcludeOutboundNetworks}.Validate()
+	return nil
 }
 
 func checkPrivileges() error {
@@ -79,9 +74,6 @@ func checkPrivileges() error {
 }
 
 func findEnvoy(name string) (string, error) {
-	if name == "" {
-		name = "envoy"
-	}
 	path, err := exec.LookPath(name)
 	if err != nil {
 		return "", fmt.Errorf("--mesh needs Envoy, and cannot run %.200q: %w; install Envoy 1.40, or pass its path with --envoy", name, errors.Unwrap(err))

@@ -45,8 +45,9 @@ type Sidecar struct {
 	options Options
 	parent  *ownCgroup
 	slot    *slot
-	cgroup  *os.File
 	envoy   *envoy
+
+	programCgroup, envoyCgroup cgroup
 
 	// ctx ends at Stop, and with it all of loops.
 	ctx   context.Context
@@ -111,7 +112,13 @@ func (s *Sidecar) claim() (err error) {
 	if o.Metrics.IsValid() && inUse(o.Metrics.Addr(), o.Metrics.Port()) { // Envoy would share the port with another sidecar
 		return fmt.Errorf("another program already listens on %s; pass another address for Envoy's metrics", o.Metrics)
 	}
-	s.slot, err = claimSlot(s.parent, append(o.portNumbers(), o.Metrics.Port()), o.Log)
+	if s.slot, err = claimSlot(s.parent, append(o.portNumbers(), o.Metrics.Port()), o.Log); err != nil {
+		return err
+	}
+	if s.programCgroup, err = s.parent.create(s.slot.programCgroup()); err != nil {
+		return err
+	}
+	s.envoyCgroup, err = s.parent.create(s.slot.envoyCgroup())
 	return err
 }
 
@@ -234,17 +241,14 @@ func (s *Sidecar) answerQueries(ctx context.Context, to *replicas, node sidecar.
 	return names, nil
 }
 
-// keepCaptured creates the program's cgroup and rules. It writes them again if they vanish or the name servers change.
-func (s *Sidecar) keepCaptured(node sidecar.Node, names *resolver.Resolver) (err error) {
+// keepCaptured writes the rules, and writes them again if they vanish or the name servers change.
+func (s *Sidecar) keepCaptured(node sidecar.Node, names *resolver.Resolver) error {
 	o := &s.options
 	rules := capture.Program{
-		Slot:         s.slot.number,
+		Slot: s.slot.number, Cgroup: s.programCgroup.Cgroup, SidecarCgroup: s.envoyCgroup.Cgroup,
 		OutboundPort: node.Machine.OutboundPort, InboundPort: node.Machine.InboundPort, DNSPort: s.slot.dnsPort(),
 		Ports: o.portNumbers(), Address: o.Address,
 		ExcludeOutboundPorts: o.ExcludeOutboundPorts, ExcludeOutboundNetworks: o.ExcludeOutboundNetworks,
-	}
-	if s.cgroup, rules.Cgroup, err = s.parent.create(s.slot.cgroup()); err != nil {
-		return err
 	}
 	review := func() error {
 		text, _ := os.ReadFile(resolvConf) // without it, resolvers use their default
@@ -299,12 +303,11 @@ func (s *Sidecar) runEnvoy(ctx context.Context, at layout, to *replicas, node si
 	}
 	s.loops.Go(func() { (&relay.Relay{Dial: to.dial, Log: o.Log}).Serve(s.ctx, listener) })
 
-	s.envoy = newEnvoy(path, o.Concurrency, at, o.Log)
-	process, err := s.envoy.start()
+	s.envoy = newEnvoy(path, o.Concurrency, at, s.envoyCgroup, o.Log)
+	process, err := s.envoy.run()
 	if err != nil {
 		return err
 	}
-	s.loops.Go(func() { s.envoy.keepRunning(s.ctx, process) })
 	slow := time.AfterFunc(10*time.Second, func() { o.Log.Warn("the program cannot start until Envoy has its configuration from a replica") })
 	defer slow.Stop()
 	for s.envoy.ready(ctx) != nil {
@@ -327,7 +330,7 @@ func (s *Sidecar) StartProgram(cmd *exec.Cmd) error {
 	if c := cmd.SysProcAttr.Credential; c != nil && c.Uid == sidecar.User {
 		return fmt.Errorf("user %d runs the sidecar, and can read its key; run the program as another user", sidecar.User)
 	}
-	cmd.SysProcAttr.UseCgroupFD, cmd.SysProcAttr.CgroupFD = true, int(s.cgroup.Fd())
+	s.programCgroup.enter(cmd.SysProcAttr)
 	started := make(chan error)
 	s.loops.Go(func() {
 		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
@@ -346,13 +349,10 @@ func (s *Sidecar) Ready(ctx context.Context) error { return s.envoy.ready(ctx) }
 
 // Stop kills what is left of the program, and removes the sidecar with its rules and its files.
 func (s *Sidecar) Stop() (err error) {
-	if s.cgroup != nil {
-		_ = s.cgroup.Close()
-		_ = s.parent.remove(s.slot.cgroup()) // clearing the slot reports a failure
-	}
 	if s.envoy != nil {
+		_ = s.parent.remove(s.slot.programCgroup()) // clearing the slot reports a failure
 		s.envoy.flush()
-		defer s.envoy.starter.Close()
+		s.envoy.stop()
 	}
 	s.stop()
 	s.loops.Wait()
@@ -360,6 +360,8 @@ func (s *Sidecar) Stop() (err error) {
 		err = s.slot.clear(s.parent)
 		_ = s.slot.lock.Close()
 	}
-	_ = s.parent.dir.Close()
+	for _, dir := range []*os.File{s.programCgroup.dir, s.envoyCgroup.dir, s.parent.dir} {
+		_ = dir.Close() // it may be nil
+	}
 	return err
 }

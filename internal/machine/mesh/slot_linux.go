@@ -55,11 +55,13 @@ func lockSlot(number int) (*slot, error) {
 	return &slot{number: number, name: fmt.Sprintf("%d-%d", namespace.Ino, number), lock: lock}, nil
 }
 
-func (s *slot) inboundPort() uint16  { return uint16(firstInboundPort + s.number) }
-func (s *slot) outboundPort() uint16 { return uint16(firstOutboundPort + s.number) }
-func (s *slot) dnsPort() uint16      { return uint16(firstDNSPort + s.number) }
-func (s *slot) cgroup() string       { return cgroupPrefix + s.name }
-func (s *slot) dir() string          { return filepath.Join(runDirectory, s.name) }
+func (s *slot) inboundPort() uint16   { return uint16(firstInboundPort + s.number) }
+func (s *slot) outboundPort() uint16  { return uint16(firstOutboundPort + s.number) }
+func (s *slot) dnsPort() uint16       { return uint16(firstDNSPort + s.number) }
+func (s *slot) cgroup() string        { return cgroupPrefix + s.name }
+func (s *slot) programCgroup() string { return s.cgroup() + "/program" }
+func (s *slot) envoyCgroup() string   { return s.cgroup() + "/envoy" }
+func (s *slot) dir() string           { return filepath.Join(runDirectory, s.name) }
 
 // clear ends the slot's processes, and removes what it has. The rules go last, so that no process outlives its capture.
 func (s *slot) clear(parent *ownCgroup) error {

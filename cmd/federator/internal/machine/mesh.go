@@ -1,27 +1,103 @@
 package machine
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"fmt"
 	"log/slog"
-	"os/exec"
+	"net/netip"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/capture"
 	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/machine/mesh"
+	"github.com/federator/federator/internal/machine/registrar"
 )
 
 // meshFlags are those of "run --mesh".
-type meshFlags struct{ wanted bool }
-
-type sidecar interface{ StartProgram(*exec.Cmd) error }
-
-func (f *meshFlags) register(*cobra.Command, func(string) string) {}
-
-func (f *meshFlags) preflight([]definition.Service) error { return nil }
-
-func (f *meshFlags) start(context.Context, *session) (sidecar, error) {
-	return nil, errors.ErrUnsupported
+type meshFlags struct {
+	wanted  bool
+	options mesh.Options
+	// These are parsed into options.
+	metrics, excludedPorts, excludedNetworks string
 }
 
-func stopSidecar(sidecar, *slog.Logger) {}
+// meshFlagNames have no effect without --mesh.
+var meshFlagNames = []string{"envoy", "envoy-concurrency", "envoy-metrics", "exclude-outbound-ports", "exclude-outbound-networks"}
+
+func (f *meshFlags) register(cmd *cobra.Command, env func(string) string) {
+	flags := cmd.Flags()
+	flags.BoolVar(&f.wanted, "mesh", false, "also start Envoy, and capture the program's traffic; requires root on Linux")
+	flags.StringVar(&f.options.Envoy, "envoy", cmp.Or(env("FEDERATOR_ENVOY"), "envoy"), "the Envoy program for --mesh")
+	usage.DescribeDefaults(flags, map[string]string{"envoy": "$FEDERATOR_ENVOY, else envoy"})
+	flags.IntVar(&f.options.Concurrency, "envoy-concurrency", 2, "the number of Envoy's worker threads, 1 to 64")
+	flags.StringVar(&f.metrics, "envoy-metrics", "", "IP:PORT at which Envoy serves its metrics (default: none)")
+	flags.StringVar(&f.excludedPorts, "exclude-outbound-ports", "", "ports that the program calls without the sidecar, separated by commas")
+	flags.StringVar(&f.excludedNetworks, "exclude-outbound-networks", "", "networks that the program calls without the sidecar, separated by commas")
+	usage.Before(cmd, func() error { return f.parse(cmd) })
+}
+
+func (f *meshFlags) parse(cmd *cobra.Command) (err error) {
+	if i := slices.IndexFunc(meshFlagNames, cmd.Flags().Changed); i >= 0 && !f.wanted {
+		return fmt.Errorf("--%s needs --mesh", meshFlagNames[i])
+	}
+	if n := f.options.Concurrency; n < 1 || n > mesh.MaxConcurrency {
+		return fmt.Errorf("--envoy-concurrency %d: expected 1 to %d", n, mesh.MaxConcurrency)
+	}
+	if f.metrics != "" {
+		if f.options.Metrics, err = netip.ParseAddrPort(f.metrics); err != nil || f.options.Metrics.Port() == 0 {
+			return fmt.Errorf("--envoy-metrics %.80q: expected IP:PORT, for example 127.0.0.1:9102", f.metrics)
+		}
+	}
+	if f.options.ExcludeOutboundPorts, err = capture.ParsePorts(f.excludedPorts); err != nil {
+		return fmt.Errorf("--exclude-outbound-ports: %w", err)
+	}
+	if f.options.ExcludeOutboundNetworks, err = capture.ParseNetworks(f.excludedNetworks); err != nil {
+		return fmt.Errorf("--exclude-outbound-networks: %w", err)
+	}
+	return nil
+}
+
+// preflight fails if this machine cannot run a sidecar.
+func (f *meshFlags) preflight(services []definition.Service) error {
+	if !f.wanted {
+		return nil
+	}
+	if len(services) > 1 {
+		return usage.Errorf("--mesh registers at most one service, but the file has %d", len(services))
+	}
+	if len(services) == 1 {
+		f.options.Service, f.options.Ports, f.options.Zone = services[0].Name, services[0].Ports, services[0].Zone
+	}
+	return mesh.Preflight(f.options)
+}
+
+// start waits for the machine's credential, and starts the sidecar.
+func (f *meshFlags) start(ctx context.Context, s *session) (*mesh.Sidecar, error) {
+	if err := s.enroll(ctx); err != nil {
+		return nil, err
+	}
+	options := f.options
+	options.Machine, options.Cluster, options.Log = s.machine, s.machine.Scope().Cluster, s.log
+	if len(s.services) == 1 {
+		address, err := registrar.Address(s.services[0], s.machine.Scope())
+		if err != nil {
+			return nil, err
+		}
+		options.Address, s.services[0].Address = address, address
+	}
+	sidecar, err := mesh.Start(ctx, options)
+	if err == nil {
+		s.config.Sidecar, s.config.SidecarReady = s.machine.ID.Name, sidecar.Ready
+	}
+	return sidecar, err
+}
+
+func stopSidecar(sidecar *mesh.Sidecar, log *slog.Logger) {
+	if err := sidecar.Stop(); err != nil {
+		log.Error("could not clean up after the sidecar; the next start does", "error", err)
+	}
+}
