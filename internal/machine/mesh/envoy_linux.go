@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -41,8 +42,19 @@ type envoy struct {
 	admin   *http.Client
 	starter *child.Starter
 
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	messages messages
+}
+
+// messages passes Envoy's log to standard error. It leaves out the warnings that Envoy writes when it is stopped.
+type messages struct{ muted atomic.Bool }
+
+func (m *messages) Write(text []byte) (int, error) {
+	if !m.muted.Load() {
+		_, _ = os.Stderr.Write(text) // Envoy goes on without a log
+	}
+	return len(text), nil
 }
 
 func newEnvoy(path string, concurrency int, at layout, in cgroup, log *slog.Logger) *envoy {
@@ -72,6 +84,7 @@ func (e *envoy) run() (*child.Process, error) {
 }
 
 func (e *envoy) stop() {
+	e.messages.muted.Store(true)
 	e.cancel()
 	e.running.Wait()
 	e.starter.Close()
@@ -105,7 +118,7 @@ func (e *envoy) command(path string) *exec.Cmd {
 	cmd := &exec.Cmd{
 		Path: path, Args: append([]string{e.path}, e.args...),
 		Env:    []string{}, // that of this process may have the machine's token
-		Stdout: os.Stderr, Stderr: os.Stderr,
+		Stdout: os.Stderr, Stderr: &e.messages,
 		SysProcAttr: &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sidecar.User, Gid: sidecar.User}},
 	}
 	e.cgroup.enter(cmd.SysProcAttr)
