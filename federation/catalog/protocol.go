@@ -43,7 +43,7 @@ func (k ObjectKind) Protocol() int {
 		return NetworkProtocol
 	case "ingressgateway", "listenerset", "tlsroute", "tcproute", "backendtlspolicy", "edgepolicy":
 		return traffic.IngressProtocol
-	case "externalservice":
+	case "externalservice", "egresspolicy":
 		return machineProtocol
 	}
 	return traffic.ProtocolOf(string(k))

@@ -23,7 +23,7 @@ func Builtin() Registry {
 		Registry{edgePolicy(), backendTLSPolicy(), ingressGateway(), listenerSet()},
 		trafficKinds(),
 		Registry{tlsRoute(), tcpRoute()},
-		Registry{externalService()},
+		Registry{externalService(), egressPolicy()},
 		Registry{activeBackend(), rollout()},
 	)
 }

@@ -104,7 +104,7 @@ internal/capture:
 internal/kube/mesh: internal/kube/podsigner internal/xds/translate/envoy kube/exports kube/laptop internal/kube/inject
 internal/traffic/gatewayapi:
 internal/traffic/kindtest:
-internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file internal/ingress internal/ingress/edge internal/hostnames internal/external
+internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file internal/ingress internal/ingress/edge internal/hostnames internal/external internal/traffic/egress
 internal/api/livepb:
 internal/ui: internal/api/livepb internal/api/loadpb internal/api/rolloutpb
 internal/api/routespb:

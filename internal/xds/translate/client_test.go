@@ -54,6 +54,9 @@ func (c *goldenCase) play(t *testing.T, kind string) result {
 	if kind == transparentSidecar {
 		return c.translateForSidecar(t)
 	}
+	if kind == machineSidecar {
+		return c.translateForMachine(t)
+	}
 	if kind == ingressGateway {
 		return c.translateForIngress(t)
 	}

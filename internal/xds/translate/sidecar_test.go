@@ -36,9 +36,15 @@ func (c *goldenCase) translateForSidecar(t *testing.T) result {
 	view.Take(catalog.Changes{All: true}, time.Now())
 
 	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID}
+	r := c.buildSidecar(t, view, transparent.New(&node, pod.Namespace, xdsserver.Region+"-1"), c.Dials)
+	r.printed = r.bootstrap.Sidecar(node, xdsenvoy.DefaultSVID+"/admin.sock")
+	return r
+}
+
+// buildSidecar returns the resources of a sidecar whose program has dialed some addresses.
+func (c *goldenCase) buildSidecar(t *testing.T, view *ir.View, translator *transparent.Translator, dials []netip.AddrPort) result {
 	identity, _ := catalog.SPIFFEID(xdsserver.TrustDomain, c.Identity)
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
-	translator := transparent.New(&node, pod.Namespace, xdsserver.Region+"-1")
 	build := func(k translate.Kind, names []string) (out []*translate.Resource) {
 		byName := map[string]*translate.Resource{}
 		for _, name := range names {
@@ -53,11 +59,10 @@ func (c *goldenCase) translateForSidecar(t *testing.T) result {
 	}
 
 	names := []string{ir.Wildcard}
-	for _, at := range c.Dials {
+	for _, at := range dials {
 		names = append(names, ir.DestinationPrefix+at.String())
 	}
 	r := result{kind: transparentSidecar, bootstrap: xdsserver.New(t).Bootstrap(c.Identity)}
-	r.printed = r.bootstrap.Sidecar(node, xdsenvoy.DefaultSVID+"/admin.sock")
 	r.listeners = decoded[*listenerv3.Listener](t, build(translate.LDS, names))
 	r.routes = decoded[*routev3.RouteConfiguration](t, build(translate.RDS, named(t, routesName, r.listeners)))
 	r.clusters = decoded[*clusterv3.Cluster](t, build(translate.CDS, names))
