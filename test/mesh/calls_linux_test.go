@@ -1,12 +1,14 @@
 package mesh
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
@@ -70,6 +72,51 @@ func TestCurlAndAServerUseMTLSAndObeyRoutesAndPolicies(t *testing.T) {
 	s.apply(`{apiVersion: federator.dev/v1alpha1, kind: TrafficPolicy, metadata: {name: web, namespace: shop},
   spec: {targetRefs: [{kind: Service, name: web}], rateLimits: [{requests: 1, unit: Hour}]}}`)
 	frontend.gets(web, "status 429")
+}
+
+func TestCallsOutliveTheFirstCertificates(t *testing.T) {
+	s := newSite(t, "west")
+	s.Grow(1, "west")
+	const lifetime = 10 * time.Second
+	s.admin("ca", "set", "--workload", lifetime.String(), "--yes")
+	server := s.machine("west", "server", "web")
+	server.serve("web", 8080, "web")
+	s.admin("mtls", "require", "shop/web", "--force")
+	program := s.machine("west", "client", "frontend").shell()
+	program.gets(urlOf("web", 8080), "web status 200")
+	if clients := s.admin("xds", "clients"); strings.Count(clients, "sidecar") < 2 {
+		t.Errorf("xds clients prints:\n%s", clients)
+	}
+	time.Sleep(lifetime) // both have expired
+	program.gets("http://"+server.Address()+":8080", "web status 200")
+}
+
+func TestIPv6IsCapturedToo(t *testing.T) {
+	s := newSite(t, "west")
+	s.Grow(1, "west")
+	server, client := s.machine("west", "server", "web"), s.machine("west", "client", "frontend")
+	for i, m := range []*machine{server, client} {
+		const script = `sysctl -qw net.ipv6.conf.all.disable_ipv6=0; ip address add "$0" dev "$(ip route show default | cut -d' ' -f5)" nodad`
+		m.exec("sh", "-ec", script, fmt.Sprintf("2001:db8::%d/64", i+1)).OK(t)
+	}
+	large := strings.Repeat("0123456789", 2<<20)
+	flags := []string{"--service", "shop/web", "--port", "http=8080", "--ip", "2001:db8::1", "--"}
+	server.launch(server.command(server.meshed(slices.Concat(flags, s.webServer(8080, large), []string{"--bind", "::"})...)...))
+	s.admin("mtls", "require", "shop/web", "--force")
+	const direct = "http://[2001:db8::1]:8080"
+	s.until("plaintext to be refused", func() error {
+		if client.exec("curl", "-sS", "-o", "/dev/null", direct).Code == 0 {
+			return errors.New("it is answered")
+		}
+		return nil
+	})
+	program := client.shell()
+	for _, url := range []string{urlOf("web", 8080), direct} {
+		program.gets("-o /dev/null -g '"+url+"'", "status 200")
+		if program.run("curl -sS -g '"+url+"'") != large {
+			t.Errorf("%s returns other content", url)
+		}
+	}
 }
 
 func TestEgressRulesAndExternalServicesApplyToMachines(t *testing.T) {

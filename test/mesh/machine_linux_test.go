@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/test/fleet"
 )
 
 // tables returns the machine's tables of "run --mesh".
@@ -123,6 +124,30 @@ func TestTheNextStartCleansUpAfterACrash(t *testing.T) {
 	m.isClean()
 	s.must(fails(plainGet(m.Host, m.Host, 8081, "second")))
 	s.must(plainGet(caller, m.Host, 8080, "successor"))
+}
+
+func TestTheCommandIsTheEntryPointOfAContainer(t *testing.T) {
+	s := newSite(t, "west")
+	s.Grow(1, "west")
+	s.machine("west", "server", "web").serve("web", 8080, "web")
+	m := s.machine("west", "client", "frontend")
+	root, _, _ := strings.Cut(m.exec("findmnt", "-n", "-t", "cgroup2", "-o", "TARGET").Out, "\n")
+	if root == "" {
+		t.Skip("no cgroup v2 is mounted")
+	}
+	cgroup, err := os.MkdirTemp(root, "federator-test-")
+	s.must(err)
+	t.Cleanup(func() { s.until("the container's cgroup to be empty", func() error { return os.Remove(cgroup) }) })
+	m.setup = "echo $$ >" + cgroup + "/cgroup.procs"
+	inContainer := func(mode string) fleet.Result {
+		script := `mount -t cgroup2 none /sys/fs/cgroup; mount -o remount,bind,` + mode + ` /sys/fs/cgroup; exec "$@"`
+		container := []string{"unshare", "--cgroup", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-ec", script, "sh"}
+		return m.exec(append(container, m.meshed("--", "curl", "-sS", urlOf("web", 8080))...)...)
+	}
+	inContainer("ro").Fails(t, 1, "read-only", "writable cgroup")
+	if got := inContainer("rw").OK(t).Out; got != "web" {
+		t.Errorf("curl printed %q", got)
+	}
 }
 
 func TestTheSidecarRecoversItsEnvoyAndItsRules(t *testing.T) {

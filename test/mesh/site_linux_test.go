@@ -173,10 +173,14 @@ type machine struct {
 	setup string
 }
 
-// machine returns a host with a token for shop/ACCOUNT, which may register every service of shop.
+// machine returns a host with a token for shop/ACCOUNT. Unless it is the client, it may register every service of shop.
 func (s *site) machine(region, name, account string) *machine {
 	h := s.host(region, name)
-	token := s.adminOf(region, "svid", "token", "create", "shop/"+account, "--service", "shop/*", "--cidr", h.Address())
+	create := []string{"svid", "token", "create", "shop/" + account}
+	if name != "client" {
+		create = append(create, "--service", "shop/*", "--cidr", h.Address()+",2001:db8::/64")
+	}
+	token := s.adminOf(region, create...)
 	flags := []string{"--join", s.Write(s.newName("token"), token), "--state", filepath.Join(s.Dir, s.newName("state"))}
 	return &machine{Host: h, s: s, token: flags}
 }
