@@ -67,6 +67,9 @@ fuzz: ## every fuzz target for FUZZTIME (default 30s; 20000x: so many inputs)
 		for f in $$(git grep -h '^func Fuzz' -- $$pkg/*_test.go | sed 's/func \(Fuzz[A-Za-z0-9_]*\).*/\1/'); do \
 			echo "$$pkg $$f"; (cd $$pkg && "$$bin/$${pkg##*/}.test" -test.run '^$$' -test.fuzz "^$$f$$" -test.fuzztime $${FUZZTIME:-30s} -test.fuzzminimizetime 1000x -test.fuzzcachedir "$$cache/$$pkg") || exit 1; done; done
 
+e2e-mesh: envoy ## federator run --mesh in network namespaces; root on Linux, with curl, nft, iproute2 and Python
+	FEDERATOR_MESH=1 go test $(AGAIN) ./test/mesh
+
 e2e-identities: ## JWT SVIDs, other trust domains, and CAs above the root; needs OpenSSL, SoftHSM and a C compiler
 	FEDERATOR_IDENTITIES=1 go test $(AGAIN) ./test/identities
 	CGO_ENABLED=1 go test -C cmd/federator-pkcs11 $(AGAIN) .
