@@ -17,11 +17,11 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// The test is not parallel, because it replaces the resolver of the process.
 func TestADatabaseWithHostNamesFailsOverAndOutlastsItsResolver(t *testing.T) {
 	names := nameserver.New(t)
+	// The resolver of the process is replaced while no other test runs. No other test needs a name from DNS.
 	net.DefaultResolver.Dial = names.Dial
-	t.Cleanup(func() { net.DefaultResolver.Dial = nil })
+	t.Parallel()
 	names.Set("db.west.test. 1 CNAME primary.test.", "primary.test. 1 A 127.0.0.1", "db.east.test. 1 A 127.0.0.21", "cache.test. 1 A 127.0.0.31")
 
 	primary, standby := got(net.Listen("tcp", "127.0.0.1:0"))(t), got(net.Listen("tcp", "127.0.0.21:0"))(t)

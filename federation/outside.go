@@ -8,6 +8,6 @@ import (
 
 // hostEndpoints is the feature that resolves the endpoints which are written as host names.
 func (r *Replica) hostEndpoints() feature.Feature {
-	applied := hostendpoints.NewApplied(r.info.Replica, r.catalog, r.region.Write, lookup.System, r.log)
+	applied := hostendpoints.NewApplied(r.info.Replica, r.catalog, r.region, lookup.System, r.log)
 	return hostendpoints.Feature(applied, r.fileHosts)
 }

@@ -22,27 +22,34 @@ const (
 	retryPause = time.Second
 )
 
+// Region is the region's Raft state.
+type Region interface {
+	Read(func(*state.State))
+	Write(context.Context, state.Command) error
+}
+
 // Applied resolves the host names of the services that operators have applied to the replica's cluster. Their sets
 // keep their Hosts in Raft, and the cluster's health owner writes the addresses.
 type Applied struct {
 	self    catalog.Replica
 	catalog *catalog.Catalog
-	write   func(context.Context, state.Command) error
+	region  Region
 	log     *slog.Logger
 	names   *lookup.Tracker
+
+	// behind is true while the Raft state is older than the catalog, as after a restart. Only Run uses it.
+	behind bool
 
 	mu        sync.Mutex
 	withHosts map[catalog.ServiceName]*catalog.EndpointSet
 }
 
-// NewApplied returns the resolver of a replica, which proposes its commands through write.
-func NewApplied(
-	self catalog.Replica, known *catalog.Catalog, write func(context.Context, state.Command) error, resolve lookup.Func, log *slog.Logger,
-) *Applied {
+// NewApplied returns the resolver of a replica.
+func NewApplied(self catalog.Replica, known *catalog.Catalog, region Region, resolve lookup.Func, log *slog.Logger) *Applied {
 	return &Applied{
 		self:      self,
 		catalog:   known,
-		write:     write,
+		region:    region,
 		log:       log,
 		names:     lookup.NewTracker(resolve, log),
 		withHosts: map[catalog.ServiceName]*catalog.EndpointSet{},
@@ -62,43 +69,58 @@ func (a *Applied) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-watch.Changed():
-			if !a.follow(watch.Take()) {
+			if !a.follow(watch.Take()) && (retry != nil || !a.behind) {
 				continue
 			}
-			a.names.Set(namesOf(a.sets()))
 		case <-a.names.Changed():
 		case <-retry:
+			a.follow(catalog.Changes{})
 		}
 		retry = nil
-		if !a.store(ctx) {
+		if !a.store(ctx) || a.behind {
 			retry = time.After(retryPause)
 		}
 	}
 }
 
-// follow reports whether a change of the catalog concerns a set with host names.
+// follow reports whether a change of the catalog concerns a set with host names. It reads the sets from the Raft
+// state, because a catalog that was loaded from its cache has no Hosts.
 func (a *Applied) follow(ch catalog.Changes) (changed bool) {
+	all, known := ch.All || a.behind, a.catalog.Version(a.self.Region)
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	if ch.All {
-		ch.Services = slices.Collect(maps.Keys(a.withHosts))
-		for _, b := range a.catalog.Published(a.self.Region, a.self.Cluster) {
-			if len(b.Set.Hosts) > 0 {
-				ch.Services = append(ch.Services, b.Set.Service)
+	a.region.Read(func(stored *state.State) {
+		a.behind = stored.Version().Compare(known) < 0
+		if a.behind {
+			return
+		}
+		if all {
+			ch.Services = slices.Collect(maps.Keys(a.withHosts))
+			for _, set := range stored.Sets() {
+				if len(set.Hosts) > 0 {
+					ch.Services = append(ch.Services, set.Service)
+				}
 			}
 		}
-	}
-	for _, name := range ch.Services {
-		set := a.catalog.Set(a.self.Region, catalog.SetKey{Cluster: a.self.Cluster, Service: name})
-		switch old := a.withHosts[name]; {
-		case set != nil && len(set.Hosts) > 0:
-			a.withHosts[name], changed = set, changed || set != old
-		case old != nil:
-			delete(a.withHosts, name)
-			changed = true
+		for _, name := range ch.Services {
+			changed = a.note(name, stored.Set(catalog.SetKey{Cluster: a.self.Cluster, Service: name})) || changed
 		}
+	})
+	a.mu.Unlock()
+	if changed {
+		a.names.Set(namesOf(a.sets()))
 	}
 	return changed
+}
+
+// note records the set of a service, which may be nil, and reports whether that is a change.
+func (a *Applied) note(name catalog.ServiceName, set *catalog.EndpointSet) bool {
+	old := a.withHosts[name]
+	if set == nil || len(set.Hosts) == 0 {
+		delete(a.withHosts, name)
+		return old != nil
+	}
+	a.withHosts[name] = set
+	return set != old
 }
 
 func (a *Applied) sets() []*catalog.EndpointSet {
@@ -141,7 +163,7 @@ func (a *Applied) store(ctx context.Context) (done bool) {
 func (a *Applied) propose(ctx context.Context, cmd state.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	return a.write(ctx, cmd)
+	return a.region.Write(ctx, cmd)
 }
 
 // lease returns the term of the cluster's health owner, and whether that is this replica.
