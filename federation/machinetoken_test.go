@@ -60,7 +60,8 @@ func TestAGroupTokenAdmitsMachinesUntilItExpiresAndStoresNothingOfThem(t *testin
 	second.Ticket = first.Ticket
 	_, err = authenticate(second)
 	refused(err, "for this machine")
-	if audit := fmt.Sprint(got(operator.ListAudit(t.Context(), &pb.ListAuditRequest{}))(t)); !strings.Contains(audit, "ticketKey") || strings.Contains(audit, "salt") {
+	audit := fmt.Sprint(got(operator.ListAudit(t.Context(), &pb.ListAuditRequest{}))(t))
+	if !strings.Contains(audit, "ticketKey") || strings.Contains(audit, "salt") {
 		t.Errorf("expected the token in the audit trail, without its salt, found %s", audit)
 	}
 

@@ -89,7 +89,7 @@ var (
 	placeholder = regexp.MustCompile(`^[A-Z$]|` + unknown)
 	plainWord   = regexp.MustCompile(`^[a-z][a-z-]*$`)
 	// A command is only referred to if it is the subject or the source of something.
-	referenceBefore = regexp.MustCompile("(^|\\b(by|of|from|for|that|what|whether|is)) ?[\"`]?$")
+	referenceBefore = regexp.MustCompile("(^|\\b(by|of|from|for|that|what|whether|is|earlier|one)) ?[\"`]?$")
 	referenceAfter  = regexp.MustCompile("^[\"`]? (prints|printed|lists|made|makes|wrote|writes|runs|running|takes|keeps|says|shows|does|is|has)\\b")
 	// nounBefore, verbAfter and proseAfter recognize "federator" as the name of the product or of an object.
 	nounBefore = regexp.MustCompile(`(?i)\b(a|an|the|this|that|no|of|another|older|newer|which|install|upgrade|statefulset|clusterrole|rolebinding|configmap|service|budget|account|namespace|user) $`)

@@ -28,8 +28,8 @@ type MachineAttempt struct {
 	Key     identity.KeyID
 	Request *identity.Request
 	Origin  string
-	// Ticket is as in [Machine].
-	Ticket []byte
+	// Ticket has the bytes of [Machine.Ticket]. It is a string, so that attempts can be compared.
+	Ticket string
 }
 
 // FetchJWT implements the service.
@@ -46,7 +46,7 @@ func (s *Server) FetchBundles(ctx context.Context, req *pb.GetBundlesRequest) (*
 func (s *Server) MachineSVID(ctx context.Context, req *pb.MachineSVIDRequest) (*pb.MachineSVIDResponse, error) {
 	return forWorkload(ctx, s, "machine SVID", func() (_ *pb.MachineSVIDResponse, err error) {
 		a := MachineAttempt{TokenID: req.GetTokenId(), Key: identity.SPKIKeyID(req.GetMachineKey()), Origin: rpc.Origin(ctx)}
-		a.Ticket = req.GetTicket()
+		a.Ticket = string(req.GetTicket())
 		copy(a.Secret[:], req.GetSecret())
 		if !token.ValidID(a.TokenID) || !identity.MachineRequest.SignedBy(machineStatement(req), req.GetSignature(), req.GetMachineKey()) {
 			return nil, fmt.Errorf("%w: expected the id of a token, and the signature of the machine's key", ErrInvalid)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os/exec"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -15,12 +16,12 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/xds"
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/inprocess"
 )
 
 const checkout = "shop/checkout"
@@ -105,7 +106,7 @@ func (w world) throughEnvoy(r *fleet.Replica, svid string) call {
 }
 
 func (w world) throughGRPC(r *fleet.Replica, svid string) call {
-	resolver, err := xds.NewXDSResolverWithConfigForTesting([]byte(r.CLI("xds", "bootstrap", "--svid", svid).OK(w).Out))
+	resolver, err := inprocess.Resolver([]byte(r.CLI("xds", "bootstrap", "--svid", svid).OK(w).Out))
 	w.must(err)
 	conn, err := grpc.NewClient("xds:///checkout.shop", grpc.WithResolvers(resolver), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	w.must(err)
@@ -117,7 +118,7 @@ func (w world) throughGRPC(r *fleet.Replica, svid string) call {
 		if _, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{}, grpc.Peer(&from)); err != nil {
 			return "", err
 		}
-		return from.Addr.String()[:len(from.Addr.String())-len(":9000")], nil
+		return strings.TrimSuffix(from.Addr.String(), ":9000"), nil
 	}
 }
 

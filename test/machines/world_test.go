@@ -142,7 +142,7 @@ func (w world) start(start func(*exec.Cmd) error, ip string, cmd *exec.Cmd) *mac
 	w.Cleanup(func() {
 		m.Kill()
 		if w.Failed() {
-			w.Logf("---- the end of the log of the machine at %s\n%s", ip, child.Tail(m.log, 15))
+			w.Logf("---- the end of the log of the machine at %s\n%s", ip, child.Tail(m.log, 8))
 		}
 	})
 	return m

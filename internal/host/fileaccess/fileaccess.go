@@ -58,7 +58,7 @@ func ownership(tree, path string) string {
 		return fmt.Sprintf("this process runs as user %d, who has no access to %s: %s", self, filepath.Dir(path), again)
 	}
 	if owner, ok := info.Sys().(*syscall.Stat_t); ok && int(owner.Uid) != self {
-		return fmt.Sprintf("it belongs to user %d, and this process runs as user %d (was federator run once as another user?): %s", owner.Uid, self, again)
+		return fmt.Sprintf("it belongs to user %d, and this process runs as user %d (was the program once run as another user?): %s", owner.Uid, self, again)
 	}
 	return fmt.Sprintf("user %d owns it but has no access: check its mode (%s), and other restrictions on this process (SELinux, AppArmor, systemd sandboxing)", self, info.Mode())
 }

@@ -54,7 +54,7 @@ func (a *app) svidTokenCreateCmd() *cobra.Command {
 	cmd.Example = `  federator svid token create shop/db > token
   federator svid fetch --join token --state /var/lib/federator-db --out /run/svid --renew   # on the machine
 
-  # for an autoscaling group whose machines use "federator run"
+  # for an autoscaling group whose machines register a service
   federator svid token create shop/checkout --service shop/checkout --cidr 10.1.0.0/16 --machines 50 --ttl 2160h > token`
 	flags := cmd.Flags()
 	flags.DurationVar(&ttl, "ttl", time.Hour, "how long the token can be redeemed, 1m to 24h, or up to 8784h with --machines")

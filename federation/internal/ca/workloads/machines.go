@@ -102,13 +102,13 @@ func (w *Workloads) current(ctx context.Context, id string, accept func(m machin
 // redeem a single-use token, or to refuse. Renewals work without one.
 func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (m machinetoken.Record, ticket []byte, err error) {
 	m, version, err := w.current(ctx, a.TokenID, func(m machinetoken.Record, caughtUp bool) bool {
-		return m.Admits(a.Key, a.Ticket) || (caughtUp || m.Group != nil) && a.Secret.Matches(m.SecretHash)
+		return m.Admits(a.Key, []byte(a.Ticket)) || (caughtUp || m.Group != nil) && a.Secret.Matches(m.SecretHash)
 	})
 	switch {
 	case err != nil:
 		return m, nil, err
-	case m.Admits(a.Key, a.Ticket):
-		return m, a.Ticket, nil
+	case m.Admits(a.Key, []byte(a.Ticket)):
+		return m, []byte(a.Ticket), nil
 	case !m.Key.IsZero():
 		return m, nil, fmt.Errorf("%w: it was used already, from %s; if that was not you, revoke it", enroll.ErrMachineToken, m.From)
 	case !w.Certs.Clock.Now().Before(m.Expires):
