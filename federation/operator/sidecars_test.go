@@ -81,7 +81,7 @@ func (c *meshedCluster) deploy(app string, n byte, sidecars ...bool) {
 
 func (c *meshedCluster) recordCall(pod sidecar.PodName, port uint16, age time.Duration, sentData bool) {
 	source := plaintext.Source{Address: netip.MustParseAddr("10.1.9.9"), Pod: pod}
-	c.surveyor.Cluster.Log.Record(shopService("cart"), plaintext.Caller{Source: source, Port: port, LastSeen: time.Now().Add(-age), SentData: sentData})
+	c.surveyor.Log.Record(shopService("cart"), plaintext.Caller{Source: source, Port: port, LastSeen: time.Now().Add(-age), SentData: sentData})
 }
 
 func newMeshedWorld(t *testing.T) (*world, *meshedCluster) {

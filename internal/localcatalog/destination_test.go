@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/locality"

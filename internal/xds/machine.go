@@ -35,22 +35,22 @@ func (c *client) becomeMachine(node *sidecar.Node) translate.Translator {
 // resolveRate limits the names that all machines together resolve in a second, because each one scans all services.
 const resolveRate = 5000
 
-// names answers the machines' questions about the federation's names.
-type names struct {
+// nameService answers the machines' questions about the federation's names.
+type nameService struct {
 	meshpb.UnimplementedNamesServer
 	server *Server
 	pace   *rate.Limiter
 }
 
-func newNames(s *Server) names {
-	return names{server: s, pace: rate.NewLimiter(resolveRate, resolveRate)}
+func newNameService(s *Server) nameService {
+	return nameService{server: s, pace: rate.NewLimiter(resolveRate, resolveRate)}
 }
 
-func (n names) Describe(context.Context, *meshpb.DescribeRequest) (*meshpb.DescribeResponse, error) {
+func (n nameService) Describe(context.Context, *meshpb.DescribeRequest) (*meshpb.DescribeResponse, error) {
 	return &meshpb.DescribeResponse{Zone: n.server.Zone, DnsAddress: n.server.Self.DNSAddress}, nil
 }
 
-func (n names) Resolve(ctx context.Context, r *meshpb.ResolveRequest) (*meshpb.ResolveResponse, error) {
+func (n nameService) Resolve(ctx context.Context, r *meshpb.ResolveRequest) (*meshpb.ResolveResponse, error) {
 	name, err := catalog.ParseServiceName(r.GetService())
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "%.300s", err)

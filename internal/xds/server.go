@@ -184,7 +184,7 @@ func (s *Server) newGRPC() *grpc.Server {
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(server, ads{s})
 	lrsv3.RegisterLoadReportingServiceServer(server, loadReporting{s})
 	alsv3.RegisterAccessLogServiceServer(server, plaintextLog{s})
-	meshpb.RegisterNamesServer(server, newNames(s))
+	meshpb.RegisterNamesServer(server, newNameService(s))
 	if s.Register != nil {
 		s.Register(server)
 	}

@@ -312,7 +312,8 @@ func (s *Sidecar) runEnvoy(ctx context.Context, at layout, to *replicas, node si
 	defer slow.Stop()
 	for s.envoy.ready(ctx) != nil {
 		if !process.Running() {
-			return fmt.Errorf("%s ended while starting (%s); see its messages above, and check that it is Envoy 1.40", path, process.Cmd.ProcessState)
+			return fmt.Errorf("%s ended while starting (%s); see its messages above, and check that it is Envoy 1.40",
+				path, process.Cmd.ProcessState)
 		}
 		if !wait.For(ctx, pollEvery) {
 			return fmt.Errorf("wait for Envoy's configuration: %w", context.Cause(ctx))

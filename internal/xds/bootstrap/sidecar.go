@@ -42,7 +42,8 @@ func (b *Config) MachineSidecar(node sidecar.Node, adminSocket, relaySocket stri
 	if !status.IsValid() {
 		return b.sidecar(node, adminSocket, replicas)
 	}
-	return b.sidecar(node, adminSocket, replicas, envoy.SocketListener(statusName, status, statusChain(statusRoutes(sidecar.ReadyPath, statusName))))
+	listener := envoy.SocketListener(statusName, status, statusChain(statusRoutes(sidecar.ReadyPath, statusName)))
+	return b.sidecar(node, adminSocket, replicas, listener)
 }
 
 func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *clusterv3.Cluster, static ...*listenerv3.Listener) Document {

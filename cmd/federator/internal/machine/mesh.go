@@ -36,7 +36,8 @@ func (f *meshFlags) register(cmd *cobra.Command, env func(string) string) {
 	flags.IntVar(&f.options.Concurrency, "envoy-concurrency", 2, "the number of Envoy's worker threads, 1 to 64")
 	flags.StringVar(&f.metrics, "envoy-metrics", "", "IP:PORT at which Envoy serves its metrics (default: none)")
 	flags.StringVar(&f.excludedPorts, "exclude-outbound-ports", "", "ports that the program calls without the sidecar, separated by commas")
-	flags.StringVar(&f.excludedNetworks, "exclude-outbound-networks", "", "networks that the program calls without the sidecar, separated by commas")
+	flags.StringVar(&f.excludedNetworks, "exclude-outbound-networks", "",
+		"networks that the program calls without the sidecar, separated by commas")
 	usage.Before(cmd, func() error { return f.parse(cmd) })
 }
 

@@ -67,7 +67,8 @@ func (s *services) ask(ctx context.Context, name catalog.ServiceName) (service, 
 	response, err := s.replica.Resolve(ctx, &meshpb.ResolveRequest{Service: name.String(), Key: s.key}, grpc.WaitForReady(true))
 	if err != nil {
 		s.warn.Do(func() {
-			s.log.Warn("no replica resolves names; the program can call only the services that it has called before", "service", name, "error", err)
+			s.log.Warn("no replica resolves names; the program can call only the services that it has called before",
+				"service", name, "error", err)
 		})
 		return service{}, err
 	}
