@@ -108,6 +108,9 @@ failover-time: envoy ## how long failover on errors takes, with grpc-go and Envo
 e2e-global-failover: envoy ## ingress gateways and public DNS in three regions, while backends, replicas and gateways are killed
 	FEDERATOR_GLOBAL_FAILOVER=1 go test -count=1 -v ./test/globalfailover
 
+e2e-machines: envoy ## machines that are replaced under load, die, or lose all replicas; root on Linux, with ip and nft
+	FEDERATOR_MACHINES=1 go test -count=1 -v -timeout 20m ./test/machines
+
 e2e-dependencies: ## the agent with each of its dependencies missing, slow and blocked; Linux with ip
 	FEDERATOR_TEST_THOROUGH=1 go test -count=1 -timeout 30m -v -run SurvivesFaultsOfItsDependencies ./cmd/federator
 
