@@ -27,10 +27,10 @@ func TestADatabaseWithHostNamesFailsOverAndOutlastsItsResolver(t *testing.T) {
 	primary, standby := got(net.Listen("tcp", "127.0.0.1:0"))(t), got(net.Listen("tcp", "127.0.0.21:0"))(t)
 	defer primary.Close()
 	defer standby.Close()
-	services := func(host string, database net.Listener) string {
+	services := func(host string, database net.Listener, more ...string) string {
 		path := filepath.Join(t.TempDir(), "services.yaml")
-		const text = "services: [{name: shop/db, ports: [{port: %d}], check: {tcp: {}, interval: 200ms}, endpoints: [{address: %s}]}]\n"
-		if err := os.WriteFile(path, fmt.Appendf(nil, text, database.Addr().(*net.TCPAddr).Port, host), 0o600); err != nil {
+		const text = "services:\n- {name: shop/db, ports: [{port: %d}], check: {tcp: {}, interval: 200ms}, endpoints: [{address: %s}]}\n%s\n"
+		if err := os.WriteFile(path, fmt.Appendf(nil, text, database.Addr().(*net.TCPAddr).Port, host, strings.Join(more, "\n")), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return path
@@ -83,8 +83,23 @@ func TestADatabaseWithHostNamesFailsOverAndOutlastsItsResolver(t *testing.T) {
 	names.Fail()
 	answer("cache", "127.0.0.32")
 	answer("db", "127.0.0.21") // nothing listens at the new address
-	eventually(t, patience, "the other region has the new address", func() bool {
-		set := east.catalog.Set("west", catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "db"}})
-		return set != nil && len(set.Endpoints) == 1 && set.Endpoints[0].Address == netip.MustParseAddr("127.0.0.12")
-	})
+	hasAddress := func(a *agent, service, address string) bool {
+		set := a.catalog.Set("west", catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: service}})
+		return set != nil && len(set.Endpoints) == 1 && set.Endpoints[0].Address == netip.MustParseAddr(address)
+	}
+	eventually(t, patience, "the other region has the new address", func() bool { return hasAddress(east, "db", "127.0.0.12") })
+
+	// The next health owner has never had an answer. Another service in its file shows when it has published that.
+	names.Fail(mdns.TypeA, mdns.TypeAAAA)
+	nextFile := services("db.west.test", primary, "- {name: shop/next, ports: [{port: 80}], endpoints: [{address: 127.0.0.41}]}")
+	next := west.admit(t, "west", "b", nextFile)
+	west.admit(t, "west", "c", nextFile)
+	eventually(t, longest, "three voters", func() bool { return voters(west) == 3 })
+	if err := west.stop(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, longest, "the next owner has published its file", func() bool { return hasAddress(next, "next", "127.0.0.41") })
+	if !hasAddress(next, "db", "127.0.0.12") || !hasAddress(next, "cache", "127.0.0.32") {
+		t.Error("a host name has lost its address with the health owner")
+	}
 }

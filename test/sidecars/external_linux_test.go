@@ -116,10 +116,13 @@ func (n *internet) serveWeb(p *pod) {
 	}
 }
 
+func (n *internet) ca() []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: n.certificate.Certificate[0]})
+}
+
 func (n *internet) declare(name, text string) {
-	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: n.certificate.Certificate[0]})
 	var spec external.Spec
-	n.must(yaml.UnmarshalStrict([]byte(strings.ReplaceAll(text, "$CA", fmt.Sprintf("%q", ca))), &spec))
+	n.must(yaml.UnmarshalStrict([]byte(strings.ReplaceAll(text, "$CA", fmt.Sprintf("%q", n.ca()))), &spec))
 	n.Object(catalog.ObjectKind(external.Kind.StoredAs()), name, spec)
 }
 
@@ -237,6 +240,13 @@ func TestExternalServicesAreCalledByTheirNames(t *testing.T) {
 	n.gets("http://db.example.com/", n.real, "503 federator: externalservice/shop/invalid is not accepted") // an invalid service
 	n.client.logs(`"service":"shop/api"`)
 	n.client.logs(`"service":"shop/files"`)
+
+	n.systemRoots = filepath.Join(n.dir, "roots.pem")
+	n.must(os.WriteFile(n.systemRoots, n.ca(), 0o644))
+	trusting := n.meshed("shop/trusting")
+	n.until("a sidecar whose system trusts the CA", func() error {
+		return expect(n.call(trusting, http.MethodGet, "http://files.example.com/", n.real), "200 real by TLS")
+	})
 
 	pod := n.pod("shop/web")
 	pod.serveHTTP(80)

@@ -62,7 +62,9 @@ type world struct {
 	// names is the replica's DNS server. resolvConf, if set, is the file /etc/resolv.conf of new sidecars.
 	names      *nameserver.Server
 	resolvConf string
-	onReport   atomic.Pointer[func(lrs.Report)]
+	// systemRoots, if set, is the file with their CA certificates.
+	systemRoots string
+	onReport    atomic.Pointer[func(lrs.Report)]
 
 	services map[catalog.ServiceName]localcatalog.Service
 	objects  localcatalog.Objects
@@ -174,7 +176,7 @@ func (p *pod) inject() *pod {
 	p.spec.Sidecar = true
 	w.local.SetPod(p.spec)
 	b := p.writeIdentity()
-	node := sidecar.Node{Pod: p.spec.Name, Addresses: p.spec.Addresses, Secrets: p.dir}
+	node := sidecar.Node{Pod: p.spec.Name, Addresses: p.spec.Addresses, Secrets: p.dir, SystemRoots: w.systemRoots}
 	p.relayToReplica()
 	p.startEnvoy(b.Sidecar(node, filepath.Join(p.dir, "admin.sock")))
 	w.must(capture.Install(capture.Config{Namespace: fmt.Sprintf("/proc/%d/ns/net", p.process.Cmd.Process.Pid)}))

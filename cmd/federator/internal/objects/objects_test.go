@@ -94,6 +94,10 @@ func everyKind(a *agent) string {
 		gatewayDocument("HTTPRoute", "shop/checkout.v2", `{parentRefs: [{group: "", kind: Service, name: checkout}], rules: [{backendRefs: [{name: web, port: 443}]}]}`) +
 		gatewayDocument("GRPCRoute", "shop/rpc", `{parentRefs: [{group: "", kind: Service, name: rpc}], rules: [{matches: [{method: {method: Get}}]}]}`) +
 		gatewayDocument("ReferenceGrant", "shop/web", `{from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: web}], to: [{group: "", kind: Service}]}`) +
+		document("ExternalService", "shop/payments", `{hosts: [api.payments.example], ports: [{port: 80, protocol: HTTP, tls: {}}],
+  timeouts: {request: 5s, connect: 1s}, accessLog: {}}`) +
+		document("EgressPolicy", "shop/outside", `{allow: [{externalServices: [payments]}]}`) +
+		document("StaticService", "shop/managed", `{ports: [{port: 5432}], endpoints: [{address: localhost, id: primary, weight: 2}]}`) +
 		gatewayKinds()
 }
 
