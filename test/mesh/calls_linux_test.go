@@ -146,6 +146,13 @@ func TestEgressRulesAndExternalServicesApplyToMachines(t *testing.T) {
 	s.apply(policy, "{allow: [{externalServices: [api]}]}")
 	program.gets("-H 'Host: "+outsideName+":81' http://"+s.host("west", "elsewhere").Address()+":81", "port 81 status 200")
 	program.gets(outside, "status 000")
+	s.until("top to show the external service", func() error {
+		s.must(program.curl(outside+":81", "port 81 status 200"))
+		if out := s.admin("top", "shop/api"); !strings.Contains(out, "external") {
+			return fmt.Errorf("found:\n%s", out)
+		}
+		return nil
+	})
 }
 
 func TestCallsReachAnotherNetworkThroughGateways(t *testing.T) {
