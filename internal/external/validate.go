@@ -31,7 +31,8 @@ func (s *Spec) Validate() []error {
 	if _, err := s.networks(); err != nil {
 		errs = append(errs, err)
 	}
-	if settings := s.Settings(); settings.Retry != nil || settings.CircuitBreaker != nil || settings.OutlierDetection != nil || settings.Timeouts != nil {
+	settings := s.Settings()
+	if s.Retry != nil || s.CircuitBreaker != nil || s.OutlierDetection != nil || settings.Timeouts != nil {
 		asPolicy := traffic.Policy{TargetRefs: []traffic.TargetRef{{Kind: "Service", Name: "external"}}, Settings: settings}
 		errs = append(errs, asPolicy.Validate()...)
 	}
@@ -44,7 +45,8 @@ func (s *Spec) Warnings() (warnings []error) {
 		return nil
 	}
 	ignored := func(field string) {
-		warnings = append(warnings, traffic.FieldErrorf(field, "has no effect, because no port has the protocol HTTP; sidecars cannot see other requests"))
+		const reason = "has no effect, because no port has the protocol HTTP; sidecars cannot see other requests"
+		warnings = append(warnings, traffic.FieldErrorf(field, reason))
 	}
 	if s.Settings().Timeouts != nil {
 		ignored("timeouts.request")

@@ -99,7 +99,8 @@ func (x externals) refusal(t target) (status uint32, message string) {
 	case t.denied:
 		return http.StatusForbidden, fmt.Sprintf("no EgressPolicy of the namespace allows %s; add it to allow[].externalServices", t.Origin)
 	case t.port.TLS != nil && t.port.TLS.CACertificates == "" && x.systemRoots == sidecar.NoSystemRoots:
-		return http.StatusServiceUnavailable, fmt.Sprintf("this machine has no CA certificates to verify %s; install them, or set tls.caCertificates", t.Origin)
+		return http.StatusServiceUnavailable,
+			fmt.Sprintf("this machine has no CA certificates to verify %s; install them, or set tls.caCertificates", t.Origin)
 	}
 	return 0, ""
 }

@@ -223,7 +223,7 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 			Name: http, Filters: envoy.NetworkFilters(x.observer.ExternalHTTPManager(name)),
 		})
 		isHTTP := matches("alpn", &inputsv3.ApplicationProtocolInput{}, startsWith("'h"))
-		plaintext = firstOf([]*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: isHTTP, OnMatch: envoy.UseChain(http)}}, plaintext)
+		plaintext = firstOf([]*option{{Predicate: isHTTP, OnMatch: envoy.UseChain(http)}}, plaintext)
 		if slices.ContainsFunc(targets, func(t target) bool { return t.port.TLS != nil }) {
 			afterSilence = envoy.UseChain(silent)
 		}
@@ -231,7 +231,7 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 	names, chains, clusters := x.serverNames(port)
 	l.FilterChains = append(l.FilterChains, chains...)
 	isTLS := matches("transport", &inputsv3.TransportProtocolInput{}, exactly("tls"))
-	spoken := firstOf([]*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: isTLS, OnMatch: firstOf(names, envoy.UseChain(others))}}, plaintext)
+	spoken := firstOf([]*option{{Predicate: isTLS, OnMatch: firstOf(names, envoy.UseChain(others))}}, plaintext)
 	l.FilterChainMatcher = byPort(map[uint16]*choice{port: spoken}, afterSilence)
 
 	r := translate.Encode(name, l)
@@ -259,7 +259,7 @@ func requireGreeting() *listenerv3.Filter {
 }
 
 // serverNames returns what selects the hosts of a TLS port, the most specific first, and their chains and clusters.
-func (x externals) serverNames(port uint16) (names []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher, chains []*listenerv3.FilterChain, clusters []string) {
+func (x externals) serverNames(port uint16) (names []*option, chains []*listenerv3.FilterChain, clusters []string) {
 	type named struct {
 		target
 		host string
@@ -279,7 +279,7 @@ func (x externals) serverNames(port uint16) (names []*xdsmatcherv3.Matcher_Match
 			config := &snidfpv3.FilterConfig{DnsCacheConfig: x.dnsCache(), PortSpecifier: &snidfpv3.FilterConfig_PortValue{PortValue: uint32(port)}}
 			resolve = append(resolve, networkFilter("resolve", config))
 		}
-		names = append(names, &xdsmatcherv3.Matcher_MatcherList_FieldMatcher{Predicate: hasServerName(h.host), OnMatch: h.chain(h.host)})
+		names = append(names, &option{Predicate: hasServerName(h.host), OnMatch: h.chain(h.host)})
 		chains = append(chains, x.serviceChains(h.target, h.host, fmt.Sprint("%REQUESTED_SERVER_NAME%:", port), resolve...)...)
 		clusters = append(clusters, ir.ExternalCluster(h.Service, h.port, h.host))
 	}

@@ -93,8 +93,11 @@ func setState(value *statev3.FilterStateValue) *listenerv3.Filter {
 
 type predicate = xdsmatcherv3.Matcher_MatcherList_Predicate
 
+// An option is a choice with the predicate that selects it.
+type option = xdsmatcherv3.Matcher_MatcherList_FieldMatcher
+
 // firstOf chooses by the first predicate that holds.
-func firstOf(entries []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher, otherwise *choice) *choice {
+func firstOf(entries []*option, otherwise *choice) *choice {
 	if len(entries) == 0 {
 		return otherwise
 	}
