@@ -47,6 +47,7 @@ func TestUpgrades(t *testing.T) {
 				t.Run("routes and networks wait for the last replica of "+r.name, b.routes)
 			} else {
 				t.Run("ingress gateways wait for the last replica of "+r.name, b.gateways)
+				t.Run("machines register beside a region of "+r.name, b.machines)
 			}
 			t.Run("rotations complete together with a region of "+r.name, b.mixedRotation)
 			continue

@@ -15,10 +15,10 @@ func (a *app) endpointsCmd() *cobra.Command {
 			return &pb.EndpointsRequest{Service: args[0], Region: region, Page: &pb.Page{}}
 		},
 		func(p *output.Printer, r *pb.EndpointsResponse) {
-			p.Heading("REGION", "ZONE", "CLUSTER", "ID", "ADDRESS", "HOSTNAME", "WEIGHT", "HEALTH", "DECIDED BY", "SINCE", "STALE")
+			p.Heading("REGION", "ZONE", "CLUSTER", "ID", "ADDRESS", "HOSTNAME", "WEIGHT", "HEALTH", "DECIDED BY", "SINCE", "STALE", "ORIGIN")
 			for _, e := range r.GetEndpoints() {
 				p.Row(e.GetRegion(), e.GetZone(), e.GetCluster(), e.GetId(), e.GetAddress(), e.GetHostname(), e.GetWeight(),
-					e.GetHealth(), e.GetHealthFrom(), output.Time(e.GetSince()), output.Yes(e.GetStale()))
+					e.GetHealth(), e.GetHealthFrom(), output.Time(e.GetSince()), output.Yes(e.GetStale()), e.GetOrigin())
 			}
 		})
 	cmd.Flags().StringVar(&region, "region", "", "show only this region")

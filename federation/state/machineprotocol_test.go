@@ -1,0 +1,29 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+func TestOnlyWhatMachinesNeedRequiresTheirProtocol(t *testing.T) {
+	registered, replacing := putSet("west-1", "machine", "checkout", "e1", "127.10.0.2"), putSet("west-1", "file", "checkout")
+	registered.Upserts[0].Endpoints[0].Origin = "machine/token/key"
+	replacing.Replaces = true
+	token := func(spec string) *PutObject {
+		return &PutObject{ObjectKey: catalog.ObjectKey{Kind: "machine", Name: "id"}, Spec: []byte(spec)}
+	}
+	for name, c := range map[string]struct {
+		cmd  Command
+		want int
+	}{
+		"a registered endpoint":  {registered, MachineProtocol},
+		"a change of the source": {replacing, MachineProtocol},
+		"a token with a scope":   {token(`{"workload":"a/b","scope":{"cluster":"c"}}`), MachineProtocol},
+		"a token without one":    {token(`{"workload":"a/b","description":"scope"}`), MinProtocol},
+	} {
+		if got := versionOf(c.cmd); got != c.want {
+			t.Errorf("%s requires protocol %d; want %d", name, got, c.want)
+		}
+	}
+}

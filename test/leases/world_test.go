@@ -1,0 +1,191 @@
+package leases
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/machines"
+	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/token"
+)
+
+const (
+	variable = "FEDERATOR_LEASES"
+	checkout = "shop/checkout"
+	patience = 2 * time.Minute
+)
+
+// program is the federator under test.
+var program string
+
+func TestMain(m *testing.M) { os.Exit(run(m)) }
+
+func run(m *testing.M) int {
+	if os.Getenv(variable) == "" {
+		return m.Run()
+	}
+	dir, err := os.MkdirTemp("", "federator-leases-")
+	if err == nil {
+		defer os.RemoveAll(dir)
+		program, err = fleet.Binary("../..", dir)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return m.Run()
+}
+
+// world is the region west with machines, and the region east, which only has clients.
+type world struct {
+	*fleet.Fleet
+	west  []*fleet.Replica
+	east  *fleet.Replica
+	token token.Token
+}
+
+// server is a machine with a program that listens, and a client that has registered it for checkout.
+type server struct {
+	*machines.Machine
+	program *fleet.Endpoint
+	client  *machines.Process
+}
+
+// newWorld starts west with so many replicas. prepare runs before the first starts, and may be nil.
+func newWorld(t *testing.T, replicas int, prepare func(*fleet.Fleet)) *world {
+	if os.Getenv(variable) == "" {
+		t.Skipf("waits for real leases; run make e2e-leases, or set %s=1", variable)
+	}
+	t.Parallel()
+	w := &world{Fleet: fleet.New(t, program)}
+	if prepare != nil {
+		prepare(w.Fleet)
+	}
+	w.Grow(1, "west", "east")
+	for i := 1; i < replicas; i++ {
+		w.Join(w.Replicas("west")[0], "west", fmt.Sprint("west-", i))
+	}
+	w.Voters("west")
+	w.west, w.east = w.Replicas("west"), w.Replicas("east")[0]
+	w.token = w.newToken()
+	return w
+}
+
+func (w *world) newToken() (t token.Token) {
+	w.Until(patience, "a token", func() (err error) {
+		t, err = machines.NewToken(w.west[0], "shop")
+		return err
+	})
+	return t
+}
+
+func (w *world) servers(n int) (all []*server) {
+	w.Helper()
+	for _, program := range w.Endpoints(n) {
+		m := machines.At(w.Fleet, w.token, program.Address)
+		all = append(all, &server{Machine: m, program: program, client: m.Register(w.Fleet, m.Registration(checkout))})
+	}
+	return all
+}
+
+func addresses(servers ...*server) (all []string) {
+	for _, s := range servers {
+		all = append(all, s.program.Address)
+	}
+	slices.Sort(all)
+	return all
+}
+
+// answers waits until the other region's DNS has exactly these addresses.
+func (w *world) answers(want ...string) {
+	w.Helper()
+	w.Until(patience, fmt.Sprint("east to answer ", want), func() error { return w.east.Answers(fleet.ServiceName(checkout), want...) })
+}
+
+// endpoints returns the endpoints of checkout that a replica lists.
+func endpoints(r *fleet.Replica) (found []*pb.EndpointInfo, err error) {
+	err = r.Call(func(ctx context.Context, c pb.OperatorClient) error {
+		answer, err := c.Endpoints(ctx, &pb.EndpointsRequest{Service: checkout})
+		found = answer.GetEndpoints()
+		return err
+	})
+	return found, err
+}
+
+// lists waits until east lists so many endpoints, whatever their health.
+func (w *world) lists(n int) {
+	w.Helper()
+	w.Until(patience, fmt.Sprint("east to list ", n, " endpoints"), func() error {
+		found, err := endpoints(w.east)
+		if err == nil && len(found) != n {
+			err = fmt.Errorf("found %v", found)
+		}
+		return err
+	})
+}
+
+// metric returns the value of one series of a replica, as text.
+func metric(r *fleet.Replica, series string) (string, error) {
+	answer, err := (&http.Client{Timeout: 5 * time.Second}).Get("http://" + r.HTTP + "/metrics")
+	if err != nil {
+		return "", err
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body)
+	_, rest, _ := strings.Cut(string(text), "\n"+series+" ")
+	value, _, _ := strings.Cut(rest, "\n")
+	return value, err
+}
+
+// keeper waits until one of the replicas has so many leases in a state, and returns it.
+func (w *world) keeper(among []*fleet.Replica, state string, n int) (found *fleet.Replica) {
+	w.Helper()
+	w.Until(patience, fmt.Sprintf("a replica with %d %s leases", n, state), func() error {
+		var values []string
+		for _, r := range among {
+			value, _ := metric(r, fmt.Sprintf("federator_lease_endpoints{state=%q}", state))
+			if value == fmt.Sprint(n) {
+				found = r
+				return nil
+			}
+			values = append(values, value)
+		}
+		return fmt.Errorf("found %q", values)
+	})
+	return found
+}
+
+// steady fails the test if east answers anything but these addresses, until stop is called.
+func (w *world) steady(want ...string) (stop func()) {
+	ctx, cancel := context.WithCancel(w.Context())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			found, err := w.east.Lookup(fleet.ServiceName(checkout))
+			slices.Sort(found)
+			if err == nil && !slices.Equal(found, want) || err != nil && strings.Contains(err.Error(), "NXDOMAIN") {
+				w.Errorf("east answered %v (%v); expected %v all the time", found, err, want)
+				return
+			}
+		}
+	}()
+	stop = func() {
+		cancel()
+		<-done
+	}
+	w.Cleanup(stop)
+	return stop
+}
+
+func without(all []*fleet.Replica, r *fleet.Replica) []*fleet.Replica {
+	return slices.DeleteFunc(slices.Clone(all), func(other *fleet.Replica) bool { return other == r })
+}
