@@ -108,6 +108,9 @@ failover-time: envoy ## how long failover on errors takes, with grpc-go and Envo
 e2e-global-failover: envoy ## ingress gateways and public DNS in three regions, while backends, replicas and gateways are killed
 	FEDERATOR_GLOBAL_FAILOVER=1 go test -count=1 -v ./test/globalfailover
 
+e2e-leases: ## simulated machines, while their replicas are killed, paused and restarted
+	FEDERATOR_LEASES=1 go test $(AGAIN) -parallel 5 ./test/leases
+
 e2e-machines: envoy ## machines that are replaced under load, die, or lose all replicas; root on Linux, with ip and nft
 	FEDERATOR_MACHINES=1 go test -count=1 -v -timeout 20m ./test/machines
 
