@@ -5,9 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/federator/federator/identity"
@@ -22,6 +24,11 @@ const (
 	// The pause after a failure at all addresses doubles from firstPause to maxPause. Jitter adds up to as much again.
 	firstPause = 100 * time.Millisecond
 	maxPause   = 2 * time.Second
+	// busyPause is the longest pause after a replica has dropped the handshake, as it does when thousands of machines
+	// connect at once. Trying sooner, or at the other replicas, would only add to the load. Every busyRounds times the
+	// client does try the others, because a load balancer without a backend looks the same.
+	busyPause  = 8 * time.Second
+	busyRounds = 4
 	// refusedPause replaces that pause after a permanent refusal.
 	refusedPause = 15 * time.Second
 	// logEvery is how often a failure that continues is logged, and the pins are refreshed.
@@ -30,6 +37,9 @@ const (
 
 // errUnknownRoot means that a server's certificate does not lead to a pinned root.
 var errUnknownRoot = errors.New("the server could not prove that it belongs to the machine's federation")
+
+// errBusy means that a server accepted the connection, and closed it during the TLS handshake.
+var errBusy = errors.New("the replica closed the connection during the handshake; it may be busy")
 
 // connection is one that a health owner has accepted.
 type connection struct {
@@ -44,8 +54,8 @@ type connection struct {
 func (c *Client) Run(ctx context.Context) error {
 	var pause time.Duration
 	var logged, refreshed time.Time
-	for {
-		conn, err := c.connect(ctx)
+	for round := 1; ; round++ {
+		conn, err := c.connect(ctx, round%busyRounds == 0)
 		if err == nil {
 			if !logged.IsZero() {
 				c.config.Log.Info("connected to a replica", "peer", conn.address)
@@ -76,7 +86,12 @@ func (c *Client) Run(ctx context.Context) error {
 		if isPermanent(err) {
 			pause = refusedPause
 		}
-		if !wait.For(ctx, pause+rand.N(pause)) {
+		jitter := pause
+		if errors.Is(err, errBusy) {
+			jitter = busyPause - maxPause
+			pause = maxPause
+		}
+		if !wait.For(ctx, pause+rand.N(jitter)) {
 			return nil
 		}
 	}
@@ -87,8 +102,8 @@ func isPermanent(err error) bool {
 	return ok && r.Permanent
 }
 
-// connect tries each address once, and follows redirects.
-func (c *Client) connect(ctx context.Context) (*connection, error) {
+// connect tries each address once, and follows redirects. It stops at a busy replica unless tryAll is true.
+func (c *Client) connect(ctx context.Context, tryAll bool) (*connection, error) {
 	queue := slices.Concat(c.known, c.config.Machine.Replicas().Addresses)
 	tried := map[string]bool{}
 	var errs []error
@@ -102,6 +117,9 @@ func (c *Client) connect(ctx context.Context) (*connection, error) {
 		conn, err := c.greet(ctx, address)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", address, err))
+			if errors.Is(err, errBusy) && !tryAll {
+				break
+			}
 			continue
 		}
 		answer := &conn.welcome
@@ -179,6 +197,9 @@ func (c *Client) sayHello(conn *connection) error {
 	if err := conn.Handshake(); err != nil {
 		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 			return fmt.Errorf("the replica does not accept registrations (%w); upgrade every replica of the region to this release", err)
+		}
+		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+			return errBusy
 		}
 		return err
 	}

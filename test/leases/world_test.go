@@ -96,12 +96,12 @@ func (w *world) servers(n int) (all []*server) {
 	return all
 }
 
-func addresses(servers ...*server) (all []string) {
+func addresses(servers ...*server) []string {
+	var programs []*fleet.Endpoint
 	for _, s := range servers {
-		all = append(all, s.program.Address)
+		programs = append(programs, s.program)
 	}
-	slices.Sort(all)
-	return all
+	return fleet.Addresses(programs)
 }
 
 // answers waits until the other region's DNS has exactly these addresses.
@@ -171,7 +171,6 @@ func (w *world) steady(want ...string) (stop func()) {
 		defer close(done)
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			found, err := w.east.Lookup(fleet.ServiceName(checkout))
-			slices.Sort(found)
 			if err == nil && !slices.Equal(found, want) || err != nil && strings.Contains(err.Error(), "NXDOMAIN") {
 				w.Errorf("east answered %v (%v); expected %v all the time", found, err, want)
 				return

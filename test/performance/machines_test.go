@@ -110,7 +110,7 @@ func redeem(ctx context.Context, t token.Token, i int) (*machines.Machine, error
 	address := netip.AddrFrom4([4]byte{127, 254, byte(i / 250), byte(1 + i%250)})
 	for attempt := i; ; attempt++ {
 		m, err := machines.Redeem(ctx, t, address, attempt)
-		if err == nil || !wait.For(ctx, time.Second+rand.N(4*time.Second)) {
+		if err == nil || !wait.For(ctx, 2*time.Second+rand.N(6*time.Second)) {
 			return m, err
 		}
 	}
@@ -159,10 +159,10 @@ func largestMemory(t *testing.T, replicas []*fleet.Replica) (largest float64) {
 
 func awaitAnswer(t *testing.T, r *fleet.Replica, service string, want ...*machines.Machine) time.Time {
 	t.Helper()
+	slices.SortFunc(want, func(a, b *machines.Machine) int { return a.Address.Compare(b.Address) })
 	var addresses []string
 	for _, m := range want {
 		addresses = append(addresses, m.Address.String())
 	}
-	slices.Sort(addresses)
 	return Poll(t, "DNS to answer for "+service, func() error { return r.Answers(fleet.ServiceName(service), addresses...) })
 }

@@ -22,9 +22,11 @@ func (b builds) machines(t *testing.T) {
 	f.Grow(1, "west", "east")
 	first, east := f.Replicas("west")[0], f.Replicas("east")[0]
 	second := f.Join(first, "west", "west-1")
+	third := f.Join(first, "west", "west-2")
 	f.Voters("west")
 
 	replace(f, second, b.current)
+	replace(f, third, b.current)
 	f.Until(patience, "the token to name the old replica", func() error {
 		_, err := machines.NewToken(second, "shop")
 		if err == nil {
