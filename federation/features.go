@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/internal/gateways"
 	"github.com/federator/federator/federation/internal/lanes"
 	"github.com/federator/federator/federation/internal/loadreport"
+	"github.com/federator/federator/federation/internal/maintenancerun"
 	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/hostnames/lookup"
@@ -38,6 +39,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.hostEndpoints(),
 		r.machineLeases(),
 		externalcheck.Feature(r.external),
+		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
 	}
 }
 

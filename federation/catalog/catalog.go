@@ -49,6 +49,8 @@ type Catalog struct {
 	policies policyStore
 	access   accessStore
 
+	maintenance maintenanceIndex
+
 	gateways gatewayIndex
 	lanes    laneIndex
 

@@ -173,7 +173,7 @@ func (o *overlay) dueBy(t time.Time) {
 	}
 }
 
-// Advance sets the catalog's time, which expires unconfirmed health changes, evacuations and breakers.
+// Advance sets the catalog's time, which expires unconfirmed health changes, evacuations, maintenance and breakers.
 // Call it a few times per second.
 func (c *Catalog) Advance(now time.Time) {
 	c.mu.Lock()

@@ -42,22 +42,7 @@ func (b Backend) onlySidecars() Backend {
 	if !slices.ContainsFunc(b.Set.Endpoints, lacksSidecar) {
 		return b
 	}
-	reduced := b
-	reduced.Set = new(*b.Set)
-	reduced.Set.Endpoints, reduced.Health, reduced.said = nil, nil, nil
-	for i, e := range b.Set.Endpoints {
-		if e.Sidecar == "" {
-			continue
-		}
-		reduced.Set.Endpoints = append(reduced.Set.Endpoints, e)
-		if i < len(b.Health) {
-			reduced.Health = append(reduced.Health, b.Health[i])
-		}
-		if i < len(b.said) {
-			reduced.said = append(reduced.said, b.said[i])
-		}
-	}
-	return reduced
+	return b.only(func(i int) bool { return !lacksSidecar(b.Set.Endpoints[i]) })
 }
 
 // hasSidecars reports whether any endpoint of the service has a sidecar.

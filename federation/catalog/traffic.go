@@ -14,6 +14,7 @@ import (
 // serve rebuilds the services that a change affects, and adds them to d.services. before holds the
 // previous conditions.
 func (c *Catalog) serve(d *dirty, before *Conditions) {
+	c.updateMaintenance(d)
 	c.updateRollouts(d)
 	for _, name := range c.changedBackends(d, before) {
 		addSubjects(c.traffic.byBackend[traffic.Name(name)], d.services)
@@ -70,7 +71,7 @@ func (c *Catalog) changedBackends(d *dirty, before *Conditions) []ServiceName {
 
 // exported returns a service without its unexported sets, or nil if no set remains.
 func (c *Catalog) exported(name ServiceName) *Service {
-	s := c.published(name)
+	s := c.inService(name)
 	unexported := func(b Backend) bool { return b.Set.Unexported }
 	if s == nil || !slices.ContainsFunc(s.Backends, unexported) {
 		return s
@@ -139,7 +140,7 @@ func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
 // version returns the endpoints of a backend that may serve on behalf of a parent, or nil.
 func (c *Catalog) version(parent *Service, t traffic.Target) *Service {
 	name := ServiceName(t.Service)
-	all := cmp.Or(c.activeBackend(name), c.published(name))
+	all := cmp.Or(c.activeBackend(name), c.inService(name))
 	if name == parent.Name {
 		all = parent
 	}

@@ -78,6 +78,8 @@ type Backend struct {
 	// Lanes lead to the endpoints if the region is in another network ([Topology.Remote]). It is
 	// nil until the first one is open.
 	Lanes *SetLanes
+	// Withheld are the endpoints in maintenance, which Set leaves out. Only the services that clients see have any.
+	Withheld []Withheld
 
 	said []Health // what the source says, where Health may be an own probe's; else nil
 }
@@ -98,6 +100,26 @@ func (b *Backend) Closed(i int) bool {
 		said = b.said[i]
 	}
 	return now.closed() && said.closed()
+}
+
+// only returns the backend with the endpoints whose index keep accepts.
+func (b Backend) only(keep func(i int) bool) Backend {
+	reduced := b
+	reduced.Set = new(*b.Set)
+	reduced.Set.Endpoints, reduced.Health, reduced.said = nil, nil, nil
+	for i, e := range b.Set.Endpoints {
+		if !keep(i) {
+			continue
+		}
+		reduced.Set.Endpoints = append(reduced.Set.Endpoints, e)
+		if i < len(b.Health) {
+			reduced.Health = append(reduced.Health, b.Health[i])
+		}
+		if i < len(b.said) {
+			reduced.said = append(reduced.said, b.said[i])
+		}
+	}
+	return reduced
 }
 
 func (h Health) closed() bool { return h == Unhealthy || h == Draining }

@@ -28,7 +28,7 @@ func (s *Server) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.Endpo
 	var positions []position
 	var said *regionHealth
 	for i := range service.Backends {
-		b := &service.Backends[i]
+		b := withMaintenance(service.Backends[i])
 		if r.GetRegion() != "" && b.Region != r.GetRegion() {
 			continue
 		}
@@ -44,6 +44,19 @@ func (s *Server) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.Endpo
 		func(p position) string { return p.backend.Set.Cluster + "/" + p.backend.Set.Endpoints[p.at].ID },
 		func(p position) *pb.EndpointInfo { return p.healthSources.endpoint(*p.backend, p.at) })
 	return &pb.EndpointsResponse{Service: service.Name.String(), Endpoints: part, NextPage: next}, err
+}
+
+// withMaintenance returns a backend whose set ends with its withheld endpoints, as draining ones.
+func withMaintenance(b catalog.Backend) *catalog.Backend {
+	if len(b.Withheld) > 0 {
+		b.Set = new(*b.Set)
+		b.Set.Endpoints, b.Health = slices.Clip(b.Set.Endpoints), slices.Clip(b.Health)
+	}
+	for _, w := range b.Withheld {
+		b.Set.Endpoints = append(b.Set.Endpoints, *w.Endpoint)
+		b.Health = append(b.Health, catalog.Draining)
+	}
+	return &b
 }
 
 // byID returns the indices of the endpoints in the order of their ids.
@@ -138,7 +151,10 @@ func (w *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
 		}
 		out.Ports[p.Name] = uint32(e.PortNumber(p))
 	}
-	switch {
+	switch withheld := i - (len(b.Health) - len(b.Withheld)); {
+	case withheld >= 0:
+		out.HealthFrom = "maintenance"
+		out.Since = timestampProto(b.Withheld[withheld].Entries[0].Written)
 	case out.HealthFrom == "probe":
 		out.Since = timestampProto(w.since)
 	case b.Stale && !w.stale.IsZero():

@@ -37,6 +37,8 @@ func handlerOf(k *kinds.Kind) kindHandler {
 	switch k.Name {
 	case kinds.KindActiveBackend:
 		h = activeBackendHandler()
+	case kinds.KindMaintenance:
+		h = kindHandler{apply: applyMaintenance, delete: deleteMaintenance}
 	case kinds.KindRollout:
 		h.apply = exceptEnded(h.apply)
 	}

@@ -62,6 +62,10 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 	for _, why := range slices.Concat(s.networkRemarks(in, res, shown), splitRemarks(res, shown), xdsRemarks(service, mtls, s.TrustDomain), s.routeRemarks(service)) {
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
+	for _, omission := range maintenanceOmissions(service) {
+		out.Omissions = append(out.Omissions, omission)
+		out.Explanation = append(out.Explanation, omission.GetReason())
+	}
 	for _, refusal := range s.Catalog.RefusalsOf(service.Name) {
 		why := fmt.Sprintf("cluster %s of %s exports it, refused by %s", refusal.Cluster, refusal.Region, diagnose.RulesNamed(refusal.Rules))
 		out.Omissions = append(out.Omissions, &pb.Omission{Subject: "cluster " + refusal.Cluster, Reason: why})

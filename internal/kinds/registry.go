@@ -24,7 +24,7 @@ func Builtin() Registry {
 		trafficKinds(),
 		Registry{tlsRoute(), tcpRoute()},
 		Registry{externalService(), egressPolicy()},
-		Registry{activeBackend(), rollout()},
+		Registry{activeBackend(), rollout(), maintenanceKind()},
 	)
 }
 

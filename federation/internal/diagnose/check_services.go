@@ -60,7 +60,7 @@ func (v *View) checkEndpoints(s *catalog.Service) []problem {
 		for _, h := range b.Health {
 			counts[h]++
 		}
-		if len(b.Health) == 0 {
+		if len(b.Health)+len(b.Withheld) == 0 {
 			out = append(out, problem{severity: warning, code: "no-endpoints", subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
 				expected: "at least one endpoint", found: "the service is exported without any endpoints", action: "add endpoints, or stop exporting the service from that cluster"})
 		}

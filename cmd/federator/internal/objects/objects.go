@@ -1,5 +1,5 @@
-// Package objects implements "federator apply", "get", "delete" and "validate". The commands
-// work for every kind in a [kinds.Registry], and contain no code for a particular kind.
+// Package objects implements "federator apply", "get", "delete" and "validate", which work for every kind in
+// a [kinds.Registry]. "federator maintenance" is a shorthand for one kind.
 package objects
 
 import (
@@ -26,7 +26,10 @@ type commands struct {
 }
 
 // Commands returns the commands for the built-in kinds.
-func Commands(a *cli.App) []*cobra.Command { return commands{a, kinds.Builtin()}.all() }
+func Commands(a *cli.App) []*cobra.Command {
+	c := commands{a, kinds.Builtin()}
+	return append(c.all(), c.maintenanceCmd())
+}
 
 func (c commands) all() []*cobra.Command {
 	return []*cobra.Command{c.applyCmd(), c.getCmd(), c.deleteCmd(), c.validateCmd()}

@@ -59,7 +59,7 @@ function endpoints(page, all) {
     h('h3', regionName(page, region)),
     zonesOf(list).map(([zone, members]) => [h('h4', zone), h('ul', members.map(e => h('li', {title: `${e.id}: weight ${e.weight}, health from ${e.healthFrom}`},
       h('code', e.hostname ? `${e.hostname} ${e.address}` : e.address),
-      h('span.row', e.stale && tag('stale'), endpointStatus(isOut(region) ? 'region is out' : e.health)))))]))));
+      h('span.row', e.stale && tag('stale'), endpointStatus(isOut(region) ? 'region is out' : e.healthFrom === 'maintenance' ? 'in maintenance' : e.health)))))]))));
 }
 
 function configuration({rules, settings}) {

@@ -1,0 +1,170 @@
+package objects
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/maintenance"
+)
+
+func (c commands) maintenanceCmd() *cobra.Command {
+	list := &cobra.Command{
+		Use: "list", Short: "List what is in maintenance", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return c.getCmd().RunE(cmd, []string{kinds.KindMaintenance}) },
+	}
+	cmd := usage.Parent("maintenance", "Take endpoints or machines out of service, and return them")
+	cmd.AddCommand(c.startMaintenanceCmd(), c.stopMaintenanceCmd(), list)
+	return cmd
+}
+
+func registerSelection(cmd *cobra.Command, spec *maintenance.Spec) {
+	cmd.Flags().StringVar(&spec.Service, "service", "", "only the endpoint of this service, as NAMESPACE/NAME (default: of every service)")
+	cmd.Flags().StringVar(&spec.Cluster, "cluster", "", "the endpoint's cluster, if several have such an endpoint")
+}
+
+func (c commands) startMaintenanceCmd() *cobra.Command {
+	var spec maintenance.Spec
+	var duration time.Duration
+	request := &kindspb.ChangeRequest{}
+	cmd := &cobra.Command{
+		Use:   "start ENDPOINT... --reason TEXT",
+		Short: "Take endpoints out of service",
+		Long: `Take endpoints out of service in all regions, whatever their source and their health.
+ENDPOINT is an address, or an ID or a host name that "federator endpoints" shows. Without
+--service, the command takes out all endpoints of that machine.
+
+They return with "federator maintenance stop", or after --for. To change the reason or the
+duration, repeat the command.`,
+		Example: `  federator maintenance start 10.0.1.5 --reason "kernel upgrade" --for 1h
+  federator maintenance start 10.0.1.5 --service shop/checkout --reason "heap dump"`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("for") {
+				if duration < time.Second {
+					return usage.Errorf("--for %s: expected at least 1s", duration)
+				}
+				spec.Until = time.Now().Add(duration).Round(time.Second).UTC()
+			}
+			if err := maintenance.ValidateReason(spec.Reason); err != nil {
+				return usage.Errorf("--reason: %w", err)
+			}
+			objects, err := c.maintenanceObjects(spec, args)
+			if err != nil {
+				return usage.Wrap(err)
+			}
+			return c.change(cmd.Context(), kindspb.ObjectsClient.Apply, request, objects)
+		},
+	}
+	registerSelection(cmd, &spec)
+	flags := cmd.Flags()
+	flags.StringVar(&spec.Reason, "reason", "", "why, for other operators and the audit log")
+	flags.DurationVar(&duration, "for", 0, "return the endpoints after this time (default: never)")
+	flags.BoolVar(&request.Force, "force", false, "take out even the last healthy endpoint of a service")
+	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks, but change nothing")
+	return cmd
+}
+
+// maintenanceObjects returns an object for each endpoint. The same selection always has the same name.
+func (c commands) maintenanceObjects(spec maintenance.Spec, endpoints []string) (objects []kinds.Object, err error) {
+	kind := c.kinds.Named(kinds.KindMaintenance)
+	for _, endpoint := range endpoints {
+		if err := maintenance.ValidateEndpoint(endpoint); err != nil {
+			return nil, err
+		}
+		spec.Endpoint = maintenance.Canonical(endpoint)
+		parts := slices.DeleteFunc([]string{spec.Endpoint, spec.Service, spec.Cluster}, func(part string) bool { return part == "" })
+		o := kinds.Object{Kind: kind, Name: strings.ReplaceAll(strings.Join(parts, "_"), "/", ".")}
+		data, err := json.Marshal(spec)
+		if err != nil {
+			return nil, err
+		}
+		if o.Spec, err = kind.Check(o.Name, data); err != nil {
+			return nil, err
+		}
+		objects = append(objects, o)
+	}
+	return objects, nil
+}
+
+func (c commands) stopMaintenanceCmd() *cobra.Command {
+	var selected maintenance.Spec
+	cmd := &cobra.Command{
+		Use:     "stop ENDPOINT...",
+		Short:   "Return endpoints to service",
+		Long:    `Return endpoints to service. Name each as you did for "federator maintenance start".`,
+		Example: "  federator maintenance stop 10.0.1.5",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			entries, err := c.maintenanceEntries(cmd.Context())
+			if err != nil {
+				return err
+			}
+			var objects []kinds.Object
+			for _, endpoint := range args {
+				selected.Endpoint = maintenance.Canonical(endpoint)
+				names, err := entriesToStop(entries, selected)
+				if err != nil {
+					return err
+				}
+				for _, name := range names {
+					objects = append(objects, kinds.Object{Kind: c.kinds.Named(kinds.KindMaintenance), Name: name})
+				}
+			}
+			return c.change(cmd.Context(), kindspb.ObjectsClient.Delete, &kindspb.ChangeRequest{}, objects)
+		},
+	}
+	registerSelection(cmd, &selected)
+	return cmd
+}
+
+func (c commands) maintenanceEntries(ctx context.Context) (entries []maintenance.Entry, err error) {
+	err = c.call(ctx, func(ctx context.Context, agent kindspb.ObjectsClient) error {
+		request := &kindspb.ListRequest{Kind: kinds.KindMaintenance, Consistent: true}
+		for {
+			page, err := agent.List(ctx, request)
+			if err != nil {
+				return err
+			}
+			for _, o := range page.GetObjects() {
+				e := maintenance.Entry{Name: o.GetName()}
+				if err := json.Unmarshal(o.GetSpec(), &e.Spec); err != nil {
+					return fmt.Errorf("cannot read maintenance/%s: %w", e.Name, err)
+				}
+				entries = append(entries, e)
+			}
+			request.After = page.GetNextPage()
+			if request.GetAfter() == "" {
+				return nil
+			}
+		}
+	})
+	return entries, err
+}
+
+// entriesToStop returns the names of the entries for an endpoint. An empty service or cluster stands for any.
+func entriesToStop(entries []maintenance.Entry, s maintenance.Spec) (names []string, err error) {
+	cluster := ""
+	for _, e := range entries {
+		if e.Endpoint != s.Endpoint || s.Service != "" && e.Service != s.Service || s.Cluster != "" && e.Cluster != s.Cluster {
+			continue
+		}
+		if cluster != "" && e.Cluster != cluster {
+			return nil, usage.Errorf("%s is in maintenance in the clusters %s and %s; choose one with --cluster", s.Endpoint, cluster, e.Cluster)
+		}
+		cluster = e.Cluster
+		names = append(names, e.Name)
+	}
+	if len(names) == 0 {
+		return nil, fmt.Errorf("no maintenance was started for %.100q with these flags, or it has ended; see: federator maintenance list", s.Endpoint)
+	}
+	return names, nil
+}

@@ -1,0 +1,145 @@
+package catalog
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/internal/maintenance"
+)
+
+// Withheld is an endpoint that is in maintenance.
+type Withheld struct {
+	Endpoint *Endpoint
+	Health   Health
+	// Entries select it. There is at least one.
+	Entries []*maintenance.Entry
+}
+
+// maintenanceIndex holds the objects that take endpoints out of service.
+type maintenanceIndex struct {
+	decoded map[*Object]*maintenance.Entry
+	// all are ordered by name, and active are those of them that have not expired.
+	all    []*maintenance.Entry
+	active map[*maintenance.Entry]bool
+	index  maintenance.Index
+	// due is when the next entry expires. It is zero if none will.
+	due time.Time
+}
+
+// Maintenance returns the entries that take endpoints out of service, by name. They include the expired ones
+// that have not been deleted yet. The caller must not change the result.
+func (c *Catalog) Maintenance() []*maintenance.Entry {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.maintenance.all
+}
+
+// updateMaintenance reads the entries again, and marks the services of those that have begun or ended.
+func (c *Catalog) updateMaintenance(d *dirty) {
+	before := c.maintenance
+	isDue := !before.due.IsZero() && !c.now.Before(before.due)
+	if !isDue && !d.affectsKinds(maintenance.StoredAs) {
+		return
+	}
+	next := maintenanceIndex{decoded: map[*Object]*maintenance.Entry{}, active: map[*maintenance.Entry]bool{}}
+	var active, changed []*maintenance.Entry
+	for _, o := range c.objects.ofKind(maintenance.StoredAs) {
+		e := before.decoded[o]
+		if e == nil {
+			e = readMaintenance(o)
+		}
+		if e == nil {
+			continue
+		}
+		next.decoded[o] = e
+		next.all = append(next.all, e)
+		if e.Expired(c.now) {
+			continue
+		}
+		next.active[e] = true
+		active = append(active, e)
+		if !before.active[e] {
+			changed = append(changed, e)
+		}
+		if !e.Until.IsZero() && (next.due.IsZero() || e.Until.Before(next.due)) {
+			next.due = e.Until
+		}
+	}
+	for e := range before.active {
+		if !next.active[e] {
+			changed = append(changed, e)
+		}
+	}
+	next.index = maintenance.NewIndex(active...)
+	c.maintenance = next
+	c.touchSelected(maintenance.NewIndex(changed...), d)
+}
+
+// readMaintenance returns nil for an object that is deleted or cannot be read.
+func readMaintenance(o *Object) *maintenance.Entry {
+	e := &maintenance.Entry{Name: o.Name, Written: time.Unix(0, o.Version.HLC), Region: o.Version.Region, Actor: o.Actor}
+	if o.Deleted || json.Unmarshal(o.Spec, &e.Spec) != nil {
+		return nil
+	}
+	return e
+}
+
+// touchSelected marks the services that have an endpoint which an entry selects.
+func (c *Catalog) touchSelected(index maintenance.Index, d *dirty) {
+	for cluster, entries := range index {
+		for region, clusters := range c.places {
+			for name := range clusters[cluster] {
+				if set := c.accepted(region, SetKey{cluster, name}); set != nil && selectsAny(entries, set) {
+					d.services[name] = struct{}{}
+				}
+			}
+		}
+	}
+}
+
+// selectsAny reports whether an entry selects an endpoint of the set. entries may be nil.
+func selectsAny(entries *maintenance.Cluster, set *EndpointSet) bool {
+	if entries == nil {
+		return false
+	}
+	service := set.Service.String()
+	return slices.ContainsFunc(set.Endpoints, func(e Endpoint) bool { return len(entries.Select(service, e.Address, e.ID, e.Hostname)) > 0 })
+}
+
+// inService returns a published service without its endpoints in maintenance, or nil. They are removed, and not
+// marked as unhealthy, so that no rule of last resort can choose them.
+func (c *Catalog) inService(name ServiceName) *Service {
+	s := c.published(name)
+	if s == nil || len(c.maintenance.index) == 0 {
+		return s
+	}
+	reduced := s
+	for i, b := range s.Backends {
+		entries := c.maintenance.index[b.Set.Cluster]
+		if !selectsAny(entries, b.Set) {
+			continue
+		}
+		if reduced == s {
+			reduced = new(*s)
+			reduced.Backends = slices.Clone(s.Backends)
+		}
+		reduced.Backends[i] = b.withhold(entries)
+	}
+	return reduced
+}
+
+func (b Backend) withhold(entries *maintenance.Cluster) Backend {
+	var withheld []Withheld
+	service := b.Set.Service.String()
+	reduced := b.only(func(i int) bool {
+		e := &b.Set.Endpoints[i]
+		selecting := entries.Select(service, e.Address, e.ID, e.Hostname)
+		if len(selecting) > 0 {
+			withheld = append(withheld, Withheld{Endpoint: e, Health: b.Health[i], Entries: selecting})
+		}
+		return len(selecting) == 0
+	})
+	reduced.Withheld = withheld
+	return reduced
+}

@@ -1,0 +1,69 @@
+package catalog
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/internal/maintenance"
+	"github.com/federator/federator/internal/traffic"
+)
+
+func endpointIDs(s *Service) (ids []string) {
+	for _, b := range s.Backends {
+		for _, e := range b.Set.Endpoints {
+			ids = append(ids, b.Set.Cluster+"/"+e.ID)
+		}
+	}
+	return ids
+}
+
+func TestMaintenanceWithholdsOnlyWhatItSelects(t *testing.T) {
+	all := []string{"w1/a", "w1/b", "w2/a"}
+	for name, tt := range map[string]struct {
+		spec maintenance.Spec
+		want []string
+	}{
+		"a machine":            {maintenance.Spec{Cluster: "w1", Endpoint: "10.0.0.1"}, all[1:]},
+		"a mapped address":     {maintenance.Spec{Cluster: "w1", Endpoint: "::ffff:10.0.0.1"}, all[1:]},
+		"an ID":                {maintenance.Spec{Cluster: "w2", Endpoint: "a", Service: checkout.String()}, all[:2]},
+		"a host name":          {maintenance.Spec{Cluster: "w1", Endpoint: "second"}, []string{"w1/a", "w2/a"}},
+		"another service":      {maintenance.Spec{Cluster: "w1", Endpoint: "a", Service: "shop/other"}, all},
+		"no endpoint":          {maintenance.Spec{Cluster: "w1"}, all},
+		"no cluster":           {maintenance.Spec{Endpoint: "a"}, all},
+		"one that has expired": {maintenance.Spec{Cluster: "w1", Endpoint: "a", Until: t0}, all},
+	} {
+		c, first := New("west", "west"), set("w1", "a", "b")
+		first.Endpoints[1].Hostname = "second"
+		_ = west(c, 1, Record{Set: first}, Record{Set: set("w2", "a")}, jsonRecord(maintenance.StoredAs, "m", tt.spec))
+		if got := endpointIDs(c.Service(checkout)); !slices.Equal(got, tt.want) {
+			t.Errorf("%s: clients get %v, want %v", name, got, tt.want)
+		}
+		if own := c.Published("west", "w1"); len(own[0].Set.Endpoints) != 2 {
+			t.Errorf("%s: the health owner gets %v, want all endpoints", name, own[0].Set.Endpoints)
+		}
+	}
+}
+
+func TestMaintenanceOfABackendReachesItsRoutesAndEnds(t *testing.T) {
+	c, until := New("west", "west"), t0.Add(time.Hour)
+	records := []Record{namedSet("w1", checkout, false), namedSet("w1", canaryName, false), routeRecord("", checkout, canaryName)}
+	other := namedSet("w1", ServiceName{Namespace: "shop", Name: "other"}, false)
+	entry := jsonRecord(maintenance.StoredAs, "m", maintenance.Spec{Cluster: "w1", Endpoint: "a", Service: canaryName.String(), Until: until})
+	_ = west(c, 1, append(records, other, entry)...)
+	version := func() []string {
+		return endpointIDs(c.Service(checkout).Versions[traffic.Target{Service: traffic.Name(canaryName)}])
+	}
+	c.Advance(until.Add(-time.Second))
+	c.SetSigners(Signers{}) // reads all objects again
+	if got := version(); got != nil {
+		t.Errorf("the route leads to %v, want no endpoint", got)
+	}
+	w := c.Watch()
+	defer w.Close()
+	w.Take()
+	c.Advance(until)
+	if changed := w.Take().Services; len(version()) != 1 || len(changed) != 2 {
+		t.Errorf("the route leads to %v after changes of %v, want the expiry to change the backend and its parent", version(), changed)
+	}
+}

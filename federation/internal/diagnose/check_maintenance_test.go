@@ -1,0 +1,24 @@
+package diagnose
+
+import (
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/maintenancerun"
+	"github.com/federator/federator/internal/maintenance"
+)
+
+// withMaintenance adds an entry, and optionally a service whose only endpoint it selects.
+func withMaintenance(selects bool) func(*View) {
+	return func(v *View) {
+		entries := []*maintenance.Entry{{Name: "m", Spec: maintenance.Spec{Endpoint: "10.0.0.1", Cluster: "west-1", Reason: "disk"}}}
+		v.Features = append(v.Features, maintenancerun.Snapshot{Entries: entries})
+		if selects {
+			backend := catalog.Backend{Region: "us-west", Set: &catalog.EndpointSet{}, Withheld: []catalog.Withheld{{Entries: entries}}}
+			v.Services = append(v.Services, &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: "z"}, Backends: []catalog.Backend{backend}})
+		}
+	}
+}
+
+var _ = provoke(
+	problemCase{"a machine in maintenance is gone", withMaintenance(false), "warning maintenance-unused maintenance/m", "do nothing if"},
+	problemCase{"a whole service is in maintenance", withMaintenance(true), "error all-in-maintenance service shop/z", "delete maintenance m"},
+)

@@ -1,0 +1,219 @@
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/maintenancerun"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/maintenance"
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/peering/pb"
+)
+
+// applyMaintenance judges the entries of a request together, because only together may they take out the last
+// healthy endpoint.
+func applyMaintenance(ctx context.Context, s *Server, changes []*objectChange, r *kindspb.ChangeRequest) error {
+	s.awaitCatalog(ctx)
+	services := maintenancerun.WithVersions(s.Catalog.Services())
+	var entries, active []*maintenance.Entry
+	for _, c := range changes {
+		e := &maintenance.Entry{Name: c.Name}
+		if err := json.Unmarshal(c.Spec, &e.Spec); err != nil {
+			return err
+		}
+		e.Endpoint = maintenance.Canonical(e.Endpoint)
+		c.warnings = nil
+		entries = append(entries, e)
+		if e.Expired(s.Now()) {
+			c.warnings = []string{"it has no effect, because it ended at " + e.Until.UTC().Format(time.RFC3339)}
+		} else {
+			active = append(active, e)
+		}
+	}
+	clusters := clustersSelectedBy(entries, services)
+	for i, e := range entries {
+		if err := completeCluster(changes[i], e, clusters[e]); err != nil {
+			return reworded(err, "%s: %s", changes[i].label())
+		}
+	}
+	emptied, moved := s.effectOfMaintenance(maintenance.NewIndex(active...), services)
+	if len(emptied) > 0 && !r.GetForce() {
+		return unmet("LAST_ENDPOINT", "this takes out the last healthy endpoint of %s, whose requests would then fail; "+
+			"add or return another endpoint first, or pass --force", brief.List(emptied, maxSuggested))
+	}
+	last := changes[len(changes)-1]
+	if len(emptied) > 0 {
+		last.warnings = append(last.warnings, "no healthy endpoint is left of "+brief.List(emptied, maxSuggested))
+	}
+	if len(moved) > 0 {
+		last.warnings = append(last.warnings, "clients move to another region for "+brief.List(moved, maxSuggested))
+	}
+	for i, e := range entries {
+		if _, err := s.write(ctx, changes[i].key(), e.Spec); err != nil {
+			return reworded(err, "%s: %s", changes[i].label())
+		}
+	}
+	return nil
+}
+
+// clustersSelectedBy returns the clusters in which each entry would select an endpoint, whichever it names itself.
+func clustersSelectedBy(entries []*maintenance.Entry, services []*catalog.Service) map[*maintenance.Entry]map[string]bool {
+	originals := map[*maintenance.Entry]*maintenance.Entry{}
+	clusters := map[*maintenance.Entry]map[string]bool{}
+	for _, e := range entries {
+		anywhere := *e
+		anywhere.Cluster = ""
+		originals[&anywhere] = e
+		clusters[e] = map[string]bool{}
+	}
+	index := maintenance.NewIndex(slices.Collect(maps.Keys(originals))...)[""]
+	for _, s := range services {
+		for _, b := range s.Backends {
+			service := b.Set.Service.String()
+			note := func(e *catalog.Endpoint) {
+				for _, entry := range index.Select(service, e.Address, e.ID, e.Hostname) {
+					clusters[originals[entry]][b.Set.Cluster] = true
+				}
+			}
+			for i := range b.Set.Endpoints {
+				note(&b.Set.Endpoints[i])
+			}
+			for _, w := range b.Withheld {
+				note(w.Endpoint)
+			}
+		}
+	}
+	return clusters
+}
+
+// completeCluster fills in the cluster of an entry from those that have its endpoint.
+func completeCluster(c *objectChange, e *maintenance.Entry, having map[string]bool) error {
+	what, list := "no service has the endpoint "+e.Endpoint, "federator endpoints NAMESPACE/NAME"
+	if e.Service != "" {
+		what, list = fmt.Sprintf("service %s has no endpoint %s", e.Service, e.Endpoint), "federator endpoints "+e.Service
+	}
+	switch clusters := slices.Sorted(maps.Keys(having)); {
+	case having[e.Cluster]:
+	case e.Cluster != "":
+		c.warnings = append(c.warnings, fmt.Sprintf("%s in cluster %s; it takes effect when one appears", what, e.Cluster))
+	case len(clusters) == 0:
+		return invalid("%s; name its cluster if it is yet to appear, or look up its address or ID with: %s", what, list)
+	case len(clusters) > 1:
+		return invalid("several clusters have an endpoint %s; name one of %s", e.Endpoint, brief.List(clusters, maxSuggested))
+	default:
+		e.Cluster = clusters[0]
+	}
+	return nil
+}
+
+// effectOfMaintenance returns the services that further entries leave with nothing that serves, and those that they
+// leave with one region less.
+func (s *Server) effectOfMaintenance(index maintenance.Index, services []*catalog.Service) (emptied, moved []string) {
+	cond := s.Catalog.Conditions()
+	standing := func(service *catalog.Service, backends []catalog.Backend) locality.Standing {
+		alone := &catalog.Service{Name: service.Name, Headless: service.Headless, Ports: service.Ports, Backends: backends}
+		return locality.Safety(locality.Input{Service: alone, Conditions: cond, Client: catalog.Locality{Region: s.Self.Region}}).Standing
+	}
+	for _, service := range services {
+		backends, selected := drained(service.Backends, index)
+		if selected == 0 {
+			continue
+		}
+		switch before, after := standing(service, service.Backends), standing(service, backends); {
+		case before.Serving > 0 && after.Serving == 0, selected == before.Total:
+			emptied = append(emptied, service.Name.String())
+		case after.Regions < before.Regions:
+			moved = append(moved, service.Name.String())
+		}
+	}
+	return sortedOnce(emptied), sortedOnce(moved)
+}
+
+// drained returns backends in which the selected endpoints are draining, and how many those are.
+func drained(backends []catalog.Backend, index maintenance.Index) (out []catalog.Backend, selected int) {
+	for _, b := range backends {
+		if entries := index[b.Set.Cluster]; entries != nil {
+			service := b.Set.Service.String()
+			b.Health = slices.Clone(b.Health)
+			for i, e := range b.Set.Endpoints {
+				if len(entries.Select(service, e.Address, e.ID, e.Hostname)) > 0 {
+					b.Health[i] = catalog.Draining
+					selected++
+				}
+			}
+		}
+		out = append(out, b)
+	}
+	return out, selected
+}
+
+// deleteMaintenance warns of the endpoints that stay out of service, or return while they are unhealthy.
+func deleteMaintenance(ctx context.Context, s *Server, changes []*objectChange, _ *kindspb.ChangeRequest) error {
+	s.awaitCatalog(ctx)
+	deleted := map[string]*objectChange{}
+	for _, c := range changes {
+		c.warnings = nil
+		deleted[c.Name] = c
+	}
+	for _, service := range maintenancerun.WithVersions(s.Catalog.Services()) {
+		for _, b := range service.Backends {
+			for _, w := range b.Withheld {
+				warnOfReturn(b.Set.Service, w, deleted)
+			}
+		}
+	}
+	for _, c := range changes {
+		c.warnings = most(sortedOnce(c.warnings), maxSuggested)
+		if _, err := s.write(ctx, c.key(), nil); err != nil {
+			return reworded(err, "%s: %s", c.label())
+		}
+	}
+	return nil
+}
+
+func warnOfReturn(service catalog.ServiceName, w catalog.Withheld, deleted map[string]*objectChange) {
+	var c *objectChange
+	var others []string
+	for _, e := range w.Entries {
+		if deleted[e.Name] != nil {
+			c = deleted[e.Name]
+		} else {
+			others = append(others, "maintenance/"+e.Name)
+		}
+	}
+	switch subject := fmt.Sprintf("%s of %s", w.Endpoint.Address, service); {
+	case c == nil:
+	case len(others) > 0:
+		c.warnings = append(c.warnings, fmt.Sprintf("%s stays out of service, because of %s", subject, strings.Join(others, " and ")))
+	case w.Health == catalog.Unhealthy:
+		c.warnings = append(c.warnings, subject+" is unhealthy")
+	}
+}
+
+// maintenanceOmissions explains the endpoints in maintenance, also those of a service's versions.
+func maintenanceOmissions(service *catalog.Service) (omissions []*pb.Omission) {
+	seen := map[*catalog.Endpoint]bool{}
+	for _, s := range slices.AppendSeq([]*catalog.Service{service}, maps.Values(service.Versions)) {
+		for i := 0; s != nil && i < len(s.Backends); i++ {
+			b := &s.Backends[i]
+			for _, w := range b.Withheld {
+				if seen[w.Endpoint] {
+					continue
+				}
+				seen[w.Endpoint] = true
+				subject := fmt.Sprintf("endpoint %s of cluster %s", w.Endpoint.Address, b.Set.Cluster)
+				omissions = append(omissions, &pb.Omission{Subject: subject, Reason: fmt.Sprintf("%s is in maintenance %s", subject, w.Entries[0])})
+			}
+		}
+	}
+	slices.SortStableFunc(omissions, func(a, b *pb.Omission) int { return strings.Compare(a.GetSubject(), b.GetSubject()) })
+	return omissions
+}
