@@ -167,7 +167,7 @@ func (term *terminal) tryGateway(t *testing.T, guide string) {
 	}
 	export := regexp.MustCompile(`export FEDERATOR_SOCKET=.*\n`).FindString(guide)
 	eventually(t, func() error {
-		for i, want := range []string{"us-west", "storefront", "shop/checkout"} {
+		for i, want := range []string{"us-west", "Accepted", "shop/checkout"} {
 			output, err := term.command(t.Context(), export+commands[i+1]).CombinedOutput()
 			if err != nil || !strings.Contains(string(output), want) {
 				return fmt.Errorf("$ %s\nexpected %q, found %v and\n%s", commands[i+1], want, err, output)
