@@ -46,11 +46,14 @@ func TestUpgrades(t *testing.T) {
 		t.Run("a newer command waits for the last replica and then bars the way back, to "+r.name, b.newerCommand)
 		t.Run("objects of a kind that it does not know are carried by "+r.name, b.newerKinds)
 		if b.protocol >= state.RotationProtocol {
-			if b.protocol < state.TrafficProtocol {
+			switch {
+			case b.protocol < state.TrafficProtocol:
 				t.Run("routes and networks wait for the last replica of "+r.name, b.routes)
-			} else {
+			case b.protocol < state.MachineProtocol:
 				t.Run("ingress gateways wait for the last replica of "+r.name, b.gateways)
 				t.Run("machines register beside a region of "+r.name, b.machines)
+			default:
+				t.Run("ingress objects and registered machines outlast the upgrade from "+r.name, b.keepsObjectsAndMachines)
 			}
 			t.Run("rotations complete together with a region of "+r.name, b.mixedRotation)
 			continue

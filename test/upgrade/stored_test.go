@@ -1,0 +1,43 @@
+package upgrade
+
+import (
+	"testing"
+
+	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/machines"
+	"github.com/federator/federator/peering/token"
+)
+
+// keepsObjectsAndMachines stores the objects of an ingress gateway and registers a machine with the old build. It checks
+// that both regions have them after each is upgraded, and that the machine can still change its registration.
+func (b builds) keepsObjectsAndMachines(t *testing.T) {
+	t.Parallel()
+	f := fleet.New(t, b.old)
+	endpoints := f.Endpoints(2)
+	listed, registered := endpoints[0], endpoints[1]
+	f.Serve("west", fleet.ServicesFile(checkout, listed))
+	f.Grow(1, "west", "east")
+	west := f.Replicas("west")[0]
+	for _, object := range ingressObjects {
+		succeedsWithin(f, west, "apply", "-f", f.Write("object.yaml", object))
+	}
+	var created token.Token
+	f.Until(patience, "a token", func() (err error) {
+		created, err = machines.NewToken(west, "shop")
+		return err
+	})
+	machine := machines.At(f, created, registered.Address)
+	client := machine.Register(f, machine.Registration(checkout))
+
+	for _, upgraded := range f.Replicas("") {
+		replace(f, upgraded, b.current)
+		f.AnswersAll(patience, f.Replicas(""), checkout, "west", listed, registered)
+		for kind := range ingressObjects {
+			succeedsWithin(f, upgraded, "get", kind, "shop/public", "--consistent")
+		}
+	}
+	if err := client.Set(nil); err != nil {
+		t.Fatal(err)
+	}
+	f.AnswersAll(patience, f.Replicas(""), checkout, "west", listed)
+}
