@@ -1,3 +1,5 @@
+//go:build e2e
+
 package docs_test
 
 import (
@@ -13,8 +15,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/federator/federator/internal/test/suite"
 )
 
 // tutorialStep is a command of the tutorial, and the output that the page shows for it.
@@ -181,7 +181,6 @@ func (term *terminal) tryGateway(t *testing.T, guide string) {
 
 func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
 	steps := tutorialSteps(t)
-	suite.Tutorial.Require(t)
 	dir, err := os.MkdirTemp("", "tutorial") // the path of t.TempDir is too long for a Unix socket
 	if err != nil {
 		t.Fatal(err)

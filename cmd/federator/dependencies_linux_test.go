@@ -122,7 +122,7 @@ func TestTheAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
 		}
 		return
 	}
-	if !suite.Dependencies.Selected() {
+	if !suite.Full.Selected() {
 		suite.Long.Require(t)
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
@@ -133,7 +133,7 @@ func TestTheAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
 	defer rows.Wait()
 	slots := make(chan struct{}, 16)                        // the rows mostly wait
 	for _, f := range slices.Backward(dependencyFaults()) { // the slowest are last
-		if !suite.Dependencies.Selected() && !slices.Contains(quickRows, f.name()) {
+		if !suite.Full.Selected() && !slices.Contains(quickRows, f.name()) {
 			continue
 		}
 		slots <- struct{}{}

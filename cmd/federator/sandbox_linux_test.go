@@ -269,7 +269,7 @@ func (s *sandbox) checkRecovery() {
 		return strings.Contains(out, s.record+":7443")
 	})
 	validFor := time.Duration(0)
-	if suite.Dependencies.Selected() {
+	if suite.Full.Selected() {
 		validFor = time.Minute // only a certificate that is issued from now on lasts so long
 	}
 	until := time.Now().Add(validFor).Unix()

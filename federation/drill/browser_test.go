@@ -1,5 +1,5 @@
 // The race detector does not see into a browser, and would compile all of its protocol again.
-//go:build !race
+//go:build e2e && !race
 
 package drill
 
@@ -24,12 +24,9 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
-
-	"github.com/federator/federator/internal/test/suite"
 )
 
-// browser starts a headless Chromium; where there is none the test is skipped,
-// but fails in the lab, where everything must run.
+// browser starts a headless Chromium.
 func browser(t *testing.T) context.Context {
 	t.Helper()
 	path := ""
@@ -39,11 +36,8 @@ func browser(t *testing.T) context.Context {
 			break
 		}
 	}
-	switch {
-	case path == "" && suite.Lab.Selected():
+	if path == "" {
 		t.Fatal("expected Chromium in PATH, found none: install the package chromium")
-	case path == "":
-		t.Skip("no Chromium in PATH: install the package chromium to look at the page")
 	}
 	flags := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.UserDataDir(t.TempDir()), chromedp.Flag("disable-component-update", true), chromedp.WSURLReadTimeout(time.Minute))
@@ -136,7 +130,6 @@ const look = `(() => {
 })()`
 
 func TestThePageIsAsItShouldBeInARealBrowser(t *testing.T) {
-	suite.Lab.Require(t)
 	ctx := browser(t)
 	for _, tt := range []struct {
 		name           string

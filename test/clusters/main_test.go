@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 package clusters
 
@@ -34,7 +34,7 @@ var shared *federation
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) (code int) {
-	if !controlplane.Wanted() && os.Getenv(kubeconfigVariable) == "" || slices.ContainsFunc(ownClusters, suite.Name.Selected) {
+	if slices.ContainsFunc(ownClusters, suite.Name.Selected) {
 		return m.Run()
 	}
 	parallel.Limit(8)
@@ -69,7 +69,7 @@ func run(m *testing.M) (code int) {
 func need(t *testing.T) *federation {
 	t.Helper()
 	if shared == nil {
-		t.Skip(suite.Kubernetes.Hint())
+		t.Skip("the selected suite has clusters of its own")
 	}
 	t.Cleanup(func() {
 		if t.Failed() {

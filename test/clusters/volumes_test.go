@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 package clusters
 
@@ -69,7 +69,7 @@ func (m *meshed) handshakes(how, svid string, taken bool) {
 
 // It waits until a certificate has expired. test/xds does the same without pods.
 func TestPodsWithVolumesCallThroughEveryFault(t *testing.T) {
-	suite.Slow.Require(t)
+	suite.Full.Require(t)
 	west, brief := needWorld(t).cluster("us-west"), t.TempDir()
 	(&shop{T: t, federation: shared}).command(west, "svid", "issue", "faults/web", "--ttl", "5m", "--out", brief)
 	expired := time.Now().Add(5*time.Minute + time.Second)

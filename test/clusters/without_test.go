@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 package clusters
 
@@ -22,7 +22,7 @@ import (
 
 // outage is for how long the API server is away. In make e2e-slow it is a minute.
 func outage() time.Duration {
-	if suite.Slow.Selected() {
+	if suite.Full.Selected() {
 		return time.Minute
 	}
 	return 15 * time.Second

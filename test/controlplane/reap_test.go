@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 package controlplane
 
@@ -15,8 +15,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/federator/federator/internal/test/suite"
 )
 
 // leftovers is all of a world that can be found on this machine.
@@ -94,7 +92,6 @@ func findsALivingWorld(t *testing.T, number int, dir string) {
 }
 
 func TestNothingIsLeftOfAWorldThatWasClosed(t *testing.T) {
-	suite.Kubernetes.Require(t)
 	w, err := Start(t.Context(), Options{Clusters: []string{"us-west"}, Nodes: true})
 	ok(t, err)
 	if _, err := w.Clusters[0].RunWorkload(within(t, 2*time.Minute), "default", "echo", nil); err != nil {
@@ -110,7 +107,6 @@ func TestNothingIsLeftOfAWorldThatWasClosed(t *testing.T) {
 }
 
 func TestNothingIsLeftOfAWorldWhoseTestWasKilledOnceTheNextReaps(t *testing.T) {
-	suite.Kubernetes.Require(t)
 	child := exec.Command(os.Args[0])
 	child.Env = append(os.Environ(), abandonVariable+"=1")
 	child.Stderr = os.Stderr

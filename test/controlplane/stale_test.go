@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 package controlplane
 
@@ -18,7 +18,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube/corefile"
 )
 
@@ -51,7 +50,6 @@ func startCoreDNS(t *testing.T, to netip.Addr) string {
 }
 
 func TestCoreDNSAnswersWhileTheReplicasAreDownAndFollowsThemOtherwise(t *testing.T) {
-	suite.Kubernetes.Require(t)
 	at := netip.AddrFrom4([4]byte{127, 53, byte(os.Getpid() >> 8), byte(os.Getpid()) | 1})
 	replica := &replicaDNS{}
 	start := func(address string) (stop func() error) {

@@ -16,15 +16,11 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 )
-
-// Wanted reports whether worlds are meant to run.
-func Wanted() bool { return suite.Kubernetes.Selected() }
 
 // startTimeout bounds what Start does once the programs are built. On an idle
 // machine it takes some ten seconds.
@@ -112,10 +108,9 @@ type World struct {
 }
 
 // Need returns a world that ends with the test, and shows what its programs said
-// last if the test failed. Unless worlds are meant to run, it skips the test.
+// last if the test failed.
 func Need(t testing.TB, o Options) *World {
 	t.Helper()
-	suite.Kubernetes.Require(t)
 	w, err := Start(context.Background(), o)
 	if err != nil {
 		t.Fatal(err)

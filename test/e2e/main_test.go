@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e
 
 import (
@@ -12,7 +14,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Integration.RequireForPackage()
 	os.Exit(run(m))
 }
 
@@ -58,6 +59,6 @@ func quickFleet(t *testing.T) *fleet.Fleet {
 // suite e2e-slow selects.
 func slowFleet(t *testing.T) *fleet.Fleet {
 	t.Helper()
-	suite.Slow.Require(t)
+	suite.Full.Require(t)
 	return newFleet(t)
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package globalfailover
 
 import (
@@ -10,12 +12,10 @@ import (
 
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 func TestGlobalFailover(t *testing.T) {
-	suite.GlobalFailover.Require(t)
 	if xdsserver.Envoy() == "" {
 		t.Fatal(xdsserver.NoEnvoy)
 	}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package identities
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -35,9 +36,6 @@ var program string
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	if !suite.Identities.Selected() {
-		return m.Run()
-	}
 	dir, err := os.MkdirTemp("", "federator-identities-")
 	if err == nil {
 		defer os.RemoveAll(dir)
@@ -59,7 +57,6 @@ type site struct {
 
 func newSite(t *testing.T) site {
 	t.Helper()
-	suite.Identities.Require(t)
 	t.Parallel()
 	return site{fleet.New(t, program), t}
 }

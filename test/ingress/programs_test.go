@@ -1,3 +1,5 @@
+//go:build e2e
+
 package ingress
 
 import (
@@ -19,12 +21,10 @@ import (
 
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 func TestMain(m *testing.M) {
-	suite.Integration.RequireForPackage()
 	parallel.Limit(4)
 	m.Run()
 }

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 // Package kube_test has stories on real API servers, without nodes.
 package kube_test

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 package kube_test
 
@@ -12,7 +12,6 @@ import (
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/performance/result"
 )
 
@@ -29,8 +28,8 @@ const (
 // on one machine, so that what is measured is federator, and no network. test/clusters
 // has a tighter bound on the same way, and pods.
 func TestAReadinessFlipReachesTheImportsOfAnotherCluster(t *testing.T) {
-	if controlplane.Wanted() && !slow() {
-		t.Skip(suite.Slow.Hint()) // test/clusters measures it, too
+	if !slow() {
+		t.Skip(suite.Full.Hint()) // test/clusters measures it, too
 	}
 	t.Logf("from a readiness change until another cluster's EndpointSlice shows it: %s", timely(t, timeHealthChanges(t, timedChanges)))
 }

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 package kube_test
 
@@ -18,9 +18,6 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 // run builds the binary once, for all tests.
 func run(m *testing.M) int {
-	if !controlplane.Wanted() {
-		return m.Run()
-	}
 	dir, err := os.MkdirTemp("", "federator-kube-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -1,10 +1,11 @@
-//go:build linux
+//go:build e2e && linux
 
 package kube_test
 
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -12,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
 )
@@ -22,7 +22,9 @@ import (
 // write the imports of all services, so it includes that load.
 func TestPerformanceKubernetesEdit(t *testing.T) {
 	result.Require(t)
-	suite.Kubernetes.Require(t)
+	if os.Geteuid() != 0 {
+		t.Skip("real Kubernetes needs root")
+	}
 	const region = "us-west"
 	s := enact(t, map[string]int{region: 1}, region)
 	small, large := crowd{services: 10}, crowd{services: result.Size(3000, 30)}

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 package kube_test
 
@@ -25,7 +25,7 @@ const writesPerSecond = 200
 const endpointBytes = 40 << 10
 
 // slow reports whether what takes minutes is wanted, too.
-func slow() bool { return suite.Slow.Selected() }
+func slow() bool { return suite.Full.Selected() }
 
 // One cluster exports thousands of services and another imports them: what it takes,
 // and that nothing is wrong or lost. Agents and API servers share one machine.

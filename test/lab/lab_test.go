@@ -1,3 +1,5 @@
+//go:build e2e
+
 package lab_test
 
 import (
@@ -11,7 +13,6 @@ import (
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/reap"
 	"github.com/federator/federator/test/lab"
 )
@@ -26,9 +27,6 @@ func TestMain(m *testing.M) {
 // run builds the binary once, where all files of the lab are.
 func run(m *testing.M) int {
 	flag.Parse()
-	if !network.Wanted() {
-		return m.Run()
-	}
 	dir, end, err := reap.Files()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -73,15 +71,8 @@ func play(t *testing.T, o lab.Options, scenarios []lab.Scenario) {
 }
 
 func TestFederatorKeepsItsPromisesOnABadNetworkAndWhenReplicasAndRegionsDie(t *testing.T) {
-	need(t)
 	t.Parallel()
 	play(t, lab.Wide(), lab.WideScenarios())
-}
-
-// need skips unless the lab is meant to run.
-func need(t *testing.T) {
-	t.Helper()
-	suite.Lab.Require(t)
 }
 
 func TestTheSeedIsThatOfTheEnvironment(t *testing.T) {
@@ -96,13 +87,11 @@ func TestTheSeedIsThatOfTheEnvironment(t *testing.T) {
 }
 
 func TestFederatorKeepsItsPromisesWhenDisksFailAndMembersComeAndGo(t *testing.T) {
-	need(t)
 	t.Parallel()
 	play(t, lab.Deep(), lab.DeepScenarios())
 }
 
 func TestAScheduledDrillBeginsOnceWhateverHappensToLeaders(t *testing.T) {
-	need(t)
-	suite.LabSchedule.Require(t)
+	suite.Full.Require(t)
 	play(t, lab.Wide(), lab.SlowScenarios())
 }

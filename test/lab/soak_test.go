@@ -1,3 +1,5 @@
+//go:build e2e
+
 package lab_test
 
 import (
@@ -24,7 +26,6 @@ func TestSoak(t *testing.T) {
 	if os.Getenv(soakVariable) == "" {
 		t.Skipf("set %s to a duration such as 10m (make soak)", soakVariable)
 	}
-	need(t)
 	last, err := time.ParseDuration(os.Getenv(soakVariable))
 	if err != nil {
 		t.Fatalf("%s: %v", soakVariable, err)

@@ -66,7 +66,7 @@ const workloads = 2
 func NewWorld(t *testing.T, binary string, o Options) *World {
 	t.Helper()
 	places := slices.DeleteFunc(append(slices.Clone(o.Regions), o.Tight, o.Single, o.Spare), func(r string) bool { return r == "" })
-	n := network.NeedLong(t, o.Seed, places...)
+	n := network.Need(t, o.Seed, places...)
 	w := &World{
 		Fleet: fleet.New(t, binary), Net: n, Timeline: &checker.Timeline{}, Strain: &checker.Timeline{}, opt: o, story: NewStory(), replicas: map[string]*fleet.Replica{},
 	}

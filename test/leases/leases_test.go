@@ -1,3 +1,5 @@
+//go:build e2e
+
 package leases
 
 import (
@@ -129,7 +131,7 @@ func TestNoEndpointIsWithdrawnWhileTheReplicasFail(t *testing.T) {
 
 // outage is how long all replicas are stopped. It is longer than a lease in any case.
 func outage() time.Duration {
-	if suite.Slow.Selected() {
+	if suite.Full.Selected() {
 		return 2 * time.Minute
 	}
 	return 6 * time.Second

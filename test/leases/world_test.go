@@ -1,3 +1,5 @@
+//go:build e2e
+
 package leases
 
 import (
@@ -13,7 +15,6 @@ import (
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/machines"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
 )
@@ -29,9 +30,6 @@ var program string
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	if !suite.Leases.Selected() {
-		return m.Run()
-	}
 	dir, err := os.MkdirTemp("", "federator-leases-")
 	if err == nil {
 		defer os.RemoveAll(dir)
@@ -61,7 +59,6 @@ type server struct {
 
 // newWorld starts west with so many replicas. prepare runs before the first starts, and may be nil.
 func newWorld(t *testing.T, replicas int, prepare func(*fleet.Fleet)) *world {
-	suite.Leases.Require(t)
 	t.Parallel()
 	w := &world{Fleet: fleet.New(t, program)}
 	if prepare != nil {

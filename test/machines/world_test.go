@@ -1,3 +1,5 @@
+//go:build e2e
+
 package machines
 
 import (
@@ -68,9 +70,9 @@ func newWorld(t *testing.T) world {
 	return world{t, fleet.New(t, binary), new(atomic.Int64)}
 }
 
-// newLongWorld is newWorld for the tests of "make e2e-machines".
+// newLongWorld is newWorld for the tests that CI leaves to the release check.
 func newLongWorld(t *testing.T) world {
-	suite.Machines.Require(t)
+	suite.Full.Require(t)
 	return newWorld(t)
 }
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package mesh
 
 import (
@@ -22,7 +24,6 @@ import (
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/test/internal/network"
 )
@@ -39,9 +40,6 @@ var binary string
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	if !suite.Mesh.Selected() {
-		return m.Run()
-	}
 	dir, err := os.MkdirTemp("", "federator-mesh-")
 	if err == nil {
 		defer os.RemoveAll(dir)
@@ -64,7 +62,6 @@ type site struct {
 }
 
 func newSite(t *testing.T, regions ...string) *site {
-	suite.Mesh.Require(t)
 	if xdsserver.Envoy() == "" {
 		t.Fatal(xdsserver.NoEnvoy)
 	}

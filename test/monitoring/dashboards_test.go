@@ -1,3 +1,5 @@
+//go:build e2e
+
 package monitoring
 
 import (
@@ -19,7 +21,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
 )
@@ -185,7 +186,6 @@ func queriesOf(t *testing.T, file string) (queries []string) {
 }
 
 func TestEveryQueryReturnsDataFromDev(t *testing.T) {
-	suite.Monitoring.Require(t)
 	binary, err := fleet.Binary("../..", t.TempDir())
 	if err != nil {
 		t.Fatal(err)

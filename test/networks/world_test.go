@@ -1,3 +1,5 @@
+//go:build e2e
+
 package networks
 
 import (
@@ -54,7 +56,7 @@ func (w *world) regions() []*region { return []*region{w.west, w.east, w.south} 
 
 func newWorld(t *testing.T) *world {
 	w := &world{
-		net:   network.NeedLong(t, 1, "west", "east", "south"),
+		net:   network.Need(t, 1, "west", "east", "south"),
 		west:  &region{name: "west", network: "aws-west", subnet: "172.20.0", size: 3},
 		east:  &region{name: "east", network: "gcp-east", subnet: "172.20.0", size: 3},
 		south: &region{name: "south", network: "dc-south", subnet: "172.21.0", size: 1},

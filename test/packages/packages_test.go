@@ -1,3 +1,5 @@
+//go:build e2e
+
 package packages
 
 import (
@@ -7,8 +9,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-
-	"github.com/federator/federator/internal/test/suite"
 )
 
 func run(t *testing.T, program string, args ...string) string {
@@ -50,7 +50,6 @@ func expect(t *testing.T, got string, parts ...string) {
 }
 
 func TestPackages(t *testing.T) {
-	suite.Packages.Require(t)
 	root := system(t.TempDir())
 	run(t, "debootstrap", "--variant=minbase", "bookworm", string(root))
 	if err := os.Chmod(string(root), 0o755); err != nil {

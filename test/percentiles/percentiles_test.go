@@ -1,3 +1,5 @@
+//go:build e2e
+
 package percentiles
 
 import (
@@ -12,7 +14,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
 )
@@ -107,7 +108,6 @@ func compare(what string, row *loadpb.TopRow, generators ...*generator) (string,
 }
 
 func TestPercentilesAreThoseThatTheClientsMeasure(t *testing.T) {
-	suite.Percentiles.Require(t)
 	regions := []string{"west", "east", "south"}
 	f := newFederation(t, regions...)
 	f.serve("west", "web")

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package rollouts
 
 import (
@@ -30,7 +32,7 @@ type lab struct {
 }
 
 func newLab(t *testing.T) *lab {
-	l := &lab{net: network.NeedLong(t, 1, regions...), calls: &calls{reached: map[string][]string{}}}
+	l := &lab{net: network.Need(t, 1, regions...), calls: &calls{reached: map[string][]string{}}}
 	binary, err := fleet.Binary("../..", t.TempDir())
 	if err != nil {
 		t.Fatal(err)

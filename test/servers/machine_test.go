@@ -1,3 +1,5 @@
+//go:build e2e
+
 package servers
 
 import (
@@ -13,7 +15,6 @@ import (
 
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 )
 
 const (
@@ -34,7 +35,6 @@ type machine struct {
 }
 
 func newMachine(t *testing.T) *machine {
-	suite.Servers.Require(t)
 	m := &machine{T: t}
 	binary, err := fleet.Binary(root, t.TempDir())
 	m.ok(err)

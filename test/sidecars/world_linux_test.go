@@ -1,3 +1,5 @@
+//go:build e2e
+
 package sidecars
 
 import (
@@ -30,7 +32,6 @@ import (
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/nameserver"
 	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/xds"
@@ -41,7 +42,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Integration.RequireForPackage()
 	parallel.Limit(6)
 	os.Exit(m.Run())
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package traffic
 
 import (
@@ -100,7 +102,7 @@ func TestARegionThatReturnsOnlyErrorsLosesItsTrafficUntilItHeals(t *testing.T) {
 
 // TestTimeOfFailoverOnErrors only measures. See "make failover-time".
 func TestTimeOfFailoverOnErrors(t *testing.T) {
-	suite.FailoverTime.Require(t)
+	suite.Full.Require(t)
 	s := newFailoverScenario(t)
 	var times []time.Duration
 	for round := range 10 {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package traffic
 
 import (
@@ -89,8 +91,8 @@ func TestFailingVersions(t *testing.T) {
 	for _, row := range failingVersions {
 		for _, kind := range strings.Split(row.clients, ", ") {
 			t.Run(fmt.Sprintf("%s/%s/%s", row.version, row.way, kind), func(t *testing.T) {
-				if !suite.FailingVersions.Selected() && !strings.Contains(row.sampled, kind) {
-					t.Skip(suite.FailingVersions.Hint())
+				if !suite.Full.Selected() && !strings.Contains(row.sampled, kind) {
+					t.Skip(suite.Full.Hint())
 				}
 				newFailingVersionScenario(t, row, kind).check()
 			})

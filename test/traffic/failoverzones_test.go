@@ -1,3 +1,5 @@
+//go:build e2e
+
 package traffic
 
 import (
@@ -15,7 +17,7 @@ import (
 // TestTimeOfFailoverOnErrorsWithZones has three zones in west, and one grpc-go client in the first.
 // The client has slowed its reports down before the policy is applied. See "make failover-time".
 func TestTimeOfFailoverOnErrorsWithZones(t *testing.T) {
-	suite.FailoverTime.Require(t)
+	suite.Full.Require(t)
 	s := &failoverScenario{scenario: newScenario(t), servers: map[string]*echoServer{}}
 	zones := []*echoServer{s.server("west"), s.server("west"), s.server("west")}
 	service := serviceYAML("shop", "", zones...)

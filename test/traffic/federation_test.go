@@ -1,3 +1,5 @@
+//go:build e2e
+
 package traffic
 
 import (
@@ -13,7 +15,6 @@ import (
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/suite"
 )
 
 // regions are in the order in which the clients of west fail over.
@@ -23,7 +24,6 @@ var regions = []string{"west", "east", "south"}
 const defaultPolicy = "{kind: Policy, name: default, spec: {regionOrder: [west, east, south], ramp: 0s}}"
 
 func TestMain(m *testing.M) {
-	suite.Integration.RequireForPackage()
 	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" {
 		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
 	}

@@ -1,5 +1,5 @@
 // The race detector does not see into a browser, and would compile all of its protocol again.
-//go:build !race
+//go:build e2e && !race
 
 package ui
 
@@ -24,14 +24,12 @@ import (
 
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 )
 
 // patience limits every wait. It is generous, because the machine may be busy.
 const patience = 4 * time.Minute
 
 func newFleet(t testing.TB) *fleet.Fleet {
-	suite.UI.Require(t)
 	binary, err := fleet.Binary("../..", t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-//go:build !race
+//go:build e2e && !race
 
 package ui
 
@@ -19,7 +19,6 @@ import (
 
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -44,7 +43,6 @@ type scene struct {
 }
 
 func newScene(t *testing.T) *scene {
-	suite.UI.Require(t)
 	if os.Getenv("FEDERATOR_ENVOY") == "" {
 		t.Fatal(`expected the path that "make envoy" prints in FEDERATOR_ENVOY`)
 	}

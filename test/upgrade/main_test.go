@@ -1,3 +1,5 @@
+//go:build e2e
+
 package upgrade
 
 import (
@@ -5,7 +7,6 @@ import (
 	"os"
 	"testing"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/reap"
 )
 
@@ -18,13 +19,11 @@ func TestMain(m *testing.M) {
 
 // reaped has the files of a run removed however it ends.
 func reaped(m *testing.M) int {
-	if suite.Lab.Selected() {
-		_, end, err := reap.Files()
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		defer end.Close()
+	_, end, err := reap.Files()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
 	}
+	defer end.Close()
 	return m.Run()
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package upgrade
 
 import (
@@ -18,9 +20,8 @@ import (
 
 // TestUpgrades plays every story that applies to a released commit.
 func TestUpgrades(t *testing.T) {
-	suite.Lab.Require(t)
 	releases := released
-	if !suite.Upgrades.Selected() {
+	if !suite.Full.Selected() {
 		releases = released[len(released)-1:]
 	}
 	var commits []string

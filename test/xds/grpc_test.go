@@ -1,3 +1,5 @@
+//go:build e2e
+
 package xds
 
 import (
@@ -27,14 +29,12 @@ import (
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/inprocess"
 )
 
 func TestMain(m *testing.M) {
-	suite.Integration.RequireForPackage()
 	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" {
 		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
 	}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package xds
 
 import (
@@ -25,7 +27,7 @@ import (
 )
 
 func waitsForTimeouts(t *testing.T) {
-	suite.XDSTimeouts.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 }
 

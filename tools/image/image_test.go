@@ -89,7 +89,7 @@ func TestTheImage(t *testing.T) {
 	}
 	arches := []string{runtime.GOARCH}
 	// Another architecture takes minutes to compile. This module cannot import internal/test/suite.
-	if strings.Contains(os.Getenv("FEDERATOR_SUITES"), "e2e-slow") {
+	if strings.Contains(os.Getenv("FEDERATOR_SUITES"), "full") {
 		arches = []string{"amd64", "arm64"}
 	}
 	checkImage(t, "../..", arches, 30)

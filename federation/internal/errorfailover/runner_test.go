@@ -233,7 +233,7 @@ func (w *world) expectDeleted() {
 
 // TestSimulatedRates prints the table in docs/simulations.md.
 func TestSimulatedRates(t *testing.T) {
-	suite.FailoverTime.Require(t)
+	suite.Full.Require(t)
 	for _, perSecond := range []float64{1, 10, 1000} {
 		line := fmt.Sprintf("%v requests a second:", perSecond)
 		for _, rate := range []float64{1, 0.7} {

@@ -122,7 +122,7 @@ func TestAZoneThatHasWorkedNeedsItsOwnConfirmation(t *testing.T) {
 
 // TestSimulatedRatesWithZones prints the table for three zones in docs/simulations.md.
 func TestSimulatedRatesWithZones(t *testing.T) {
-	suite.FailoverTime.Require(t)
+	suite.Full.Require(t)
 	for _, perSecond := range []float64{10, 100, 1000} {
 		line := fmt.Sprintf("%v requests a second:", perSecond)
 		for _, clientZones := range reportingZones {

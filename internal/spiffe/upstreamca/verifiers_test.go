@@ -1,3 +1,5 @@
+//go:build e2e
+
 package upstreamca
 
 import (
@@ -15,7 +17,6 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/pemfile"
-	"github.com/federator/federator/internal/test/suite"
 )
 
 func openssl(dir, args string) error {
@@ -44,7 +45,6 @@ func writeWorkload(dir, trustDomain string, key crypto.Signer, given [][]byte) e
 
 // The table of constraints says what the import does. This test proves that the table is right.
 func TestTheImportAgreesWithGoOpenSSLAndJava(t *testing.T) {
-	suite.Constraints.Require(t)
 	key, java := must(identity.NewKey()), exec.Command("java", "testdata/Verify.java")
 	var comparisons []func()
 	eachConstrainedChain(key, func(name string, c constraintCase, chain [][]byte) {

@@ -12,10 +12,10 @@ func TestAListNamesKnownSuites(t *testing.T) {
 		invalid bool
 	}{
 		{list: ""},
-		{list: "lab", want: []Name{Lab}},
-		{list: "e2e,e2e-slow", want: []Name{Kubernetes, Slow}},
-		{list: " e2e-ui, lab ", want: []Name{UI, Lab}},
-		{list: "lab,labs", invalid: true},
+		{list: "full", want: []Name{Full}},
+		{list: "long,simulations", want: []Name{Long, Simulations}},
+		{list: " full, long ", want: []Name{Full, Long}},
+		{list: "long,longer", invalid: true},
 		{list: "1", invalid: true},
 	} {
 		names, err := parse(test.list)
@@ -26,8 +26,8 @@ func TestAListNamesKnownSuites(t *testing.T) {
 }
 
 func TestOnlyAWholeNameSelectsASuite(t *testing.T) {
-	t.Setenv(Variable, "e2e-slow")
-	if !Slow.Selected() || Kubernetes.Selected() {
-		t.Errorf("expected e2e-slow and not e2e, found %t and %t", Slow.Selected(), Kubernetes.Selected())
+	t.Setenv(Variable, "full")
+	if !Full.Selected() || Name("ful").Selected() || Long.Selected() {
+		t.Errorf("expected only full, found full %t, ful %t and long %t", Full.Selected(), Name("ful").Selected(), Long.Selected())
 	}
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package network_test
 
 import (
@@ -8,7 +10,6 @@ import (
 
 	"github.com/federator/federator/internal/host/cpuwait"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
 )
@@ -116,12 +117,11 @@ func (f *federation) already(look func(within time.Duration) error) {
 }
 
 func TestRealAgentsFederateOverTheWANAndACutRegionGoesSilentAndComesBack(t *testing.T) {
-	suite.Lab.Require(t)
 	binary, err := fleet.Binary("../../..", t.TempDir())
 	ok(t, err)
 	for _, replicas := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d replicas", replicas), func(t *testing.T) {
-			n := network.NeedLong(t, 1, "west", "east", "south")
+			n := network.Need(t, 1, "west", "east", "south")
 			ok(t, n.Base(wan.Link{Delay: 50 * time.Millisecond, Jitter: 5 * time.Millisecond}))
 			f := federate(t, n, binary, replicas)
 			f.answers(90 * time.Second)
@@ -161,7 +161,7 @@ func (f *federation) isFar(from string, to ...string) {
 }
 
 func TestARegionWhoseReplicasAloneAreCutKeepsItsEndpointsInTheAnswers(t *testing.T) {
-	n := network.NeedLong(t, 1, "west", "east", "south")
+	n := network.Need(t, 1, "west", "east", "south")
 	binary, err := fleet.Binary("../../..", t.TempDir())
 	ok(t, err)
 	ok(t, n.Base(wan.RTT(100*time.Millisecond)))

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package network_test
 
 import (
@@ -35,14 +37,12 @@ func TestMain(m *testing.M) {
 
 // run has the files of a run of the lab removed however it ends.
 func run(m *testing.M) int {
-	if network.Wanted() {
-		_, end, err := reap.Files()
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		defer end.Close()
+	_, end, err := reap.Files()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
 	}
+	defer end.Close()
 	return leaks.Code(m.Run())
 }
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package checker_test
 
 import (
@@ -8,7 +10,6 @@ import (
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/leaks"
 	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/reap"
 )
 
@@ -21,9 +22,6 @@ func TestMain(m *testing.M) {
 
 // run builds the true federator once, if the controls are to run.
 func run(m *testing.M) int {
-	if !suite.Lab.Selected() {
-		return leaks.Code(m.Run())
-	}
 	dir, end, err := reap.Files()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package checker_test
 
 import (
@@ -9,7 +11,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/lab/checker"
 	"github.com/federator/federator/test/lab/mutant"
 )
@@ -23,7 +24,6 @@ const patience = 90 * time.Second
 // lab skips unless the controls are to run.
 func lab(t *testing.T) {
 	t.Helper()
-	suite.Lab.Require(t)
 }
 
 // scenario runs on a fleet without replicas and returns what the checker found.

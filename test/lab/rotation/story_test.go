@@ -1,3 +1,5 @@
+//go:build e2e
+
 package rotation
 
 import (
@@ -49,7 +51,7 @@ type story struct {
 }
 
 func newStory(t *testing.T, build func(dir string) (string, error)) *story {
-	s := &story{net: network.NeedLong(t, 1, "west", "east", "south"), prober: &prober{}}
+	s := &story{net: network.Need(t, 1, "west", "east", "south"), prober: &prober{}}
 	binary, err := build(t.TempDir())
 	ok(t, err)
 	s.Fleet = fleet.New(t, binary)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package verdicts_test
 
 import (
@@ -8,7 +10,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/reap"
 )
 
@@ -21,14 +22,12 @@ func TestMain(m *testing.M) {
 
 // run has the files of a run removed however it ends.
 func run(m *testing.M) int {
-	if network.Wanted() {
-		_, end, err := reap.Files()
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		defer end.Close()
+	_, end, err := reap.Files()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
 	}
+	defer end.Close()
 	return clean(m.Run())
 }
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package verdicts_test
 
 import (
@@ -33,7 +35,7 @@ func within(t *testing.T, limit time.Duration, what string, holds func() bool) {
 }
 
 func TestMembersInTheLabLearnOfADeadRegionAndOfItsReturnAndOfOneThatIsIsolated(t *testing.T) {
-	n := network.NeedLong(t, 1, "west", "east", "south")
+	n := network.Need(t, 1, "west", "east", "south")
 	p, err := verdicts.NewPeers(n, "quick", quick, 2)
 	if err != nil {
 		t.Fatal(err)

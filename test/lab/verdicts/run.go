@@ -93,7 +93,7 @@ type run struct {
 // Run runs one world and returns the result. It fails the test if the world cannot run.
 func Run(t testing.TB, o Options) Result {
 	t.Helper()
-	r := &run{TB: t, opt: o, net: network.NeedLong(t, o.Seed, "west", "east", "south"), pouts: map[*Peers][]PeerOutage{},
+	r := &run{TB: t, opt: o, net: network.Need(t, o.Seed, "west", "east", "south"), pouts: map[*Peers][]PeerOutage{},
 		endpoints: map[string][]*fleet.Endpoint{}}
 	r.opt.Patience = cmp.Or(o.Patience, patience)
 	r.build()

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package verdicts_test
 
 import (
@@ -11,7 +13,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/lab/mutant"
 	"github.com/federator/federator/test/lab/verdicts"
 )
@@ -37,7 +38,6 @@ func seed(t *testing.T) uint64 {
 }
 
 func TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss(t *testing.T) {
-	suite.Lab.Require(t)
 	length, long, err := verdicts.Length()
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +75,6 @@ func TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss(t *
 // control runs a federator that is broken on purpose.
 func control(t *testing.T, m mutant.Mutant, o verdicts.Options) verdicts.Result {
 	t.Helper()
-	suite.Lab.Require(t)
 	if _, long, err := verdicts.Length(); long || err != nil {
 		t.Skipf("a control of the short run: %v", err)
 	}

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/performance/result"
 )
 
@@ -116,9 +115,6 @@ func prepare(small bool) ([]string, error) {
 		mode = "small"
 	}
 	env := append(os.Environ(), result.ModeVariable+"="+mode, result.DirVariable+"="+dir, fleet.BinaryVariable+"="+binary)
-	if os.Geteuid() == 0 {
-		env = append(env, suite.Variable+"="+string(suite.Kubernetes))
-	}
 	return env, nil
 }
 
@@ -129,7 +125,7 @@ func (m measurement) run(env []string, page string) (string, error) {
 	if err := os.RemoveAll(file); err != nil {
 		return "", err
 	}
-	cmd := exec.Command("go", "test", "-count=1", "-v", "-timeout=20m", "-run=^"+test+"$", "./"+m.dir)
+	cmd := exec.Command("go", "test", "-tags=e2e", "-count=1", "-v", "-timeout=20m", "-run=^"+test+"$", "./"+m.dir)
 	cmd.Env, cmd.Stdout, cmd.Stderr = env, os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("the test failed (%w)", err)
