@@ -9,11 +9,60 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 )
 
 // BinaryVariable names the environment variable that holds the path of a
 // federator to test instead of one built from the sources.
 const BinaryVariable = "FEDERATOR_BINARY"
+
+const mainPackage = "github.com/federator/federator/cmd/federator"
+
+// program is the federator that the tests of this process share.
+var program struct {
+	sync.Mutex
+	inMain bool
+	// dir is the temporary directory of the build, which Main removes.
+	dir  string
+	path string
+	err  error
+}
+
+// Main is the TestMain of a package whose tests call [Program]. It runs the tests and removes what Program has built. It
+// returns the code of m.Run, with which the test binary also exits when TestMain returns.
+func Main(m *testing.M) int {
+	program.inMain = true
+	defer func() { _ = os.RemoveAll(program.dir) }()
+	return m.Run()
+}
+
+// Program returns the path of the federator to test. The first call builds it from the sources, unless [BinaryVariable]
+// names one. Every user may run the program that it builds. The package's TestMain must call [Main].
+func Program(tb testing.TB) string {
+	tb.Helper()
+	program.Lock()
+	defer program.Unlock()
+	if !program.inMain {
+		tb.Fatal("fleet.Program requires a TestMain that calls fleet.Main or world.Main")
+	}
+	if program.path == "" && program.err == nil {
+		program.path, program.err = buildShared()
+	}
+	if program.err != nil {
+		tb.Fatal(program.err)
+	}
+	return program.path
+}
+
+func buildShared() (path string, err error) {
+	if program.dir, err = os.MkdirTemp("", "federator-program-"); err != nil {
+		return "", err
+	}
+	if err := os.Chmod(program.dir, 0o755); err != nil {
+		return "", err
+	}
+	return Binary(".", program.dir)
+}
 
 // Binary returns the path of the federator to test: a prebuilt one, or one that
 // it builds from the sources of the module at root into dir.
@@ -25,14 +74,14 @@ func Binary(root, dir string) (string, error) {
 	return binary, Build(context.Background(), root, binary)
 }
 
-// Build builds the federator of the module at root, with flags of go build. go run keeps what it has
+// Build builds the federator of the module that contains root, with flags of go build. go run keeps what it has
 // linked, which go build does not, and a dozen suites want the same program.
 func Build(ctx context.Context, root, binary string, flags ...string) error {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{"./cmd/federator", binary})...)
+	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{mainPackage, binary})...)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build federator: %w\n%s", err, out)
@@ -45,7 +94,7 @@ func Build(ctx context.Context, root, binary string, flags ...string) error {
 var lookAtSources = sync.OnceFunc(func() {
 	const own = `{{if and .Module .Module.Main}}{{println .Module.GoMod}}{{println .Dir}}{{range .EmbedFiles}}{{$.Dir}}/{{println .}}{{end}}{{end}}`
 	// Without a go command there is none to remember a result.
-	paths, _ := exec.Command("go", "list", "-deps", "-f", own, "github.com/federator/federator/cmd/federator").Output()
+	paths, _ := exec.Command("go", "list", "-deps", "-f", own, mainPackage).Output()
 	for path := range strings.Lines(string(paths)) {
 		if f, err := os.Open(strings.TrimSpace(path)); err == nil {
 			_ = f.Close()
