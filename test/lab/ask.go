@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/cpuwait"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -34,7 +36,7 @@ func unanswered(r fleet.Result) bool {
 
 // answer runs a command again until somebody has decided, whatever that is.
 func answer(run func() fleet.Result) (said fleet.Result) {
-	_ = fleet.Await(patience, func() error { // what is said in the end is the caller's to judge
+	_ = await.Poll(context.Background(), patience, func() error { // what is said in the end is the caller's to judge
 		if said = run(); unanswered(said) {
 			return errors.New(said.Err)
 		}
@@ -59,7 +61,7 @@ func (s *Stage) done(what string, run func() fleet.Result) {
 // still does in the end is a violation; it ends no test, so that it may be deferred.
 func (s *Stage) gone(by *replica, commands ...[]string) {
 	for _, args := range commands {
-		err := fleet.Await(patience, func() error {
+		err := await.Poll(context.Background(), patience, func() error {
 			if said := by.CLI(args...); said.Code != 0 && !strings.Contains(said.Err, "does not exist") {
 				return errors.New(said.Err)
 			}

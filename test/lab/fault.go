@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/lab/checker"
@@ -45,7 +46,7 @@ func (w *World) start(r *fleet.Replica) {
 // wake notes when a replica is ready again.
 func (w *World) wake(r *fleet.Replica) {
 	w.waking.Go(func() {
-		if err := fleet.Await(wakeWithin, r.IsReady); err != nil {
+		if err := await.Poll(context.Background(), wakeWithin, r.IsReady); err != nil {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			w.awaited = append(w.awaited, fmt.Errorf("%s is not ready %v after its start: %w", r, wakeWithin, err))

@@ -72,7 +72,7 @@ func play(t *testing.T, o lab.Options, scenarios []lab.Scenario) {
 
 func TestFederatorKeepsItsPromisesOnABadNetworkAndWhenReplicasAndRegionsDie(t *testing.T) {
 	t.Parallel()
-	play(t, lab.Wide(), lab.WideScenarios())
+	play(t, lab.Wide(), selected(lab.WideScenarios()))
 }
 
 func TestTheSeedIsThatOfTheEnvironment(t *testing.T) {
@@ -88,10 +88,11 @@ func TestTheSeedIsThatOfTheEnvironment(t *testing.T) {
 
 func TestFederatorKeepsItsPromisesWhenDisksFailAndMembersComeAndGo(t *testing.T) {
 	t.Parallel()
-	play(t, lab.Deep(), lab.DeepScenarios())
+	play(t, lab.Deep(), selected(lab.DeepScenarios()))
 }
 
 func TestAScheduledDrillBeginsOnceWhateverHappensToLeaders(t *testing.T) {
 	suite.Full.Require(t)
+	t.Parallel()
 	play(t, lab.Wide(), lab.SlowScenarios())
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/test/lab/checker"
 )
 
@@ -25,7 +25,7 @@ func (w *World) Settle(within time.Duration) {
 // Whole is nil if the world is whole within a time.
 func (w *World) Whole(within time.Duration) error {
 	began := time.Now()
-	if err := fleet.Await(within, w.quiet); err != nil {
+	if err := await.Poll(context.Background(), within, w.quiet); err != nil {
 		return fmt.Errorf("expected a check without findings within %v, found %w", within, err)
 	}
 	c := checker.NewConvergence(w.Targets(""))

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 )
@@ -217,7 +218,7 @@ func rivalDrills(s *Stage) {
 			wg.Go(func() { said[i] = p.contend(rivals[1-i].id) })
 		}
 		var ran map[string]bool
-		err := fleet.Await(decideWithin, func() (err error) {
+		err := await.Poll(context.Background(), decideWithin, func() (err error) {
 			ran, err = s.decided(rivals)
 			return err
 		})
@@ -233,7 +234,7 @@ func rivalDrills(s *Stage) {
 // contend begins the drill beside a rival. What refuses it and is not the rival
 // passes: votes for a drill before are free when every leader has seen its end.
 func (p *practice) contend(rival string) (said fleet.Result) {
-	_ = fleet.Await(8*time.Second, func() error { // what is said in the end is the caller's to judge
+	_ = await.Poll(context.Background(), 8*time.Second, func() error { // what is said in the end is the caller's to judge
 		if said = p.begin(); said.Code != 0 && !strings.Contains(said.Err, rival) {
 			return errors.New(said.Err)
 		}

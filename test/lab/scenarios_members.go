@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/cpuwait"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 )
@@ -68,7 +70,7 @@ func (s *Stage) comeAndGo(region, name string) {
 	}
 	s.story.Say("begin: they leave at once")
 	s.each(newcomers, func(_ int, r *replica) error {
-		return fleet.Await(patience, func() error {
+		return await.Poll(context.Background(), patience, func() error {
 			if left := r.CLI("leave"); left.Code != 0 && r.Running() {
 				return errors.New(left.Err)
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// SlowScenarios are those played on [Wide] by make lab-schedule. They wait for the clock, and are no part of the table.
+// SlowScenarios are those played on [Wide] in the release check. They wait for the clock, and are no part of the table.
 func SlowScenarios() []Scenario {
 	return []Scenario{{Name: "drill on schedule", Do: scheduled,
 		Says: "The leader of the region that keeps a schedule is killed just before it is due, and the next one after: the drill begins once. An operator's drill interrupts it."}}

@@ -1,11 +1,13 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -63,7 +65,7 @@ func (s *Stage) sound(all []*replica, n int) error {
 	if len(all) != n {
 		return fmt.Errorf("%d replicas of it run", len(all))
 	}
-	return fleet.Await(10*time.Second, func() error {
+	return await.Poll(context.Background(), 10*time.Second, func() error {
 		leader := ""
 		for _, r := range all {
 			st, err := status(r)
@@ -116,7 +118,7 @@ func (s *Stage) abandon() error {
 			r.Kill()
 		}
 	}
-	return fleet.Await(patience, func() error {
+	return await.Poll(context.Background(), patience, func() error {
 		err := s.unknown()
 		if err != nil {
 			s.For(500 * time.Millisecond) // it takes seconds until the region is missed

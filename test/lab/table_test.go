@@ -27,7 +27,7 @@ func TestEveryScenarioHasARowOnThePageAndEveryRowAScenario(t *testing.T) {
 		t.Fatal(err)
 	}
 	if listed := lab.Listed(string(page)); !slices.Equal(listed, names()) {
-		t.Errorf("expected the table of docs/reliability.md to have the rows\n%q\nfound\n%q\nrun make lab and make lab-table", names(), listed)
+		t.Errorf("expected the table of docs/reliability.md to have the rows\n%q\nfound\n%q\nrun make lab", names(), listed)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // The markers that enclose the table on its page.
 const (
-	TableBegin = "<!-- the table of the failure lab begins: make lab-table writes it -->"
+	TableBegin = "<!-- the table of the failure lab begins: make lab writes it -->"
 	TableEnd   = "<!-- the table of the failure lab ends -->"
 )
 

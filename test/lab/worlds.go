@@ -9,7 +9,7 @@ import (
 // SeedVariable names the environment variable with the seed, by which a run can
 // be repeated; DefaultSeed is the seed without it.
 const (
-	SeedVariable = "FEDERATOR_LAB_SEED"
+	SeedVariable = "FEDERATOR_SEED"
 	DefaultSeed  = 20261125
 )
 

@@ -5,7 +5,7 @@
 //
 // To run one measurement with profiles of the agent:
 //
-//	FEDERATOR_PERFORMANCE=1 FEDERATOR_PERFORMANCE_PROFILES=/tmp/profiles go test -v -run PerformanceEdit ./test/performance
+//	FEDERATOR_PERFORMANCE=1 FEDERATOR_PERFORMANCE_PROFILES=/tmp/profiles go test -tags e2e -v -run PerformanceEdit ./test/performance
 //
 // FEDERATOR_BINARY names a federator to measure instead of one built from the sources.
 package performance

@@ -21,12 +21,12 @@ import (
 	"github.com/federator/federator/test/internal/network"
 )
 
-// clientVariable turns the test binary into the client of the region that it names.
-const clientVariable = "FEDERATOR_LAB_CLIENT_OF"
+// clientArgument turns the test binary into the client of the region that the next argument names.
+const clientArgument = "client"
 
 func TestMain(m *testing.M) {
-	if region := os.Getenv(clientVariable); region != "" {
-		callForever(region)
+	if len(os.Args) == 3 && os.Args[1] == clientArgument {
+		callForever(os.Args[2])
 	}
 	m.Run()
 }
@@ -102,8 +102,8 @@ func (l *lab) deploy(region string) {
 	}
 	svid := l.TempDir()
 	l.run(region, "svid", "issue", "shop/frontend", "--out", svid)
-	client := exec.Command(os.Args[0])
-	client.Env = append(os.Environ(), clientVariable+"="+region, "GRPC_XDS_BOOTSTRAP_CONFIG="+l.run(region, "xds", "bootstrap", "--svid", svid, "--node", region))
+	client := exec.Command(os.Args[0], clientArgument, region)
+	client.Env = append(os.Environ(), "GRPC_XDS_BOOTSTRAP_CONFIG="+l.run(region, "xds", "bootstrap", "--svid", svid, "--node", region))
 	l.must(l.host(region, "client").Start(client))
 	l.Cleanup(func() {
 		_ = client.Process.Kill() // it may have ended with the network

@@ -6,6 +6,6 @@
 // into the compiler (go build -overlay) so that it has a command and a kind of
 // object which the old ones do not know.
 //
-// make lab upgrades from the latest release, and make lab-upgrades from every release.
+// "make e2e SUITE=upgrade" upgrades from the latest release, and with FULL=1 from every release.
 // The tests build the released commits from the history of the clone.
 package upgrade

@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/lab/checker"
 	"github.com/federator/federator/test/lab/mutant"
@@ -48,13 +50,13 @@ func aging(t *testing.T, f *fleet.Fleet) checker.Report {
 
 // These two take longest, and next to no CPU: they wait for no turn.
 func TestACertificateThatIsRenewedFailsNoHandshake(t *testing.T) {
-	lab(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	passes(t, aging)
 }
 
 func TestACertificateThatIsNotRenewedFailsHandshakes(t *testing.T) {
-	lab(t)
+	suite.Full.Require(t)
 	m := caught{mutant.NeverRenews(), "expired"}
 	binary := m.build(t)
 	t.Parallel()
@@ -87,7 +89,7 @@ func TestAConsistentReadThatIsNotIsCaught(t *testing.T) {
 }
 
 func TestReadsThatMayBeOldAreNotLinearizableAndThereIsAPictureOfIt(t *testing.T) {
-	lab(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	defer turn()()
 	pictured := func(t *testing.T, f *fleet.Fleet) checker.Report {
@@ -133,7 +135,7 @@ func kept(t *testing.T, f *fleet.Fleet) checker.Report {
 	if f.Binary() != trueBuild() {
 		whole, there = 20*time.Second, 8*time.Second
 	}
-	_ = fleet.Await(whole, func() error {
+	_ = await.Poll(context.Background(), whole, func() error {
 		s, err := f.Replicas("east")[0].RegionStatus("west")
 		if err == nil && (s.GetFreshness() != "fresh" || s.GetStreamError() != "") {
 			err = fmt.Errorf("east sees west as %v", s)

@@ -6,7 +6,7 @@
 // a pure function over what it recorded, tested as a table; the rest is a thin
 // shell that asks the agents. Whether the checkers can fail at all is shown by
 // the negative controls, which run each of them against a federator of package
-// mutant and against the true one (FEDERATOR_SUITES=lab).
+// mutant and against the true one (FEDERATOR_SUITES=full).
 //
 //	Linearizability  the region's state is one register per key (porcupine)
 //	Acknowledged     no acknowledged write is lost

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/lab/checker"
 	"github.com/federator/federator/test/lab/mutant"
 )
@@ -20,11 +21,6 @@ const root = "../../.."
 
 // patience is how long a scenario waits for what has to be before anything is judged.
 const patience = 90 * time.Second
-
-// lab skips unless the controls are to run.
-func lab(t *testing.T) {
-	t.Helper()
-}
 
 // scenario runs on a fleet without replicas and returns what the checker found.
 type scenario func(t *testing.T, f *fleet.Fleet) checker.Report
@@ -55,7 +51,7 @@ func turn() (over func()) {
 // is played: a compiler beside them would take the time that agents have.
 func control(t *testing.T, play scenario, mutants ...caught) {
 	t.Helper()
-	lab(t)
+	suite.Full.Require(t)
 	binaries := map[string]string{}
 	for _, m := range mutants {
 		binaries[m.Name] = m.build(t)

@@ -21,7 +21,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/peering/svid"
 )
 
@@ -119,11 +119,9 @@ func (ws *workloads) startEnvoy() client {
 			secret(from, "tls_certificate", "certificate_chain: {filename: DIR/svid.pem}, private_key: {filename: DIR/key.pem}"), secret(from, "validation_context", "trusted_ca: {filename: DIR/bundle.pem}")))
 	})
 	config := ws.Write("envoy.yaml", fmt.Sprintf("{node: {id: probe, cluster: probe}, static_resources: {listeners: [%s], clusters: [%s]}}", strings.Join(listeners, ", "), strings.Join(clusters, ", ")))
-	p, err := child.Launch(ws.Start, config+".log", exec.Command(xdsserver.Envoy(), "-c", config, "--disable-hot-restart", "--concurrency", "1"))
-	ok(ws, err)
-	ws.Cleanup(p.Kill)
-	ws.Until(patience, "Envoy to start", func() error {
-		if said := child.Tail(config+".log", 10); !strings.Contains(said, "starting main dispatch loop") {
+	e := envoy.Start(ws, envoy.Options{File: config, Start: ws.Start, Flags: []string{"-l", "info"}})
+	e.Await("Envoy to start", func() error {
+		if said := child.Tail(e.Log, 10); !strings.Contains(said, "starting main dispatch loop") {
 			return errors.New(said)
 		}
 		return nil

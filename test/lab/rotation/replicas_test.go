@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/backoff"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
@@ -134,7 +135,7 @@ func (r *replicas) as(who *fleet.Replica) *tls.Config {
 // keyPair reads again if the files were replaced between the two.
 func keyPair(dir string) (_ *tls.Certificate, chain []*x509.Certificate, err error) {
 	var pair tls.Certificate
-	err = fleet.Await(10*time.Second, func() (err error) {
+	err = await.Poll(context.Background(), 10*time.Second, func() (err error) {
 		pair, err = tls.LoadX509KeyPair(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
 		return err
 	})

@@ -23,7 +23,6 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/peering/svid"
 )
 
@@ -58,11 +57,7 @@ func newWorkloads(s *story) *workloads {
 		ws.serve(w)
 	}
 	ws.clients = map[string]client{"grpc-go": byGRPC, "openssl": ws.byOpenSSL}
-	if xdsserver.Envoy() == "" {
-		s.Log("NOT TESTED: " + xdsserver.NoEnvoy)
-	} else {
-		ws.clients["envoy"] = ws.startEnvoy()
-	}
+	ws.clients["envoy"] = ws.startEnvoy()
 	s.Cleanup(func() {
 		for _, conn := range ws.long {
 			conn.close()

@@ -8,5 +8,5 @@
 // defaults.
 //
 // "make verdicts" runs the long form and writes the table in docs/reliability.md;
-// [Length] returns its duration. A short run is part of the lab.
+// [Length] returns its duration. The release check also has a short run, with negative controls.
 package verdicts

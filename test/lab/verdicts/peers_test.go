@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/lab/verdicts"
 )
@@ -24,17 +26,8 @@ func quick() *memberlist.Config {
 // patience is how long the test waits for what members come to know.
 const patience = 90 * time.Second
 
-// within waits for a condition.
-func within(t *testing.T, limit time.Duration, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(limit); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v for %s", limit, what)
-		}
-	}
-}
-
 func TestMembersInTheLabLearnOfADeadRegionAndOfItsReturnAndOfOneThatIsIsolated(t *testing.T) {
+	suite.Full.Require(t)
 	n := network.Need(t, 1, "west", "east", "south")
 	p, err := verdicts.NewPeers(n, "quick", quick, 2)
 	if err != nil {
@@ -58,7 +51,7 @@ func TestMembersInTheLabLearnOfADeadRegionAndOfItsReturnAndOfOneThatIsIsolated(t
 	known := func(region string) func() bool {
 		return func() bool { at, ok := p.AllKnow(region, began); return ok && at.After(began) }
 	}
-	within(t, patience, "the others to know of a killed region", known("east"))
+	await.True(t, patience, "the others to know of a killed region", known("east"))
 	if err := p.Revive("east"); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +62,7 @@ func TestMembersInTheLabLearnOfADeadRegionAndOfItsReturnAndOfOneThatIsIsolated(t
 	if err := n.Isolate("south"); err != nil {
 		t.Fatal(err)
 	}
-	within(t, patience, "the others to know of an isolated region", known("south"))
+	await.True(t, patience, "the others to know of an isolated region", known("south"))
 	outage := []verdicts.PeerOutage{{Region: "south", Began: began}}
 	if declared, _ := verdicts.FalseDeaths(p.Deaths(), outage, began); declared != 0 {
 		t.Errorf("expected deaths of the isolated region, and of the others to it, only: %d more", declared)

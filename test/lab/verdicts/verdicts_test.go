@@ -7,12 +7,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/lab"
 	"github.com/federator/federator/test/lab/mutant"
 	"github.com/federator/federator/test/lab/verdicts"
 )
@@ -23,21 +24,8 @@ const root = "../../.."
 // peersPerRegion makes 51 members of memberlist in three regions.
 const peersPerRegion = 17
 
-// seed is the run's, unless VERDICTS_SEED says otherwise.
-func seed(t *testing.T) uint64 {
-	t.Helper()
-	text := os.Getenv("VERDICTS_SEED")
-	if text == "" {
-		return 20261125
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("VERDICTS_SEED: expected a number: %v", err)
-	}
-	return n
-}
-
 func TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss(t *testing.T) {
+	suite.Full.Require(t)
 	length, long, err := verdicts.Length()
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +40,7 @@ func TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss(t *
 		for i, w := range verdicts.Worlds() {
 			t.Run(w.Name, func(t *testing.T) {
 				t.Parallel()
-				o := verdicts.Options{Binary: binary, World: w, Seed: seed(t) + uint64(i), Length: length, Keep: os.Getenv("FEDERATOR_LAB_RESULTS")}
+				o := verdicts.Options{Binary: binary, World: w, Seed: lab.Seed() + uint64(i), Length: length, Keep: lab.Results()}
 				if long {
 					o.PeersPerRegion = peersPerRegion
 				}
@@ -75,6 +63,7 @@ func TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss(t *
 // control runs a federator that is broken on purpose.
 func control(t *testing.T, m mutant.Mutant, o verdicts.Options) verdicts.Result {
 	t.Helper()
+	suite.Full.Require(t)
 	if _, long, err := verdicts.Length(); long || err != nil {
 		t.Skipf("a control of the short run: %v", err)
 	}
@@ -82,7 +71,7 @@ func control(t *testing.T, m mutant.Mutant, o verdicts.Options) verdicts.Result 
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.Binary, o.World, o.Seed, o.Length, o.Patience = binary, verdicts.Worlds()[0], seed(t), 30*time.Second, 15*time.Second
+	o.Binary, o.World, o.Seed, o.Length, o.Patience = binary, verdicts.Worlds()[0], lab.Seed(), 30*time.Second, 15*time.Second
 	return verdicts.Run(t, o)
 }
 
@@ -142,7 +131,7 @@ func publish(t *testing.T, results []verdicts.Result) {
 		t.Fatal(err)
 	}
 	t.Logf("%s", b)
-	if dir := os.Getenv("FEDERATOR_LAB_RESULTS"); dir != "" {
+	if dir := lab.Results(); dir != "" {
 		if err := os.WriteFile(filepath.Join(dir, "verdicts.json"), b, 0o644); err != nil {
 			t.Error(err)
 		}

@@ -1,0 +1,40 @@
+//go:build e2e
+
+package lab_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/lab"
+)
+
+// inCI are the scenarios that CI plays: those that have found a bug in federator, and the most common fault of each
+// other kind. The release check plays all.
+var inCI = []string{
+	"20 % loss",
+	"one way", // found a region that kept its traffic while it could not answer
+	"leader killed",
+	"replicas of a region lost", // found probes whose timeout ignored the distance
+	"drill that meets a failure",
+	"full disk", // found a follower that never caught up
+	"region restored from backup",
+}
+
+// selected returns the scenarios that this run plays, in their order.
+func selected(scenarios []lab.Scenario) []lab.Scenario {
+	if suite.Full.Selected() {
+		return scenarios
+	}
+	return slices.DeleteFunc(scenarios, func(s lab.Scenario) bool { return !slices.Contains(inCI, s.Name) })
+}
+
+func TestTheScenariosOfCIExist(t *testing.T) {
+	all := slices.Concat(lab.WideScenarios(), lab.DeepScenarios())
+	for _, name := range inCI {
+		if !slices.ContainsFunc(all, func(s lab.Scenario) bool { return s.Name == name }) {
+			t.Errorf("there is no scenario %q", name)
+		}
+	}
+}
