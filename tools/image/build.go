@@ -41,8 +41,24 @@ const (
 type builder struct {
 	source, name string
 	arches       []string
+	// prebuilt is the program of the only architecture. If it is empty, the source is compiled.
+	prebuilt string
 	// created is the time that everything in the image has.
 	created time.Time
+}
+
+// usePrebuilt makes the image that of an existing program.
+func (b *builder) usePrebuilt(binary string) error {
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		return err
+	}
+	if setting(info, "GOOS") != "linux" || setting(info, "CGO_ENABLED") != "0" {
+		return fmt.Errorf("%s cannot run in an image without libraries: build it with GOOS=linux and CGO_ENABLED=0", binary)
+	}
+	b.prebuilt = binary
+	b.arches = []string{setting(info, "GOARCH")}
+	return nil
 }
 
 // write builds the image, writes its tar, and the SBOM of each architecture beside
@@ -59,9 +75,12 @@ func (b builder) write(ctx context.Context, out string) (v1.Hash, error) {
 	}
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for _, arch := range b.arches {
-		binary := filepath.Join(work, arch, "federator")
-		if err := b.compile(ctx, arch, binary); err != nil {
-			return v1.Hash{}, err
+		binary := b.prebuilt
+		if binary == "" {
+			binary = filepath.Join(work, arch, "federator")
+			if err := b.compile(ctx, arch, binary); err != nil {
+				return v1.Hash{}, err
+			}
 		}
 		image, err := b.image(arch, binary)
 		if err != nil {

@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -87,12 +86,29 @@ func TestTheImage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds federator; run without -short")
 	}
-	arches := []string{runtime.GOARCH}
-	// Another architecture takes minutes to compile. This module cannot import internal/test/suite.
-	if strings.Contains(os.Getenv("FEDERATOR_SUITES"), "full") {
-		arches = []string{"amd64", "arm64"}
+	b := builder{source: "../..", arches: []string{"amd64", "arm64"}}
+	// Compiling as make image does takes minutes. This module cannot import internal/test/suite.
+	if !strings.Contains(os.Getenv("FEDERATOR_SUITES"), "full") {
+		if err := b.usePrebuilt(programUnderTest(t, b.source)); err != nil {
+			t.Fatal(err)
+		}
 	}
-	checkImage(t, "../..", arches, 30)
+	checkImage(t, b, 30)
+}
+
+// programUnderTest returns the federator that the other suites test. Like internal/test/fleet it uses go run, which
+// caches the linked program.
+func programUnderTest(t *testing.T, source string) string {
+	if prebuilt := os.Getenv("FEDERATOR_BINARY"); prebuilt != "" {
+		return prebuilt
+	}
+	binary := filepath.Join(t.TempDir(), "federator")
+	cmd := exec.CommandContext(t.Context(), "go", "run", "-C", source, "-trimpath", "-exec", "cp", "./cmd/federator", binary)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("build federator: %v\n%s", err, out)
+	}
+	return binary
 }
 
 func TestAnImageOfTwoArchitectures(t *testing.T) {
@@ -103,7 +119,7 @@ func TestAnImageOfTwoArchitectures(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	checkImage(t, source, []string{"amd64", "arm64"}, 0)
+	checkImage(t, builder{source: source, arches: []string{"amd64", "arm64"}}, 0)
 }
 
 // System calls and their types differ by architecture. This finds what the compiler would
@@ -127,8 +143,10 @@ func TestTheProgramIsValidGoOnArm64(t *testing.T) {
 }
 
 // checkImage builds the image of a program that has at least so many modules, and looks into it.
-func checkImage(t *testing.T, source string, arches []string, modules int) {
-	b := builder{source: source, name: testName, arches: arches, created: time.Unix(0, 0).UTC()}
+func checkImage(t *testing.T, b builder, modules int) {
+	b.name = testName
+	b.created = time.Unix(0, 0).UTC()
+	arches := b.arches
 	first, second := filepath.Join(t.TempDir(), "first.tar"), filepath.Join(t.TempDir(), "second.tar")
 	digest, err := b.write(t.Context(), first)
 	if err != nil {

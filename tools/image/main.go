@@ -5,6 +5,8 @@
 //
 //	go run -C tools ./image -out ../bin/federator-image.tar
 //
+// With -binary it packs an existing static program instead of compiling one, as the tests on Kubernetes do.
+//
 // Its SBOMs are in the layout, as artifacts that refer to the images, and beside it.
 package main
 
@@ -34,12 +36,18 @@ func run(ctx context.Context, args []string) error {
 	out := flags.String("out", "../bin/federator-image.tar", "the tar to write; SBOMs go beside it")
 	name := flags.String("name", "federator.dev/federator:dev", "the name of the image")
 	arches := flags.String("arch", "amd64,arm64", "the architectures, with commas")
+	binary := flags.String("binary", "", "a static program to pack instead of compiling the source; it decides the architecture")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	b := builder{source: *source, name: *name, arches: strings.Split(*arches, ","), created: time.Unix(0, 0).UTC()}
 	if !strings.Contains(filepath.Base(*name), ":") {
 		return fmt.Errorf("-name %q: expected a name with a tag, such as federator.dev/federator:dev", *name)
+	}
+	if *binary != "" {
+		if err := b.usePrebuilt(*binary); err != nil {
+			return err
+		}
 	}
 	if err := os.MkdirAll(filepath.Dir(*out), 0o755); err != nil {
 		return err
