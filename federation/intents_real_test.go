@@ -201,7 +201,7 @@ const (
 	stateRefused  = "Ready=False ExportRules, Refused=True ExportRules"
 )
 
-func TestAResolutionPolicyOfOneClusterHoldsInAll(t *testing.T) {
+func TestAResolutionPolicyOfOneClusterHoldsInAllOnRealAPIServers(t *testing.T) {
 	c := cluster(t, 1, "us-west", "eu-central")
 	west, east := "us-west", "eu-central"
 	c.install(west) // after its replica has started
@@ -293,7 +293,7 @@ func (c *clustered) drilled(name, want string) *v1alpha1.Drill {
 	return have
 }
 
-func TestADrillOfACluster(t *testing.T) {
+func TestADrillOfAClusterOnRealAPIServers(t *testing.T) {
 	c := cluster(t, 3, "us-west", "eu-central")
 	c.install("us-west")
 	eu := c.agents["eu-central"][0]

@@ -15,7 +15,7 @@ import (
 	kubeimports "github.com/federator/federator/kube/imports"
 )
 
-func TestTheWriterOfAClusterLeavesThatToAnotherOnceItIsRemovedFromItsRegion(t *testing.T) {
+func TestTheWriterOfAClusterLeavesThatToAnotherOnceItIsRemovedFromItsRegionOnARealAPIServer(t *testing.T) {
 	c := cluster(t, 3, "us-west")
 	removed := c.writer("us-west")
 	var other *agent

@@ -20,6 +20,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -65,17 +66,13 @@ func (r *real) start(name string) {
 func (r *real) until(what string, ok func() (found any, yes bool)) {
 	r.t.Helper()
 	begun := time.Now()
-	for {
-		found, yes := ok()
-		if yes {
-			r.t.Logf("%s: after %v", what, time.Since(begun).Round(time.Millisecond))
-			return
+	await.Until(r.t, 2*time.Minute, what, func() error {
+		if found, yes := ok(); !yes {
+			return fmt.Errorf("found %v", found)
 		}
-		if time.Since(begun) > 2*time.Minute {
-			r.t.Fatalf("expected %s within two minutes, found %v", what, found)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return nil
+	})
+	r.t.Logf("%s: after %v", what, time.Since(begun).Round(time.Millisecond))
 }
 
 // ready returns the source cluster of every ready endpoint.

@@ -36,30 +36,30 @@ type cluster struct {
 	caller *corev1.Pod
 }
 
-// existing connects to clusters that are there.
-func existing(path string, names []string) (*federation, error) {
+// connect takes the clusters from a kubeconfig.
+func (f *federation) connect(path string, names []string) error {
 	all, err := clientcmd.LoadFromFile(path)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	f := &federation{kubeconfig: path}
+	f.kubeconfig = path
 	for _, name := range names {
 		c := &cluster{name: name, context: name}
 		if all.Contexts[name] == nil {
 			c.context = "kind-" + name
 		}
 		if c.config, err = kube.Connect(kube.Access{Kubeconfig: path, Context: c.context}, "clusters"); err != nil {
-			return nil, err
+			return err
 		}
 		if c.Cluster, err = kube.New(c.config); err != nil {
-			return nil, err
+			return err
 		}
 		if c.dynamic, err = dynamic.NewForConfig(c.config); err != nil {
-			return nil, err
+			return err
 		}
 		f.clusters = append(f.clusters, c)
 	}
-	return f, nil
+	return nil
 }
 
 // exec runs a command in a pod of federator, and returns what it wrote to its standard
@@ -109,6 +109,15 @@ func (c *cluster) areReady(ctx context.Context, want int32) error {
 	set, err := c.Core.AppsV1().StatefulSets(namespace).Get(ctx, statefulSet, metav1.GetOptions{})
 	if err == nil && (set.Status.ReadyReplicas != want || set.Status.Replicas != want || set.Status.ObservedGeneration != set.Generation) {
 		err = fmt.Errorf("found %+v", set.Status)
+	}
+	return err
+}
+
+// noNamespaceTerminates returns an error while a namespace is being deleted.
+func (c *cluster) noNamespaceTerminates(ctx context.Context) error {
+	list, err := c.Core.CoreV1().Namespaces().List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Terminating"})
+	if err == nil && len(list.Items) > 0 {
+		err = fmt.Errorf("namespace %s is terminating: %v", list.Items[0].Name, list.Items[0].Status.Conditions)
 	}
 	return err
 }

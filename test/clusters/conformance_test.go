@@ -3,13 +3,18 @@
 package clusters
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
-	"github.com/federator/federator/internal/test/suite"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -17,13 +22,12 @@ import (
 // echoImage is the name under which the conformance suite's manifests expect Istio's test application.
 const echoImage = "registry.k8s.io/gateway-api/echo-advanced:v1.5.1"
 
-func TestMeshConformance(t *testing.T) {
-	suite.ConformanceMesh.Require(t)
+func meshConformance(t *testing.T, f *federation, c *cluster) {
+	f.requireWorld(t)
 	dir := t.TempDir()
-	echo := buildEcho(t)
 	goIn(t, root+"/test/conformance/mesh", "test", "-c", "-o", dir+"/suite")
-	f, c := openSidecarCluster(t, suite.ConformanceMesh)
-	f.loadImage(t, echo)
+	f.loadImage(t, buildEcho(t))
+	c.deleteAfter(t, "gateway-conformance-mesh", "gateway-conformance-mesh-consumer")
 	crds := filepath.Join(moduleDir(t, root, "sigs.k8s.io/gateway-api"), "config/crd/standard")
 	for _, kind := range []string{"httproutes", "grpcroutes", "referencegrants"} {
 		_, err := f.world.Kubectl(t.Context(), c.name, "apply", "--server-side", "-f", crds+"/gateway.networking.k8s.io_"+kind+".yaml")
@@ -35,17 +39,35 @@ func TestMeshConformance(t *testing.T) {
 		"-test.v", "-report-output", dir + "/report.yaml", "-organization", "federator", "-project", "federator",
 		"-url", "https://github.com/federator/federator", "-contact", "https://github.com/federator/federator/issues",
 		"-version", "v" + version.Release, "-cleanup-base-resources=false",
-	}, strings.Fields(os.Getenv("FEDERATOR_CONFORMANCE_FLAGS"))...)...)
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+f.kubeconfig)
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	if err := cmd.Run(); err != nil {
+	}, strings.Fields(*conformanceFlags)...)...)
+	if err := runSuite(cmd, f.kubeconfig); err != nil {
 		t.Fatalf("the suite: %v\n%s", err, space{t, c, "gateway-conformance-mesh"}.diagnosis(t.Context()))
 	}
-	if os.Getenv("FEDERATOR_CONFORMANCE_FLAGS") == "" {
+	if *conformanceFlags == "" {
 		report, err := os.ReadFile(dir + "/report.yaml")
 		ok(t, err)
 		ok(t, os.WriteFile(root+"/test/conformance/mesh/report.yaml", report, 0o644))
 	}
+}
+
+// runSuite runs a conformance suite. It prints the output in one piece, because other tests run in parallel.
+func runSuite(cmd *exec.Cmd, kubeconfig string) error {
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // after a timeout too
+	out, err := cmd.CombinedOutput()
+	fmt.Printf("%s", out)
+	return err
+}
+
+// deleteAfter deletes the namespaces of a conformance suite after the test.
+func (c *cluster) deleteAfter(t *testing.T, namespaces ...string) {
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		for _, name := range namespaces {
+			_ = c.Core.CoreV1().Namespaces().Delete(ctx, name, metav1.DeleteOptions{}) // the suite may not have got that far
+		}
+	})
 }
 
 // buildEcho returns the image of the suite's pods. Its programs stay in the user's cache, where Go rebuilds them only
@@ -74,7 +96,8 @@ func moduleDir(t *testing.T, dir, module string) string {
 func goIn(t *testing.T, dir string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", args...)
-	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
+	cmd.Dir = dir
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	ok(t, err)
 	return string(out)

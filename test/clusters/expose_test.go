@@ -19,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/controlplane"
@@ -33,17 +32,10 @@ type exposed struct {
 }
 
 func TestExposeModesWithoutRoutesBetweenPods(t *testing.T) {
-	suite.Expose.Require(t)
-	f, err := openWith(t.Context(), controlplane.Options{
+	f := ownClusters(t, controlplane.Options{
 		Clusters: []string{"us-west", "eu-central", "asia-east"}, LoadBalancers: true, HostPorts: true, SeparateNetworks: true,
 	})
-	ok(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(f.logs(40))
-		}
-		ok(t, f.close())
-	})
+	f.requireWorld(t)
 	e := &exposed{shop: &shop{t, f, "shop"}, shared: f.clusters[0], balanced: f.clusters[1], hostPort: f.clusters[2]}
 	e.installAndJoin()
 	e.moveBalancers()

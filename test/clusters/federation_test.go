@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -19,9 +20,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	federator "github.com/federator/federator/federation"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/controlplane"
@@ -40,7 +40,7 @@ const (
 
 const envoyImage = controlplane.EnvoyImage
 
-// federation is three clusters in which federator runs.
+// federation is clusters in which federator runs.
 type federation struct {
 	// clusters are us-west, which founds the trust domain, eu-central and asia-east.
 	clusters []*cluster
@@ -53,63 +53,68 @@ type federation struct {
 	dir, binary, image string
 }
 
-// open finds or makes the clusters, in which there is nothing of ours yet.
-func open(ctx context.Context, names ...string) (*federation, error) {
-	return openWith(ctx, controlplane.Options{Clusters: names, Audit: []string{"system:serviceaccounts:" + namespace}})
-}
-
-// openWith is open with options of the world. Nodes and DNS are always on, and pod certificates where they exist.
-func openWith(ctx context.Context, options controlplane.Options) (*federation, error) {
+// open starts the clusters or connects to existing ones. The caller closes them. Nodes and DNS are always on, and pod
+// certificates where Kubernetes has them.
+func open(ctx context.Context, t *testing.T, options controlplane.Options) *federation {
+	t.Helper()
 	options.Nodes, options.DNS, options.Progress = true, true, os.Stderr
 	options.PodCertificates = controlplane.HasPodCertificates()
-	dir, err := os.MkdirTemp("", "federator-clusters-")
-	if err != nil {
-		return nil, err
+	f := &federation{binary: fleet.Program(t)}
+	var err error
+	if *existingClusters != "" {
+		err = f.connect(*existingClusters, options.Clusters)
+	} else {
+		err = f.start(ctx, options, envoy.Program(t))
 	}
-	f, err := openIn(ctx, dir, options)
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
+	if err == nil {
+		f.dir, err = os.MkdirTemp("", "federator-clusters-")
 	}
-	return f, nil
+	if err != nil {
+		t.Fatal(errors.Join(err, f.close()))
+	}
+	return f
 }
 
-func openIn(ctx context.Context, dir string, options controlplane.Options) (*federation, error) {
-	if path := os.Getenv(kubeconfigVariable); path != "" {
-		f, err := existing(path, options.Clusters)
-		if err == nil {
-			f.dir = dir
-			f.binary, err = fleet.Binary(root, dir)
-		}
-		return f, err
-	}
-	f := &federation{dir: dir, image: dir + "/federator.tar"}
+// start starts the clusters, and loads the images. envoy is the path of that program.
+func (f *federation) start(ctx context.Context, options controlplane.Options, envoy string) error {
+	said := stopwatch()
+	var tars []string
 	var work errgroup.Group
-	work.Go(func() (err error) { f.binary, err = fleet.Binary(root, dir); return err })
-	work.Go(func() error { return controlplane.BuildFederator(ctx, root, f.image) })
-	work.Go(func() error { return controlplane.BuildExample(ctx, root, dir+"/example.tar") })
-	images := []string{f.image, dir + "/example.tar"}
-	if envoy := xdsserver.Envoy(); envoy != "" {
-		images = append(images, dir+"/envoy.tar")
-		work.Go(func() error { return controlplane.WriteEnvoyImage(dir+"/envoy.tar", envoy) })
-	}
 	work.Go(func() (err error) {
+		defer said("the images are built")
+		tars, err = buildImages(ctx, f.binary, envoy)
+		return err
+	})
+	work.Go(func() (err error) {
+		defer said("the clusters have started")
 		f.world, err = controlplane.Start(ctx, options)
 		return err
 	})
-	err := work.Wait()
-	if err == nil {
-		f.kubeconfig = f.world.Kubeconfig
-		for _, c := range f.world.Clusters {
-			f.clusters = append(f.clusters, &cluster{name: c.Name, context: c.Name, config: c.Config, Cluster: c.Clients, dynamic: c.Dynamic, real: c})
-		}
-		for _, image := range images {
-			err = errors.Join(err, f.each(ctx, func(ctx context.Context, c *cluster) error { return c.real.Load(ctx, image) }))
-		}
+	if err := work.Wait(); err != nil {
+		return err
 	}
-	if err != nil && f.world != nil {
-		err = errors.Join(err, f.world.Close())
+	f.image = tars[0]
+	f.kubeconfig = f.world.Kubeconfig
+	for _, c := range f.world.Clusters {
+		f.clusters = append(f.clusters, &cluster{name: c.Name, context: c.Name, config: c.Config, Cluster: c.Clients, dynamic: c.Dynamic, real: c})
 	}
-	return f, err
+	defer said("the images are loaded")
+	return f.each(ctx, func(ctx context.Context, c *cluster) error {
+		for _, tar := range tars {
+			if err := c.real.Load(ctx, tar); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// stopwatch returns a function that prints a step of the set-up with the time since now.
+func stopwatch() func(what string) {
+	began := time.Now()
+	return func(what string) {
+		fmt.Fprintf(os.Stderr, "%s after %s\n", what, time.Since(began).Round(100*time.Millisecond))
+	}
 }
 
 func (f *federation) close() error {
@@ -156,15 +161,20 @@ func (f *federation) each(ctx context.Context, do func(context.Context, *cluster
 	return g.Wait()
 }
 
+// certificates is how long the workload certificates of a federation last.
+type certificates int
+
+const (
+	usualCertificates certificates = iota
+	shortCertificates
+)
+
 // form installs federator, founds a trust domain, joins the clusters, and waits until
 // all replicas are ready and check finds nothing that needs doing.
-func (f *federation) form(ctx context.Context) error {
-	began := time.Now()
-	said := func(what string) {
-		fmt.Fprintf(os.Stderr, "%s after %s\n", what, time.Since(began).Round(100*time.Millisecond))
-	}
+func (f *federation) form(ctx context.Context, lifetime certificates) error {
+	said := stopwatch()
 	var later []string
-	if suite.Rotation.Selected() {
+	if lifetime == shortCertificates {
 		later = []string{"federator-ingress"}
 	}
 	if err := f.each(ctx, func(ctx context.Context, c *cluster) error { return c.install(ctx, later...) }); err != nil {
@@ -190,7 +200,7 @@ func (f *federation) form(ctx context.Context) error {
 		return err
 	}
 	said("all replicas are ready")
-	if suite.Rotation.Selected() {
+	if lifetime == shortCertificates {
 		if err := f.startIngressWithShortCertificates(ctx); err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/federator/federator/internal/host/cpuwait"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -36,6 +37,7 @@ const rounds = 3
 const stoodStill = flipBound / 4
 
 func TestAReadinessFlipReachesTheImportsOfOtherClustersInTime(t *testing.T) {
+	suite.Full.Require(t)
 	f := need(t)
 	s := newShop(t, f, "flips")
 	home, others := f.clusters[0], f.clusters[1:]

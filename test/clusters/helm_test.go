@@ -5,7 +5,6 @@ package clusters
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -17,8 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	federator "github.com/federator/federator/federation"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/internal/test/installed"
 	"github.com/federator/federator/kube/pod"
+	"github.com/federator/federator/test/controlplane"
 )
 
 // releases are the Helm releases in two clusters.
@@ -28,15 +28,7 @@ type releases struct {
 }
 
 func TestHelmChartFromInstallationToRemoval(t *testing.T) {
-	suite.Helm.Require(t)
-	f, err := open(t.Context(), "us-west", "eu-central")
-	ok(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(f.logs(25))
-		}
-		ok(t, f.close())
-	})
+	f := ownClusters(t, controlplane.Options{Clusters: []string{"us-west", "eu-central"}})
 	r := releases{&shop{t, f, "shop"}, f.clusters[0], f.clusters[1]}
 	r.found()
 	r.joinWithSyncedToken()
@@ -49,7 +41,11 @@ func TestHelmChartFromInstallationToRemoval(t *testing.T) {
 func (r releases) helm(c *cluster, args ...string) (string, error) {
 	r.Logf("%s %s: helm %s", time.Now().Format(time.TimeOnly), c.name, strings.Join(args, " "))
 	args = append(args, "--kubeconfig", r.kubeconfig, "--kube-context", c.context, "--namespace", namespace)
-	out, err := exec.CommandContext(r.Context(), os.Getenv("FEDERATOR_HELM"), args...).CombinedOutput()
+	helm := installed.Helm()
+	if helm == "" {
+		r.Fatal(`Helm is not installed: run "make tools"`)
+	}
+	out, err := exec.CommandContext(r.Context(), helm, args...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("helm: %w\n%s", err, out)
 	}

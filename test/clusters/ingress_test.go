@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 // get returns the body of a response with status 200. Each call has a connection of its own.
@@ -52,9 +50,6 @@ func answeredBy(t *testing.T, url, pod string, header ...string) {
 
 func TestAGatewayUsesMTLSAndFailsOverToAnotherRegion(t *testing.T) {
 	f := needWorld(t)
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
 	s, west, central := newShop(t, f, "entered"), f.cluster("us-west"), f.cluster("eu-central")
 	here := west.injectedSpace(t, s.namespace)
 	central.injectedSpace(t, s.namespace)

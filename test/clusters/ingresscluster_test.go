@@ -21,33 +21,15 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/kube/link"
-	"github.com/federator/federator/test/controlplane"
 )
 
-// openIngressCluster starts the cluster us-west with load balancers, and installs one replica with ingress. It skips the
-// test unless a make target runs the suite.
-func openIngressCluster(t *testing.T, name suite.Name) (*federation, *cluster) {
+// installIngress installs one replica with ingress.
+func (f *federation) installIngress(t *testing.T, c *cluster) {
 	t.Helper()
-	name.Require(t)
-	if xdsserver.Envoy() == "" {
-		t.Fatal(xdsserver.NoEnvoy)
-	}
-	f, err := openWith(t.Context(), controlplane.Options{Clusters: []string{"us-west"}, LoadBalancers: true})
+	_, err := f.federator(t.Context(), "install", "--context", c.context, "--trust-domain", trustDomain,
+		"--recovery-key-file", t.TempDir()+"/recovery.key", "--replicas", "1", "--ingress", "--ingress-envoy-image", envoyImage)
 	ok(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(f.logs(30))
-		}
-		ok(t, f.close())
-	})
-	c := f.clusters[0]
-	_, err = f.federator(t.Context(), "install", "--context", c.context, "--trust-domain", trustDomain,
-		"--recovery-key-file", f.dir+"/recovery.key", "--replicas", "1", "--ingress", "--ingress-envoy-image", envoyImage)
-	ok(t, err)
-	return f, c
 }
 
 // installGatewayAPI applies the CRDs of a channel.

@@ -3,19 +3,13 @@
 package clusters
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -26,11 +20,11 @@ var conformanceSample = []string{
 	"HTTPRouteBackendProtocolWebSocket", "ListenerSetDefaultNotAllowed", "TLSRouteSimpleSameNamespace",
 }
 
-func TestGatewayConformance(t *testing.T) {
-	f, c := openIngressCluster(t, suite.ConformanceGateway)
+func gatewayConformance(t *testing.T, f *federation, c *cluster) {
 	// Retries are not in the standard channel yet.
 	ok(t, c.installGatewayAPI(t.Context(), "experimental"))
-	flags := strings.Fields(os.Getenv("FEDERATOR_CONFORMANCE_FLAGS"))
+	f.installIngress(t, c)
+	flags := strings.Fields(*conformanceFlags)
 	if len(flags) == 0 {
 		report, err := filepath.Abs(root + "/test/conformance/gateway/report.yaml")
 		ok(t, err)
@@ -40,18 +34,10 @@ func TestGatewayConformance(t *testing.T) {
 }
 
 func TestASampleOfTheGatewayConformanceSuite(t *testing.T) {
+	suite.Full.Require(t)
 	f := needWorld(t)
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
 	c := f.cluster("us-west")
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		for _, name := range []string{"infra", "app-backend", "web-backend"} {
-			_ = c.Core.CoreV1().Namespaces().Delete(ctx, "gateway-conformance-"+name, metav1.DeleteOptions{}) // the suite may not have got that far
-		}
-	})
+	c.deleteAfter(t, "gateway-conformance-infra", "gateway-conformance-app-backend", "gateway-conformance-web-backend")
 	f.runGatewaySuite(t, c, "-only", strings.Join(conformanceSample, ","))
 }
 
@@ -81,10 +67,7 @@ func (f *federation) runGatewaySuite(t *testing.T, c *cluster, flags ...string) 
 		"-usable-address", usable.String(), "-unusable-address", c.real.NodeAddress().String(),
 		"-cleanup-base-resources=false", "-test.parallel", "4",
 	}, flags...)...)
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+c.real.Kubeconfig)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // after a timeout too
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	if err := cmd.Run(); err != nil {
+	if err := runSuite(cmd, c.real.Kubeconfig); err != nil {
 		t.Fatalf("the suite: %v\n%s", err, space{t, c, "gateway-conformance-infra"}.diagnosis(t.Context()))
 	}
 }

@@ -21,7 +21,6 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -34,8 +33,8 @@ type ingressStory struct {
 	address string
 }
 
-func TestIngressFromInstallationToRemoval(t *testing.T) {
-	f, c := openIngressCluster(t, suite.Ingress)
+func ingressFromInstallationToRemoval(t *testing.T, f *federation, c *cluster) {
+	f.installIngress(t, c)
 	s := &ingressStory{space: c.plainSpace(t, "shop"), f: f}
 	for _, step := range []struct {
 		name string

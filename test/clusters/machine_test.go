@@ -16,16 +16,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
 )
 
 // The machine is the node of another cluster, which has a network namespace of its own and routes to all pods.
 func TestAMachineCallsAPodAndIsCalledByOne(t *testing.T) {
+	suite.Full.Require(t)
 	f := needWorld(t)
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
 	s, west, machine := newShop(t, f, "machines"), f.cluster("us-west"), f.cluster("asia-east").real
 	here := west.injectedSpace(t, s.namespace)
 	t.Cleanup(func() { ok(t, f.each(context.Background(), s.clear)) }) // before the namespace is deleted
@@ -49,7 +48,7 @@ func TestAMachineCallsAPodAndIsCalledByOne(t *testing.T) {
 	meshed := func(args ...string) []string {
 		return append([]string{
 			"unshare", "--mount", "sh", "-ec", `mount --bind "$0/resolv.conf" /etc/resolv.conf; exec "$@"`, dir, // no query leaves the node
-			f.binary, "run", "--mesh", "--envoy", xdsserver.Envoy(), "--join", dir + "/token", "--state", dir + "/state", "--drain", "0s",
+			f.binary, "run", "--mesh", "--envoy", envoy.Program(t), "--join", dir + "/token", "--state", dir + "/state", "--drain", "0s",
 		}, args...)
 	}
 	serveOnNode(t, machine, dir, meshed("--service", s.namespace+"/ledger", "--port", "http=8080", "--",

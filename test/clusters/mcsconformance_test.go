@@ -7,10 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -23,24 +21,21 @@ var mcsImage = controlplane.DebianImage{
 	Links:    map[string]string{"usr/bin/nc": "/bin/nc.openbsd", "usr/bin/awk": "mawk"},
 }
 
-func TestMCSConformance(t *testing.T) {
-	suite.ConformanceMCS.Require(t)
-	f, dir := needWorld(t), t.TempDir()
+func mcsConformance(t *testing.T, f *federation) {
+	dir := t.TempDir()
 	const module = root + "/test/conformance/mcs"
 	goIn(t, module, "test", "-trimpath", "-c", "-o", dir+"/suite")
 	ok(t, controlplane.WriteDebianImage(t.Context(), dir+"/image.tar", mcsImage))
 	ok(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.real.Load(ctx, dir+"/image.tar") }))
 
-	flags := strings.Fields(os.Getenv("FEDERATOR_CONFORMANCE_FLAGS"))
+	flags := strings.Fields(*conformanceFlags)
 	cmd := exec.CommandContext(t.Context(), dir+"/suite", append([]string{
 		"-test.v", "-ginkgo.v", "-ginkgo.no-color", "-contexts", f.clusters[0].context + "," + f.clusters[1].context,
 		"-organization", "federator", "-project", "federator", "-version", "v" + version.Release,
 		"-url", "https://github.com/federator/federator",
 	}, flags...)...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "KUBECONFIG="+f.kubeconfig)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // after a timeout too
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	if err := cmd.Run(); err != nil {
+	cmd.Dir = dir
+	if err := runSuite(cmd, f.kubeconfig); err != nil {
 		t.Fatalf("the suite: %v", err)
 	}
 	if len(flags) == 0 {

@@ -17,7 +17,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -41,9 +40,9 @@ type client struct {
 
 const servedAt = 9000
 
-func newMeshed(t *testing.T, namespace string) *meshed {
+func newMeshed(t *testing.T, f *federation, namespace string) *meshed {
 	controlplane.NeedPodCertificates(t)
-	m := &meshed{shop: newShop(t, needWorld(t), namespace), services: []string{"checkout"}}
+	m := &meshed{shop: newShop(t, f, namespace), services: []string{"checkout"}}
 	for _, c := range m.clusters {
 		m.deploy(c, "checkout", controlplane.ExampleImage, "serve", fmt.Sprint(":", servedAt))
 		m.deploy(c, "frontend", controlplane.ExampleImage, "call", "xds:///checkout."+namespace)
@@ -71,10 +70,6 @@ func newMeshed(t *testing.T, namespace string) *meshed {
 }
 
 func (m *meshed) addEnvoys() {
-	if xdsserver.Envoy() == "" {
-		m.Log("NOT TESTED: " + xdsserver.NoEnvoy)
-		return
-	}
 	m.services = append(m.services, "web")
 	for _, c := range m.clusters {
 		m.deploy(c, "web", controlplane.WorkloadImage, "serve")

@@ -2,25 +2,32 @@
 
 package clusters
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/federator/federator/internal/test/suite"
+)
 
 // What users do in a namespace disturbs nobody in another: most of it is waiting, which
 // these do side by side.
 func TestNamespaces(t *testing.T) {
-	need(t)
 	for _, story := range []struct {
 		name string
 		told func(*testing.T)
+		inCI bool
 	}{
-		{"a service of one cluster is called from all", calledFromAll},
-		{"callers use their own cluster, and the next while that has no pods", ownThenNext},
-		{"the pods of a StatefulSet have names in other clusters while they are ready", podsHaveNames},
-		{"a policy of a namespace sends the callers of all clusters", policySends},
-		{"the pod of the manual gets its certificate, and calls by xDS and mTLS", podOfTheManual},
-		{"pods with nothing but volumes call by gRPC, Envoy and mTLS", volumesAlone},
-		{"a drill of a namespace moves its callers and brings them back", drillMoves},
+		{"a service of one cluster is called from all", calledFromAll, true},
+		{"callers use their own cluster, and the next while that has no pods", ownThenNext, true},
+		{"the pods of a StatefulSet have names in other clusters while they are ready", podsHaveNames, false},
+		{"a policy of a namespace sends the callers of all clusters", policySends, false},
+		{"the pod of the manual gets its certificate, and calls by xDS and mTLS", podOfTheManual, false},
+		{"pods with nothing but volumes call by gRPC, Envoy and mTLS", volumesAlone, false},
+		{"a drill of a namespace moves its callers and brings them back", drillMoves, false},
 	} {
 		t.Run(story.name, func(t *testing.T) {
+			if !story.inCI {
+				suite.Full.Require(t)
+			}
 			t.Parallel()
 			story.told(t)
 		})

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -19,8 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -39,26 +37,20 @@ type twoNetworks struct {
 }
 
 func openTwoNetworks(t *testing.T) twoNetworks {
-	suite.Networks.Require(t)
+	f := ownClusters(t, controlplane.Options{
+		Clusters: []string{"us-west", "eu-central"}, LoadBalancers: true, HostPorts: true, SeparateNetworks: true, SamePodCIDR: true,
+	})
+	f.requireWorld(t)
 	curl, err := exec.LookPath("curl")
-	ok(t, err)
-	if xdsserver.Envoy() == "" {
-		t.Fatal(xdsserver.NoEnvoy)
-	}
-	f, err := openWith(t.Context(), controlplane.Options{Clusters: []string{"us-west", "eu-central"}, LoadBalancers: true, HostPorts: true, SeparateNetworks: true, SamePodCIDR: true})
 	ok(t, err)
 	n := twoNetworks{&meshed{shop: &shop{t, f, "shop"}}, f.clusters[0], f.clusters[1]}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(n.diagnosis())
 		}
-		ok(t, f.close())
 	})
-	for name, program := range map[string]string{officialEnvoy: xdsserver.Envoy(), curlImage: curl} {
-		tar := filepath.Join(f.dir, filepath.Base(program)+"-image.tar")
-		ok(t, controlplane.WriteImage(tar, controlplane.Image{Names: []string{name}, Program: program, Dynamic: true}))
-		ok(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.real.Load(ctx, tar) }))
-	}
+	f.loadImage(t, controlplane.Image{Names: []string{officialEnvoy}, Program: envoy.Program(t), Dynamic: true})
+	f.loadImage(t, controlplane.Image{Names: []string{curlImage}, Program: curl, Dynamic: true})
 	return n
 }
 

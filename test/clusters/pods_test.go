@@ -11,9 +11,12 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/internal/test/suite"
 )
 
 func TestAPodThatComesBackElsewhereIsKnownInAllClusters(t *testing.T) {
+	suite.Full.Require(t)
 	f := need(t)
 	home, pods := f.cluster("asia-east"), f.cluster("asia-east").Core.CoreV1().Pods(namespace)
 	old, err := pods.Get(t.Context(), firstPod, metav1.GetOptions{})
@@ -35,6 +38,7 @@ func TestAPodThatComesBackElsewhereIsKnownInAllClusters(t *testing.T) {
 }
 
 func TestReplicasThatAreScaledAwayLeaveAndComeBackAsNewOnes(t *testing.T) {
+	suite.Full.Require(t)
 	f := need(t)
 	home := f.cluster("asia-east")
 	home.scaleFederator(t, replicas-1)

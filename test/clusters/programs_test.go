@@ -17,7 +17,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/kube/inject"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -71,7 +70,7 @@ func TestProgramsGoFromPlaintextToStrictMTLS(t *testing.T) {
 }
 
 func startApplication(t *testing.T) *application {
-	f, c := openSidecarCluster(t, suite.Programs)
+	f, c := openSidecarCluster(t)
 	if f.world != nil { // an existing cluster must have the image
 		loadDebianImage(t, c)
 	}

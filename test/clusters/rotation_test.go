@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -27,10 +26,9 @@ func (f *federation) startIngressWithShortCertificates(ctx context.Context) erro
 	return west.install(ctx)
 }
 
-// It must run alone, or it would wait an hour for the certificates that other tests leave.
-func TestPodsCallWhileEveryKeyRotates(t *testing.T) {
-	suite.Rotation.Require(t)
-	fetching := newShop(t, needWorld(t), "fetching")
+// The federation must have had short certificates from the start.
+func podsCallWhileEveryKeyRotates(t *testing.T, f *federation) {
+	fetching := newShop(t, f, "fetching")
 	west, eu := fetching.cluster("us-west"), fetching.cluster("eu-central")
 	status := func(pattern string) {
 		t.Helper()
@@ -43,7 +41,7 @@ func TestPodsCallWhileEveryKeyRotates(t *testing.T) {
 		})
 	}
 	status("workload 2m")
-	m := newMeshed(t, "rotation")
+	m := newMeshed(t, f, "rotation")
 	// The pod of the manual calls with the files of "svid fetch --renew".
 	m.command(west, "mtls", "require", "rotation/checkout", "--allow", "rotation/frontend", "--allow", "fetching/checkout")
 	fetching.apply(eu, fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, metadata: {name: federator-xds}, data: {GRPC_XDS_BOOTSTRAP_CONFIG: %q}}`, m.command(eu, "xds", "bootstrap")))
@@ -71,9 +69,7 @@ func TestPodsCallWhileEveryKeyRotates(t *testing.T) {
 	m.clients = slices.DeleteFunc(m.clients, func(c client) bool { return c.in == west })
 	m.kubectl(west, "delete", "pods", "--all")
 	m.clients = append(m.clients, m.grpcClient(west))
-	if slices.Contains(m.services, "web") {
-		m.clients = append(m.clients, m.envoyClient(west))
-	}
+	m.clients = append(m.clients, m.envoyClient(west))
 	m.reach(own())
 	for _, serving := range []string{"asia-east", "us-west"} {
 		m.losing(0, "new connections of old and new pods to "+serving, func() {

@@ -12,10 +12,12 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube/imports"
 )
 
 func TestCallersLeaveARegionThatIsCutOffWhichServesItsOwn(t *testing.T) {
+	suite.Full.Require(t)
 	f := needWorld(t)
 	s := newShop(t, f, "severed")
 	west, central, lost := f.cluster("us-west"), f.cluster("eu-central"), f.cluster("asia-east")

@@ -17,37 +17,21 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/internal/kube/inject"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/test/controlplane"
 )
 
-// openSidecarCluster starts the cluster us-west, and installs one replica with sidecars and the given flags of
-// install. It skips the test unless the suite is selected. With FEDERATOR_CLUSTERS_KUBECONFIG it
-// uses an existing cluster, which must have the images, and keeps an installation that it finds there.
-func openSidecarCluster(t *testing.T, name suite.Name, flags ...string) (*federation, *cluster) {
+// openSidecarCluster starts the cluster us-west, and installs one replica with sidecars. With -kubeconfig it uses an
+// existing cluster, which must have the images, and keeps an installation that it finds there.
+func openSidecarCluster(t *testing.T) (*federation, *cluster) {
 	t.Helper()
-	name.Require(t)
-	if xdsserver.Envoy() == "" {
-		t.Fatal(xdsserver.NoEnvoy)
-	}
 	_, noIPTables := exec.LookPath("iptables")
-	f, err := openWith(t.Context(), controlplane.Options{Clusters: []string{"us-west"}, HostPorts: noIPTables == nil})
-	ok(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(f.logs(15))
-		}
-		ok(t, f.close())
-	})
+	f := ownClusters(t, controlplane.Options{Clusters: []string{"us-west"}, HostPorts: noIPTables == nil})
 	c := f.clusters[0]
 	if f.world == nil && c.isReady(t.Context(), firstPod) == nil {
 		return f, c
 	}
-	_, err = f.federator(t.Context(), append([]string{
-		"install", "--context", c.context, "--trust-domain", trustDomain, "--recovery-key-file", f.dir + "/recovery.key",
-		"--replicas", "1", "--sidecars", "--sidecar-envoy-image", envoyImage,
-	}, flags...)...)
+	_, err := f.federator(t.Context(), "install", "--context", c.context, "--trust-domain", trustDomain,
+		"--recovery-key-file", f.dir+"/recovery.key", "--replicas", "1", "--sidecars", "--sidecar-envoy-image", envoyImage)
 	ok(t, err)
 	return f, c
 }

@@ -41,6 +41,7 @@ func (s podSuite) rootRotation() {
 	s.pod("rotated", "", "containers: [{$app, args: [serve]}]")
 	s.ready("rotated")
 	s.gets("rotated", "http://pinned", "pinned")
+	s.command("ca", "set", "--workload", "1h", "--yes")
 }
 
 // Running pods keep calling, new pods are refused, and a pod that was admitted before waits for the replicas.

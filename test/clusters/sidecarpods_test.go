@@ -15,12 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -36,8 +36,7 @@ type podSuite struct {
 	serverIP string
 }
 
-func TestSidecarsKeepWhatPodFieldsMean(t *testing.T) {
-	f, c := openSidecarCluster(t, suite.Sidecars)
+func sidecarsKeepWhatPodFieldsMean(t *testing.T, f *federation, c *cluster) {
 	program := filepath.Join(t.TempDir(), "podprogram")
 	ok(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
 	f.loadImage(t, controlplane.Image{Names: []string{programImage}, Program: program})
@@ -51,6 +50,8 @@ func TestSidecarsKeepWhatPodFieldsMean(t *testing.T) {
 
 	t.Run("start and memory", s.run(podSuite.measure))
 	t.Run("fields", func(t *testing.T) {
+		var running errgroup.Group
+		running.SetLimit(4) // the node starts no more pods at a time than two cores can bear
 		for name, test := range map[string]func(podSuite){
 			"job":                   podSuite.job,
 			"probes and hooks":      podSuite.probesAndHooks,
@@ -67,11 +68,12 @@ func TestSidecarsKeepWhatPodFieldsMean(t *testing.T) {
 			"kubectl":               podSuite.kubectlCommands,
 			"gitops":                podSuite.gitOps,
 		} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				s.run(test)(t)
+			running.Go(func() error {
+				t.Run(name, s.run(test))
+				return nil
 			})
 		}
+		ok(t, running.Wait())
 	})
 	t.Run("replicas down", s.run(podSuite.replicasDown))
 	t.Run("root rotation", s.run(podSuite.rootRotation))

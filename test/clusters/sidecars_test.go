@@ -16,15 +16,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/kube/inject"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/test/controlplane"
 )
 
 func TestInjectedPodsUseMTLSAndFollowARoute(t *testing.T) {
 	f := needWorld(t)
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
 	s, west, central := newShop(t, f, "injected"), f.cluster("us-west"), f.cluster("eu-central")
 	here := west.injectedSpace(t, s.namespace)
 	central.injectedSpace(t, s.namespace)

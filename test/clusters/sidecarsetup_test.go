@@ -22,7 +22,6 @@ import (
 	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -35,8 +34,8 @@ type setup struct {
 	f *federation
 }
 
-func TestSidecarSetupFromTheDaemonSetToRemoval(t *testing.T) {
-	f, c := openSidecarCluster(t, suite.CNI)
+func sidecarSetupFromTheDaemonSetToRemoval(t *testing.T, f *federation, c *cluster) {
+	f.requireWorld(t)
 	s := setup{c.injectedSpace(t, "shop"), f}
 	// The node shares that directory with this machine, so it gets a copy to write to.
 	s.onNode("sh", "-c", "cp -a "+nodePlugins+" /var/lib/cni-plugins && mount --bind /var/lib/cni-plugins "+nodePlugins)

@@ -25,7 +25,7 @@ func withoutWest() map[string]string {
 }
 
 func volumesAlone(t *testing.T) {
-	m := newMeshed(t, "volumes")
+	m := newMeshed(t, needWorld(t), "volumes")
 	west := m.cluster("us-west")
 	m.handshakes("without an SVID", "", false)
 	m.handshakes("with a foreign SVID", xdsserver.NewDomain(t, trustDomain).SVID(m.namespace+"/web", time.Now()), false)
@@ -70,10 +70,11 @@ func (m *meshed) handshakes(how, svid string, taken bool) {
 // It waits until a certificate has expired. test/xds does the same without pods.
 func TestPodsWithVolumesCallThroughEveryFault(t *testing.T) {
 	suite.Full.Require(t)
-	west, brief := needWorld(t).cluster("us-west"), t.TempDir()
-	(&shop{T: t, federation: shared}).command(west, "svid", "issue", "faults/web", "--ttl", "5m", "--out", brief)
+	f := needWorld(t)
+	west, brief := f.cluster("us-west"), t.TempDir()
+	(&shop{T: t, federation: f}).command(west, "svid", "issue", "faults/web", "--ttl", "5m", "--out", brief)
 	expired := time.Now().Add(5*time.Minute + time.Second)
-	m := newMeshed(t, "faults")
+	m := newMeshed(t, f, "faults")
 	m.handshakes("with an SVID", brief, true)
 
 	m.losing(0, "spill-over", m.spillOver)

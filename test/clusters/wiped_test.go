@@ -8,11 +8,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/suite"
 )
 
 // This comes late: what other tests look back at, such as the audit log, goes with the
 // cluster.
 func TestAClusterThatIsBuiltAnewTakesItsPlaceAgainAndNothingWrongIsServedMeanwhile(t *testing.T) {
+	suite.Full.Require(t)
 	f := needWorld(t)
 	s := newShop(t, f, "anew")
 	west, lost := f.cluster("us-west"), f.cluster("asia-east")

@@ -20,17 +20,13 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// outage is for how long the API server is away. In make e2e-slow it is a minute.
-func outage() time.Duration {
-	if suite.Full.Selected() {
-		return time.Minute
-	}
-	return 15 * time.Second
-}
+// outage is for how long the API server is away.
+const outage = time.Minute
 
 // This comes last: kubelet, kube-proxy and the controllers of the cluster take up to a
 // minute to look again for an API server that was away.
 func TestNothingWrongIsServedWhileAnAPIServerIsAway(t *testing.T) {
+	suite.Full.Require(t)
 	f := needWorld(t)
 	s := newShop(t, f, "away")
 	for _, c := range f.clusters {
@@ -54,7 +50,7 @@ func TestNothingWrongIsServedWhileAnAPIServerIsAway(t *testing.T) {
 		})
 	}
 	t.Logf("noticed after %s", time.Since(began).Round(100*time.Millisecond))
-	time.Sleep(outage() - time.Since(began)) // what is measured is that nothing happens
+	time.Sleep(outage - time.Since(began)) // what is measured is that nothing happens
 	for name, r := range s.right(stop()) {
 		if r.repeated > max(r.calls/20, 5) {
 			t.Errorf("%s: %d of %d calls were not answered at first: too many for packets that are lost now and then", name, r.repeated, r.calls)

@@ -11,12 +11,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-
-	"github.com/federator/federator/internal/test/suite"
 )
 
 func TestSeparateNetworksAreReachedOnlyThroughBalancersAndHostPorts(t *testing.T) {
-	suite.Expose.Require(t)
 	w := Need(t, Options{Clusters: []string{"west", "east"}, Nodes: true, DNS: true, LoadBalancers: true, HostPorts: true, SeparateNetworks: true})
 	west, east, ctx := w.Clusters[0], w.Clusters[1], within(t, 10*time.Minute)
 	server := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "server", Labels: map[string]string{"app": "server"}}, Spec: SteadyWorkloadSpec()}

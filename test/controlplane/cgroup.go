@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,9 +11,10 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // cgroupRoot is where the hierarchies of cgroup v1 are mounted, or the only one of cgroup v2.
@@ -126,19 +128,16 @@ func enterCgroups(paths map[string]string, pid int) error {
 
 // removeCgroup removes a cgroup and those below it, whose processes are killed.
 func removeCgroup(path string) error {
-	var errs []error
-	for deadline := time.Now().Add(goneWithin); ; time.Sleep(20 * time.Millisecond) {
-		errs = nil
+	return await.Poll(context.Background(), goneWithin, func() error {
+		var errs []error
 		for _, dir := range cgroupsBelow(path) {
 			killAll(filepath.Join(dir, "cgroup.procs"))
 			if err := unix.Rmdir(dir); err != nil && !errors.Is(err, unix.ENOENT) {
 				errs = append(errs, fmt.Errorf("remove the cgroup %s: %w", dir, err))
 			}
 		}
-		if len(errs) == 0 || time.Now().After(deadline) {
-			return errors.Join(errs...)
-		}
-	}
+		return errors.Join(errs...)
+	})
 }
 
 // cgroupsBelow are a directory and those below it, the deepest first.

@@ -4,6 +4,7 @@ package controlplane
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -13,10 +14,11 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // claims is where worlds note themselves: N.lock, held while the world N lives, and
@@ -210,17 +212,15 @@ func endProcess(noted string) error {
 	if err != nil {
 		return fmt.Errorf("expected a process id, found %q", id)
 	}
-	for deadline := time.Now().Add(goneWithin); ; time.Sleep(10 * time.Millisecond) {
+	return await.Poll(context.Background(), goneWithin, func() error {
 		if now, err := startTime(pid); err != nil || now != started {
 			return nil
 		}
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return fmt.Errorf("kill process %d: %w", pid, err)
 		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("process %d is not gone %s after it was killed", pid, goneWithin)
-		}
-	}
+		return fmt.Errorf("process %d is not gone %s after it was killed", pid, goneWithin)
+	})
 }
 
 // startTime is when a process was started, in ticks since the machine was; an

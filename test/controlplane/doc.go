@@ -10,9 +10,8 @@
 //		...
 //	}
 //
-// [Need] skips the test unless FEDERATOR_SUITES=e2e, fails it where it cannot
-// run, removes the world after it and, if the test failed, shows the last lines of
-// what each program said. [Start] is for a TestMain whose tests share one world.
+// [Need] fails the test where it cannot run, so such tests have the build tag e2e. It removes the world after the test
+// and, if the test failed, shows the last lines of each program's log. [Start] is for a world that tests share.
 //
 // # What it needs
 //

@@ -62,13 +62,15 @@ func lookAt(dirs ...string) error {
 	return nil
 }
 
-// BuildFederator builds the image of federator as make image does, for this machine
-// only, as a tar that [Cluster.Load] takes. checkout is the root of the sources.
-func BuildFederator(ctx context.Context, checkout, tar string) error {
-	if err := lookAt(filepath.Join(checkout, "tools"), filepath.Join(checkout, "tools", "image")); err != nil {
+// BuildFederator builds the image of federator with the tool of make image, for this machine only, as a tar that
+// [Cluster.Load] takes. checkout is the root of the sources. binary is the absolute path of a static program to pack.
+// If it is empty, the sources are compiled.
+func BuildFederator(ctx context.Context, checkout, binary, tar string) error {
+	tools := filepath.Join(checkout, "tools")
+	if err := lookAt(tools, filepath.Join(tools, "image")); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "run", "-C", filepath.Join(checkout, "tools"), "-trimpath", "./image", "-arch", runtime.GOARCH, "-out", tar)
+	cmd := exec.CommandContext(ctx, "go", "run", "-C", tools, "-trimpath", "./image", "-arch", runtime.GOARCH, "-binary", binary, "-out", tar)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // the flags of make build, whose compiled packages are reused
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the image of federator from the checkout %s: %w\n%s", checkout, err, text)

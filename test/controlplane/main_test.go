@@ -14,11 +14,11 @@ import (
 	"github.com/federator/federator/internal/test/leaks"
 )
 
-// abandonVariable makes this test binary the child of a test that kills it.
-const abandonVariable = "FEDERATOR_CONTROLPLANE_ABANDON"
+// abandonArgument makes this test binary the child of a test that kills it.
+const abandonArgument = "abandon"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(abandonVariable) != "" {
+	if len(os.Args) == 2 && os.Args[1] == abandonArgument {
 		abandon()
 	}
 	leaks.Main(m,

@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // The names of links within network namespaces.
@@ -141,15 +144,13 @@ func address(name string, prefix netip.Prefix) error {
 	if err := errors.Join(netlink.AddrAdd(link, &netlink.Addr{IPNet: ipNet(prefix)}), netlink.LinkSetUp(link)); err != nil {
 		return fmt.Errorf("give the link %s the address %s: %w", name, prefix, err)
 	}
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+	return await.Poll(context.Background(), 10*time.Second, func() error {
 		link, err := netlink.LinkByName(name)
 		if err != nil || link.Attrs().OperState == netlink.OperUp {
 			return err
 		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("expected the link %s to be up within 10s, found it %s", name, link.Attrs().OperState)
-		}
-	}
+		return fmt.Errorf("expected the link %s to be up within 10s, found it %s", name, link.Attrs().OperState)
+	})
 }
 
 // addNode joins the network namespace of a cluster's node, and routes to all pods.

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // leftovers is all of a world that can be found on this machine.
@@ -107,8 +109,7 @@ func TestNothingIsLeftOfAWorldThatWasClosed(t *testing.T) {
 }
 
 func TestNothingIsLeftOfAWorldWhoseTestWasKilledOnceTheNextReaps(t *testing.T) {
-	child := exec.Command(os.Args[0])
-	child.Env = append(os.Environ(), abandonVariable+"=1")
+	child := exec.Command(os.Args[0], abandonArgument)
 	child.Stderr = os.Stderr
 	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := child.StdoutPipe()
@@ -128,11 +129,12 @@ func TestNothingIsLeftOfAWorldWhoseTestWasKilledOnceTheNextReaps(t *testing.T) {
 	findsALivingWorld(t, number, dir)
 	ok(t, child.Process.Kill())
 	_ = child.Wait() // it was killed
-	for deadline := time.Now().Add(2 * time.Minute); len(leftovers(t, number, dir)["process"]) != 0; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("expected the kernel to have ended all processes, found %q", leftovers(t, number, dir)["process"])
+	await.Until(t, 2*time.Minute, "the kernel to end all processes", func() error {
+		if left := leftovers(t, number, dir)["process"]; len(left) != 0 {
+			return fmt.Errorf("found %q", left)
 		}
-	}
+		return nil
+	})
 	ok(t, Until(t.Context(), 2*time.Minute, "nothing to be left", func(context.Context) error {
 		ok(t, Reap()) // unless somebody else is at it
 		if found := remains(t, number, dir); len(found) != 0 {

@@ -15,11 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/host/child"
 	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // startTimeout bounds what Start does once the programs are built. On an idle
@@ -274,26 +276,21 @@ type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }
 
-// Until tries until there is no error, or a final one, for at most so long, and
-// says what was waited for if it stays.
-func Until(ctx context.Context, within time.Duration, what string, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+// Until is [await.Poll] for requests to a cluster, which can hang: the context of each try ends with the limit. It gives
+// up at once after a final error. what completes "waited for".
+func Until(ctx context.Context, limit time.Duration, what string, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for began := time.Now(); ; {
-		err := try(ctx)
-		if err == nil {
+	var last error
+	_ = await.Poll(ctx, limit, func() error { // last has the result
+		last = try(ctx)
+		if errors.As(last, new(final)) {
 			return nil
 		}
-		if errors.As(err, new(final)) {
-			return fmt.Errorf("waited for %s: %w", what, err)
-		}
-		// A wait that is long already can be a little longer.
-		pause := time.NewTimer(min(max(20*time.Millisecond, time.Since(began)/20), time.Second/2))
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			pause.Stop()
-			return fmt.Errorf("waited for %s for %s: %w", within, what, err)
-		}
+		return last
+	})
+	if last != nil {
+		return fmt.Errorf("waited up to %s for %s: %w", limit, what, last)
 	}
+	return nil
 }

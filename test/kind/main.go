@@ -16,6 +16,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -114,10 +115,10 @@ func run(ctx context.Context, keep bool) (err error) {
 	if err := connect(ctx, clusters); err != nil {
 		return err
 	}
-	if err := os.Setenv("FEDERATOR_CLUSTERS_KUBECONFIG", kubeconfig); err != nil {
+	if err := os.Setenv(suite.Variable, string(suite.Full)); err != nil {
 		return err
 	}
-	return do(ctx, "go", "test", "-count=1", "-v", "-timeout", "30m", "./test/clusters")
+	return do(ctx, "go", "test", "-tags", "e2e", "-count=1", "-v", "-timeout", "30m", "./test/clusters", "-kubeconfig", kubeconfig)
 }
 
 // free says which of the clusters are there already. They are somebody's, and all that
@@ -151,7 +152,7 @@ func images(ctx context.Context, dir string) ([]string, error) {
 	example := filepath.Join(dir, "example.tar")
 	return []string{federator, workload, example}, errors.Join(
 		controlplane.BuildExample(ctx, ".", example),
-		controlplane.BuildFederator(ctx, ".", federator),
+		controlplane.BuildFederator(ctx, ".", "", federator),
 		controlplane.BuildStatic(ctx, "test/controlplane/workload", program),
 		controlplane.WriteImage(workload, controlplane.Image{Names: []string{controlplane.WorkloadImage}, Program: program}),
 	)

@@ -9,6 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // having waits for an import with exactly these ports.
@@ -211,7 +213,7 @@ func portUnion(x *scene) {
 	}
 	for _, region := range everywhere() {
 		having(x, region, "web", port("grpc", 90), port("http", 80))
-		x.await("the ports of the import in "+region+" to lead to who exposes them", func() error {
+		await.Until(x, soon, "the ports of the import in "+region+" to lead to who exposes them", func() error {
 			all, err := x.slices(region, "web")
 			got := []string{}
 			for _, s := range all {

@@ -15,6 +15,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // The regions of the stage, one cluster each.
@@ -128,7 +130,7 @@ func namespaces(x *scene) {
 	remove := func(region string) {
 		client := x.of(region).Clients.Core.CoreV1().Namespaces()
 		must(x, client.Delete(context.Background(), x.ns, metav1.DeleteOptions{}))
-		x.await("the namespace to be gone from "+region, func() error {
+		await.Until(x, soon, "the namespace to be gone from "+region, func() error {
 			if _, err := client.Get(context.Background(), x.ns, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 				return fmt.Errorf("it is there: %v", err)
 			}

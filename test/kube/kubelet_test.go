@@ -46,7 +46,7 @@ type process struct {
 // runPods runs the pods of federator of a cluster until the test ends.
 func runPods(t *testing.T, c *controlplane.Cluster) *kubelet {
 	t.Helper()
-	k := &kubelet{cluster: c, fleet: fleet.New(t, program()), pods: map[string]*process{}}
+	k := &kubelet{cluster: c, fleet: fleet.New(t, fleet.Program(t)), pods: map[string]*process{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -137,7 +137,7 @@ func (k *kubelet) start(p *corev1.Pod) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.cmd = exec.Command(program(), "pod", "--config", filepath.Join(dir, "agent.yaml"), "--kubeconfig", k.cluster.Kubeconfig)
+	r.cmd = exec.Command(k.fleet.Binary(), "pod", "--config", filepath.Join(dir, "agent.yaml"), "--kubeconfig", k.cluster.Kubeconfig)
 	r.cmd.Env = append(os.Environ(), "POD_NAME="+p.Name, "POD_NAMESPACE="+p.Namespace, "POD_UID="+string(p.UID), "POD_IP="+address, "HOST_IP="+address, "NODE_NAME=node-1",
 		"FEDERATOR_REGION="+own.Data["region"], "FEDERATOR_CLUSTER="+own.Data["cluster"], "FEDERATOR_EXPOSE="+own.Data["expose"])
 	r.cmd.Stdout, r.cmd.Stderr = r.out, r.out
@@ -217,7 +217,7 @@ func (k *kubelet) exec(ctx context.Context, pod string, argv []string, stdio lap
 	if in == nil {
 		return fmt.Errorf("pod %s does not run", pod)
 	}
-	cmd := exec.CommandContext(ctx, program(), argv[1:]...)
+	cmd := exec.CommandContext(ctx, k.fleet.Binary(), argv[1:]...)
 	cmd.Env = append(os.Environ(), "FEDERATOR_SOCKET="+in.socket)
 	cmd.Stdout, cmd.Stderr = stdio.Out, stdio.Err
 	input, err := cmd.StdinPipe()

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -20,6 +21,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/peering/token"
@@ -39,16 +42,18 @@ type command struct {
 // ends with the code.
 func (c command) run(code int, input string, args ...string) (out, errOut string) {
 	c.t.Helper()
-	for began := time.Now(); ; time.Sleep(time.Second) {
-		found, out, errOut := c.attempt(c.t.Context(), input, args...)
-		if (saysUnheard(errOut) || found == noAgent && code != noAgent) && time.Since(began) < late {
-			continue
+	var found int
+	_ = await.Poll(c.t.Context(), late, func() error { // the last attempt is judged below
+		found, out, errOut = c.attempt(c.t.Context(), input, args...)
+		if saysUnheard(errOut) || found == noAgent && code != noAgent {
+			return errors.New(errOut)
 		}
-		if found != code {
-			c.t.Fatalf("expected the code %d, found %d", code, found)
-		}
-		return out, errOut
+		return nil
+	})
+	if found != code {
+		c.t.Fatalf("expected the code %d, found %d", code, found)
 	}
+	return out, errOut
 }
 
 // attempt runs it, and returns how it ended.
@@ -57,7 +62,7 @@ func (c command) attempt(ctx context.Context, input string, args ...string) (cod
 	var o, e bytes.Buffer
 	ctx, cancel := context.WithTimeout(ctx, 4*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program(), append(args, "--kubeconfig", c.kubeconfig)...)
+	cmd := exec.CommandContext(ctx, fleet.Program(c.t), append(args, "--kubeconfig", c.kubeconfig)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &o, &e
 	start := time.Now()
 	_ = cmd.Run() // how it ended is in ProcessState
@@ -141,7 +146,7 @@ func TestAnOperatorInstallsAndAsksAClusterThroughItsAPIServer(t *testing.T) {
 	world := need(t, controlplane.Options{Clusters: []string{"us-west", "eu-central"}, Nodes: true, DNS: true})
 	cluster, dir := world.Cluster("us-west"), t.TempDir()
 	image := filepath.Join(dir, "image.tar")
-	must(t, controlplane.BuildFederator(t.Context(), "../..", image))
+	must(t, controlplane.BuildFederator(t.Context(), "../..", fleet.Program(t), image))
 	for _, each := range world.Clusters {
 		must(t, each.Load(t.Context(), image))
 	}

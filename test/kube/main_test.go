@@ -3,7 +3,6 @@
 package kube_test
 
 import (
-	"fmt"
 	"os"
 	"testing"
 
@@ -14,26 +13,13 @@ import (
 	"github.com/federator/federator/test/controlplane"
 )
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-// run builds the binary once, for all tests.
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "federator-kube-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	binary, err := fleet.Binary("../..", dir)
-	if err == nil {
-		err = os.Setenv(fleet.BinaryVariable, binary)
+func TestMain(m *testing.M) {
+	// The program also runs in an image without libraries.
+	if err := os.Setenv("CGO_ENABLED", "0"); err != nil {
+		panic(err)
 	}
 	parallel.Limit(16) // what bounds them is need
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
+	fleet.Main(m)
 }
 
 // maxClusters is how many clusters there are at a time: each takes 450 MB, six seconds
@@ -52,6 +38,3 @@ func need(t *testing.T, o controlplane.Options) *controlplane.World {
 	t.Cleanup(func() { room.Release(n) }) // when the world is gone
 	return controlplane.Need(t, o)
 }
-
-// program is the path of the federator under test.
-func program() string { return os.Getenv(fleet.BinaryVariable) }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/wait"
 )
@@ -65,11 +66,11 @@ func throughOpenID(t *testing.T, west, eu *site) {
 	first := map[string]string{} // by socket
 	for _, s := range []*site{west, eu} {
 		socket := s.serveSocket(t)
-		must(t, fleet.Await(soon, func() (err error) { first[socket], err = reviewed(socket); return err }))
+		must(t, await.Poll(t.Context(), soon, func() (err error) { first[socket], err = reviewed(socket); return err }))
 	}
 	west.replica.CLI("ca", "rotate", "jwt", "--yes").OK(t)
 	for socket := range first {
-		must(t, fleet.Await(soon, func() error {
+		must(t, await.Poll(t.Context(), soon, func() error {
 			header, err := reviewed(socket)
 			if must(t, err); header == first[socket] {
 				return errors.New("found the first key")

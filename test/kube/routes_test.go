@@ -20,6 +20,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
@@ -132,7 +133,7 @@ func policiesAndRollouts(x *scene) {
 	observer := x.stage.Replicas(west)[0]
 	denies := func(path string, want bool) {
 		x.Helper()
-		x.await(fmt.Sprintf("the denial of %s to be %v", path, want), func() error {
+		await.Until(x, soon, fmt.Sprintf("the denial of %s to be %v", path, want), func() error {
 			if out := observer.CLI("resolve", x.ns+"/api", "--path", path, "--as", "shop/frontend").Out; strings.Contains(out, "accesspolicy/"+x.ns+path) != want {
 				return fmt.Errorf("found %s", out)
 			}
@@ -194,7 +195,7 @@ func (x *scene) accepted(region, kind, name, spec string) {
 // route must be in an entry with exactly its parent reference.
 func (x *scene) reports(region, kind, name string, want ...string) {
 	x.Helper()
-	x.await(fmt.Sprintf("%s %s in %s to report %q", kind, name, region, want), func() error {
+	await.Until(x, soon, fmt.Sprintf("%s %s in %s to report %q", kind, name, region, want), func() error {
 		var o struct {
 			Metadata metav1.ObjectMeta
 			Spec     struct{ ParentRefs []json.RawMessage }
@@ -230,7 +231,7 @@ func (x *scene) reports(region, kind, name string, want ...string) {
 // ready waits until exactly these addresses of an import receive connections.
 func (x *scene) ready(region, name string, want ...string) {
 	x.Helper()
-	x.await(fmt.Sprintf("%s in %s to lead to %v", name, region, want), func() error {
+	await.Until(x, soon, fmt.Sprintf("%s in %s to lead to %v", name, region, want), func() error {
 		all, err := x.slices(region, name)
 		var got []string
 		for _, s := range all {

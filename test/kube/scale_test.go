@@ -34,7 +34,7 @@ func TestThousandsOfServicesAreImportedByAnotherCluster(t *testing.T) {
 	if slow() {
 		c.services, turned, long = 3000, 300, 15*time.Second
 	} else {
-		t.Log("the short form; make e2e-slow takes ten times as many")
+		t.Log("the short form; FULL=1 takes ten times as many")
 	}
 	t.Logf("%d services with %d endpoints each, %d endpoints turned", c.services, perService, turned)
 	s := enact(t, map[string]int{"us-west": 1, "eu-central": 1}, "us-west", "eu-central")

@@ -21,7 +21,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 	mcsclient "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/typed/apis/v1beta1"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -50,14 +50,6 @@ func (x *scene) inNamespaces(regions ...string) {
 }
 
 func (x *scene) of(region string) *controlplane.Cluster { return x.stage.world.Cluster(region) }
-
-// await waits until try succeeds.
-func (x *scene) await(what string, try func() error) {
-	x.Helper()
-	if err := fleet.Await(soon, try); err != nil {
-		x.Fatalf("expected within %v %s: %v", soon, what, err)
-	}
-}
 
 // put makes a Service without a selector and its endpoints: "ADDRESS", with a "!"
 // behind it if it is not ready, and "HOSTNAME=" before it if it has one.
@@ -138,7 +130,7 @@ func (x *scene) unexport(region, name string) {
 // Kubernetes.
 func (x *scene) older(than time.Time) {
 	x.Helper()
-	x.await("the second to be over", func() error {
+	await.Until(x, soon, "the second to be over", func() error {
 		if time.Since(than) < 1100*time.Millisecond {
 			return errors.New("it is not")
 		}
@@ -169,7 +161,7 @@ func (x *scene) imported(region, name string, regions ...string) *mcs.ServiceImp
 // importedAs waits for an import that is ready and as it should be.
 func (x *scene) importedAs(region, name string, is func(*mcs.ServiceImport) error) (i *mcs.ServiceImport) {
 	x.Helper()
-	x.await(name+" to be imported in "+region, func() (err error) {
+	await.Until(x, soon, name+" to be imported in "+region, func() (err error) {
 		if i, err = x.of(region).Clients.MCS.MulticlusterV1beta1().ServiceImports(x.ns).Get(context.Background(), name, metav1.GetOptions{}); err != nil {
 			return err
 		}
@@ -188,7 +180,7 @@ func (x *scene) absent(name string, regions ...string) {
 	ctx, ours := context.Background(), metav1.ListOptions{LabelSelector: "federator.dev/import=" + name}
 	for _, region := range regions {
 		c := x.of(region).Clients
-		x.await("nothing of "+name+" in "+region, func() error {
+		await.Until(x, soon, "nothing of "+name+" in "+region, func() error {
 			if _, err := c.MCS.MulticlusterV1beta1().ServiceImports(x.ns).Get(ctx, name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 				return fmt.Errorf("found the import, %v", err)
 			}
@@ -215,7 +207,7 @@ func (x *scene) slices(region, name string) ([]discoveryv1.EndpointSlice, error)
 // with a "!" if they are not ready and the hostname before the address.
 func (x *scene) lists(region, name string, want ...string) {
 	x.Helper()
-	x.await(fmt.Sprintf("the slices of %s in %s to list %v", name, region, want), func() error {
+	await.Until(x, soon, fmt.Sprintf("the slices of %s in %s to list %v", name, region, want), func() error {
 		all, err := x.slices(region, name)
 		got := []string{}
 		for _, s := range all {
@@ -242,7 +234,7 @@ func (x *scene) lists(region, name string, want ...string) {
 // says waits for a condition of an export, "TYPE=STATUS REASON".
 func (x *scene) says(region, name, want string) {
 	x.Helper()
-	x.await(fmt.Sprintf("the export of %s in %s to say %s", name, region, want), func() error {
+	await.Until(x, soon, fmt.Sprintf("the export of %s in %s to say %s", name, region, want), func() error {
 		is, err := x.exports(region).Get(context.Background(), name, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -263,7 +255,7 @@ func (x *scene) domain(labels string) string { return labels + "." + x.ns + ".sv
 // records as "TYPE DATA" in order.
 func (x *scene) answers(region, name string, qtype uint16, code int, want ...string) {
 	x.Helper()
-	x.await(fmt.Sprintf("a pod of %s to be answered %s %s with %s %v", region, name, dns.TypeToString[qtype], dns.RcodeToString[code], want), func() error {
+	await.Until(x, soon, fmt.Sprintf("a pod of %s to be answered %s %s with %s %v", region, name, dns.TypeToString[qtype], dns.RcodeToString[code], want), func() error {
 		reply, err := x.ask(region, name, qtype)
 		if err != nil {
 			return err

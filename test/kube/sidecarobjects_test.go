@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -21,7 +22,7 @@ import (
 // The replica has only the permissions that the manifests grant.
 func TestRoutesAndPoliciesOfOrdinaryServicesWithSidecarsEnabled(t *testing.T) {
 	world := need(t, controlplane.Options{Clusters: []string{west}})
-	s := &site{Cluster: world.Cluster(west), t: t, world: world, fleet: fleet.New(t, program())}
+	s := &site{Cluster: world.Cluster(west), t: t, world: world, fleet: fleet.New(t, fleet.Program(t))}
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/gateway-api").Output()
 	must(t, err)
 	must(t, installOwn(t.Context(), s.Cluster))
@@ -111,7 +112,7 @@ func exportsTheSidecarOfAPod(s *site, shop *scene) {
 	_, err = pods.UpdateStatus(s.t.Context(), pod, metav1.UpdateOptions{})
 	must(s.t, err)
 	shop.export(west, "web")
-	shop.await("the export to be published", func() error {
+	await.Until(shop, soon, "the export to be published", func() error {
 		if out := s.replica.CLI("resolve", "shop/web", "-o", "json").Out; !strings.Contains(out, pod.Status.PodIP) {
 			return fmt.Errorf("found %s", out)
 		}
@@ -119,7 +120,7 @@ func exportsTheSidecarOfAPod(s *site, shop *scene) {
 	})
 	// The export names no identities, so only the sidecar of its endpoint can offer mTLS.
 	shop.write(west, "MTLSPolicy", "web", "{}")
-	shop.await("the federation to require mTLS", func() error {
+	await.Until(shop, soon, "the federation to require mTLS", func() error {
 		if status := fmt.Sprint(shop.get(west, "MTLSPolicy", "web").Object["status"]); !strings.Contains(status, "required in all regions") {
 			return fmt.Errorf("found %s", status)
 		}

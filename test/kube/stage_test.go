@@ -55,7 +55,7 @@ type stage struct {
 func enact(t *testing.T, replicas map[string]int, regions ...string) *stage {
 	t.Helper()
 	w := need(t, controlplane.Options{Clusters: regions, Audit: []string{agents}})
-	s := &stage{Fleet: fleet.New(t, program()), world: w, config: map[string]string{}}
+	s := &stage{Fleet: fleet.New(t, fleet.Program(t)), world: w, config: map[string]string{}}
 	for i, region := range regions {
 		s.prepare(region, i)
 	}

@@ -27,6 +27,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/peering/enroll"
@@ -57,7 +58,7 @@ func TestPodsProveThemselvesToTheirOwnCluster(t *testing.T) {
 			}
 		}
 		// As often as it was issued: once more if the pod did not wait for the first.
-		must(t, fleet.Await(soon, func() error {
+		must(t, await.Poll(t.Context(), soon, func() error {
 			n := strings.Count(west.replica.Log(200), "a pod got its certificate")
 			if got := svidsOf(t, west.replica); !strings.Contains(got, fmt.Sprintf(`federator_kube_svids_total{result="issued"} %d`+"\n", n)) {
 				return fmt.Errorf("expected %d issued, found %s", n, got)
@@ -172,14 +173,13 @@ func refusals(t *testing.T, west, eu *site, trust map[string]string) {
 		west.delete(pod)
 		// The API server remembers for some ten seconds that a token was good.
 		var err error
-		for deadline := time.Now().Add(late); time.Now().Before(deadline); time.Sleep(time.Second) {
-			// An API server that does not answer for once is no refusal.
-			if err = west.ask(trust, token); errors.Is(err, enroll.ErrNotAttested) {
-				break
-			}
-		}
-		if !errors.Is(err, enroll.ErrNotAttested) || !strings.Contains(err.Error(), "invalidated") {
-			t.Errorf("expected a refusal, found %v", err)
+		await.True(t, late, "a refusal", func() bool {
+			time.Sleep(time.Second) // each try is a token review
+			err = west.ask(trust, token)
+			return errors.Is(err, enroll.ErrNotAttested) // an API server that does not answer for once is no refusal
+		})
+		if !strings.Contains(err.Error(), "invalidated") {
+			t.Errorf("expected the token to be invalidated, found %v", err)
 		}
 	})
 }
@@ -218,7 +218,7 @@ func unanswered(t *testing.T, west *site, trust map[string]string) {
 	role.Rules = slices.DeleteFunc(role.Rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Resources, "tokenreviews") })
 	_, err = roles.Update(t.Context(), role, metav1.UpdateOptions{})
 	must(t, err)
-	if err := fleet.Await(late, func() error {
+	if err := await.Poll(t.Context(), late, func() error {
 		r := west.fetch(trust, token, out)
 		if r.Code == 0 || !strings.Contains(r.Err, "create tokenreviews.authentication.k8s.io") {
 			return fmt.Errorf("expected to be told which grant is missing, found %d, %s", r.Code, r.Err)
@@ -227,7 +227,7 @@ func unanswered(t *testing.T, west *site, trust map[string]string) {
 	}); err != nil {
 		t.Error(err)
 	}
-	must(t, fleet.Await(soon, func() error {
+	must(t, await.Poll(t.Context(), soon, func() error {
 		found, err := west.replica.Problems()
 		if err == nil && !strings.Contains(found["pods-unattested"].GetFound(), "create tokenreviews.authentication.k8s.io") {
 			err = fmt.Errorf("expected check to name the grant, found %v", found["pods-unattested"])
@@ -236,7 +236,7 @@ func unanswered(t *testing.T, west *site, trust map[string]string) {
 	}))
 	west.kubectl("apply", "-f", "../../deploy/clusters/base/rbac.yaml")
 	must(t, west.StopAPIServer())
-	must(t, fleet.Await(soon, func() error {
+	must(t, await.Poll(t.Context(), soon, func() error {
 		r := west.fetch(trust, token, out, "--timeout", "10s")
 		if r.Code != 1 || !strings.Contains(r.Err, "the API server of cluster us-west-1") || !strings.Contains(r.Err, "try again") {
 			return fmt.Errorf("expected to be told which API server is away, found %d, %s", r.Code, r.Err)
@@ -244,7 +244,7 @@ func unanswered(t *testing.T, west *site, trust map[string]string) {
 		return nil
 	}))
 	must(t, west.StartAPIServer(t.Context()))
-	if err := fleet.Await(late, func() error {
+	if err := await.Poll(t.Context(), late, func() error {
 		if r := west.fetch(trust, token, out); r.Code != 0 {
 			return errors.New(r.Err)
 		}
@@ -252,7 +252,7 @@ func unanswered(t *testing.T, west *site, trust map[string]string) {
 	}); err != nil {
 		t.Error(err)
 	}
-	must(t, fleet.Await(soon, func() error {
+	must(t, await.Poll(t.Context(), soon, func() error {
 		found, err := west.replica.Problems()
 		if err == nil && found["pods-unattested"] != nil {
 			err = fmt.Errorf("expected check to be content again, found %v", found["pods-unattested"])
@@ -281,7 +281,7 @@ func sidecar(t *testing.T, west *site, trust map[string]string) {
 	must(t, cmd.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	kept := fleet.Await(soon, func() error { // only then does it hear that it is to end
+	kept := await.Poll(t.Context(), soon, func() error { // only then does it hear that it is to end
 		text, err := os.ReadFile(said.Name())
 		if err == nil && !strings.Contains(string(text), "keeping the existing certificate") {
 			err = fmt.Errorf("found %q", text)

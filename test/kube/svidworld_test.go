@@ -27,6 +27,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/peering/enroll"
@@ -157,7 +158,7 @@ func (s *site) fetch(trust map[string]string, token, out string, more ...string)
 // cannot ask its API server.
 func (s *site) answered(trust map[string]string, token, out string, more ...string) (r fleet.Result) {
 	s.t.Helper()
-	must(s.t, fleet.Await(soon, func() error {
+	must(s.t, await.Poll(s.t.Context(), soon, func() error {
 		r = s.fetch(trust, token, out, more...)
 		for _, undecided := range []error{enroll.ErrUnreachable, enroll.ErrUnavailable, enroll.ErrTooMany} {
 			if r.Code != 0 && strings.Contains(r.Err, undecided.Error()) {
@@ -190,7 +191,7 @@ func (s *site) ask(trust map[string]string, token string) error {
 // decided is ask, repeated while the replica does not answer, or its API server it.
 func (s *site) decided(trust map[string]string, token string) (decision error) {
 	s.t.Helper()
-	must(s.t, fleet.Await(soon, func() error {
+	must(s.t, await.Poll(s.t.Context(), soon, func() error {
 		decision = s.ask(trust, token)
 		for _, undecided := range []error{enroll.ErrUnreachable, enroll.ErrUnavailable, enroll.ErrTooMany} {
 			if errors.Is(decision, undecided) {
@@ -211,7 +212,7 @@ func newSites(t *testing.T, names ...string) map[string]*site {
 func sitesOf(t *testing.T, o controlplane.Options) map[string]*site {
 	t.Helper()
 	world, names := need(t, o), o.Clusters
-	f := fleet.New(t, program())
+	f := fleet.New(t, fleet.Program(t))
 	sites := map[string]*site{}
 	for i, name := range names {
 		s := &site{Cluster: world.Cluster(name), t: t, world: world, fleet: f}

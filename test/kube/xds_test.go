@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -24,7 +24,7 @@ func refusalIsAnEvent(t *testing.T, s *site, svid string) {
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).StreamAggregatedResources(t.Context(), grpc.WaitForReady(true))
 	must(t, err)
 	tries := 0
-	must(t, fleet.Await(late, func() error { // a replica that has yet to read its cluster writes nothing there
+	must(t, await.Poll(t.Context(), late, func() error { // a replica that has yet to read its cluster writes nothing there
 		tries++
 		request := &discoveryv3.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config.listener.v3.Listener", ResourceNames: []string{fmt.Sprint("server/0.0.0.0:", tries)}}
 		must(t, stream.Send(request))

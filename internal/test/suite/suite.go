@@ -26,26 +26,11 @@ const (
 	Simulations Name = "simulations"
 	// Full is the cases that CI leaves to the release check, and the long forms of the others.
 	Full Name = "full"
-
-	CNI                Name = "e2e-cni"
-	ConformanceGateway Name = "conformance-gateway"
-	ConformanceMCS     Name = "conformance-mcs"
-	ConformanceMesh    Name = "conformance-mesh"
-	Expose             Name = "e2e-expose"
-	Helm               Name = "e2e-helm"
-	Ingress            Name = "e2e-ingress"
-	Networks           Name = "e2e-networks"
-	Programs           Name = "e2e-programs"
-	Rotation           Name = "e2e-rotation"
-	Sidecars           Name = "e2e-sidecars"
 )
 
 // All returns every suite.
 func All() []Name {
-	return []Name{
-		Long, Simulations, Full,
-		CNI, ConformanceGateway, ConformanceMCS, ConformanceMesh, Expose, Helm, Ingress, Networks, Programs, Rotation, Sidecars,
-	}
+	return []Name{Long, Simulations, Full}
 }
 
 func parse(list string) ([]Name, error) {

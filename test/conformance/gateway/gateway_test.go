@@ -20,7 +20,7 @@ var only = flag.String("only", "", "the names of the tests to run, separated by 
 
 func TestGatewayConformance(t *testing.T) {
 	if os.Getenv("KUBECONFIG") == "" {
-		t.Skip("run make conformance-gateway")
+		t.Skip("run make e2e SUITE=clusters FULL=1 RUN=TestIngressCluster/GatewayConformance")
 	}
 	options := conformance.DefaultOptions(t)
 	if options.GatewayClassName == flags.DefaultGatewayClassName {

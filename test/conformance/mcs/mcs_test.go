@@ -12,7 +12,7 @@ import (
 
 func TestMCSConformance(t *testing.T) {
 	if os.Getenv("KUBECONFIG") == "" {
-		t.Skip("run make conformance-mcs")
+		t.Skip("run make e2e SUITE=clusters FULL=1 RUN=TestIPv4Federation/MCSConformance")
 	}
 	conformance.TestConformance(t)
 }

@@ -17,7 +17,7 @@ const meshTests = 22
 
 func TestMeshConformance(t *testing.T) {
 	if os.Getenv("KUBECONFIG") == "" {
-		t.Skip("run make conformance-mesh")
+		t.Skip("run make e2e SUITE=clusters FULL=1 RUN=TestSidecarCluster/MeshConformance")
 	}
 	options := conformance.DefaultOptions(t)
 	options.NamespaceLabels = map[string]string{"federator.dev/inject": "enabled"}

@@ -15,14 +15,15 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/test/controlplane/node/order"
 )
 
-// inCgroupVariable says that this process is in its cgroup namespace already.
-const inCgroupVariable = "FEDERATOR_NODE_IN_CGROUP"
+// inCgroupArgument says that this process is in its cgroup namespace already.
+const inCgroupArgument = "in-cgroup"
 
 func main() {
 	if err := run(); err != nil {
@@ -35,7 +36,7 @@ func run() error {
 	if os.Getpid() != 1 {
 		return fmt.Errorf("expected to be the first process of a namespace, found process %d: the tests start this", os.Getpid())
 	}
-	if os.Getenv(inCgroupVariable) == "" {
+	if !slices.Contains(os.Args[1:], inCgroupArgument) {
 		return enterCgroupNamespace()
 	}
 	children := newChildren()
@@ -70,7 +71,7 @@ func enterCgroupNamespace() error {
 	if err := unix.Unshare(unix.CLONE_NEWCGROUP); err != nil {
 		return fmt.Errorf("make a cgroup namespace: %w", err)
 	}
-	return unix.Exec("/proc/self/exe", os.Args, append(os.Environ(), inCgroupVariable+"=1"))
+	return unix.Exec("/proc/self/exe", append(os.Args, inCgroupArgument), os.Environ())
 }
 
 func carryOut(o order.Order, children *children) error {

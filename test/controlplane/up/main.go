@@ -80,7 +80,7 @@ func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig str
 	}
 	work.Go(func() error {
 		defer announce("building the federator image")()
-		return controlplane.BuildFederator(ctx, ".", images[0])
+		return controlplane.BuildFederator(ctx, ".", "", images[0])
 	})
 	work.Go(func() (err error) {
 		defer announce("starting the clusters")()
@@ -111,7 +111,7 @@ func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig str
 		"  kubectl --context us-west -n shop create deployment checkout --image %s --port %d -- /program serve\n",
 		controlplane.WorkloadImage, controlplane.WorkloadPort)
 	if envoy == "" {
-		fmt.Println("they have no image of Envoy, so gateways and sidecars will not start; see why make envoy fails")
+		fmt.Println("they have no image of Envoy, so gateways and sidecars will not start; see why make tools fails")
 	}
 	<-ctx.Done()
 	fmt.Println("removing them")
