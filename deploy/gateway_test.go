@@ -14,9 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/podtoken"
 	"github.com/federator/federator/internal/tunnel"
-	"github.com/federator/federator/internal/xds/bootstrap"
-	"github.com/federator/federator/kube/attest"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // withNetwork renders the values for a cluster in a network, and returns the objects and the gateways' Deployment.
@@ -63,9 +63,9 @@ func TestGatewayManifestsAgreeWithTheProgram(t *testing.T) {
 	for what, pair := range map[string][2]any{
 		"the images":          {[]string{pod.InitContainers[0].Image, envoy.Image, pod.Containers[1].Image}, "[example/federator:1 example/envoy:1 example/federator:1]"},
 		"the replicas":        {*d.Spec.Replicas, 3},
-		"Envoy's flags":       {envoy.Args[2:], bootstrap.GatewayFlags()},
+		"Envoy's flags":       {envoy.Args[2:], envoyprocess.GatewayFlags()},
 		"the service account": {pod.ServiceAccountName, catalog.GatewayAccount},
-		"the audience":        {pod.Volumes[1].Projected.Sources[0].ServiceAccountToken.Audience, attest.GatewayAudience},
+		"the audience":        {pod.Volumes[1].Projected.Sources[0].ServiceAccountToken.Audience, podtoken.GatewayAudience},
 		"the ports":           {[]int32{envoy.Ports[0].ContainerPort, envoy.Ports[1].ContainerPort, envoy.Ports[2].ContainerPort}, []int{catalog.GatewayTunnelPort, catalog.GatewayProbePort, catalog.GatewayStatusPort}},
 		"the readiness probe": {envoy.ReadinessProbe.HTTPGet.Path, tunnel.ReadyPath},
 		"the time to drain":   {sleep, tunnel.DrainTime},

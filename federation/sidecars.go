@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/kube/inject/webhook"
 )
 
 // webhookName returns the name that the API server dials to reach any replica, or "" without sidecars.
@@ -26,13 +27,13 @@ func (r *Replica) injection() feature.Feature {
 	}
 	r.admission.Sidecars = r.cfg.Kubernetes.Sidecars
 	self := r.info.Replica
-	webhook := &inject.Webhook{
+	server := &webhook.Server{
 		Options: r.cfg.Kubernetes.Sidecars, Core: r.kube.API.Core, Namespace: r.gatewayNamespace(),
 		Services: r.kube.API.CoreInformers.Core().V1().Services().Lister(),
 		Region:   self.Region, Cluster: self.Cluster, Release: self.Build, TLS: r.tls(), Log: r.log,
 	}
 	if r.pod != nil {
-		webhook.Pod, _ = os.Hostname() // a StatefulSet names each host after its pod
+		server.Pod, _ = os.Hostname() // a StatefulSet names each host after its pod
 	}
 	serve := func(ctx context.Context) error {
 		host, _, _ := net.SplitHostPort(r.port.Addr().String())
@@ -40,7 +41,7 @@ func (r *Replica) injection() feature.Feature {
 		if err != nil {
 			return fmt.Errorf("listen for the sidecar webhook: %w", err)
 		}
-		return webhook.Serve(ctx, l)
+		return server.Serve(ctx, l)
 	}
-	return feature.Feature{Run: []func(context.Context) error{serve, webhook.Follow}}
+	return feature.Feature{Run: []func(context.Context) error{serve, server.Follow}}
 }

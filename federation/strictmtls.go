@@ -4,7 +4,7 @@ import "github.com/federator/federator/federation/internal/strictmtls"
 
 // plaintextSurveyor connects "federator mtls require" to the reports that sidecars send to the xDS port.
 func (r *Replica) plaintextSurveyor() *strictmtls.Surveyor {
-	s := &strictmtls.Surveyor{Members: r.members, Catalog: r.catalog, Connect: r.peers.Client, Log: r.xds.Plaintext}
+	s := &strictmtls.Surveyor{Members: r.members, Catalog: r.catalog, Connect: r.peers.Client, Log: &r.xds.Plaintext.Table}
 	if r.xds.Local != nil {
 		s.Cluster = &strictmtls.Cluster{
 			Directory: r.xds.Local,

@@ -9,13 +9,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
-	"github.com/federator/federator/federation"
 )
 
 func TestDroppedLogLinesAreCountedAndReportedInTheLogsFormat(t *testing.T) {
 	reader, writer := io.Pipe()
 	a := newApp(nowhere, cli.Stdio{Err: writer})
-	log := a.Logger(federation.Log{Level: "info", Format: "json"})
+	log := a.Logger(cli.Log{Level: "info", Format: "json"})
 	for range 40 {
 		log.Info(strings.Repeat("x", 64<<10))
 	}

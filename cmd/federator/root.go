@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/cluster"
 	"github.com/federator/federator/cmd/federator/internal/connect"
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/drill"
 	"github.com/federator/federator/cmd/federator/internal/gateway"
 	"github.com/federator/federator/cmd/federator/internal/identity"
@@ -35,7 +36,11 @@ type app struct {
 	helpErr error    // set if the user asked for the help of an unknown command
 }
 
-func newApp(env func(string) string, io cli.Stdio) *app { return &app{App: cli.New(env, io)} }
+func newApp(env func(string) string, io cli.Stdio) *app {
+	a := &app{App: cli.New(env, io)}
+	a.Connection.ConnectInCluster = kubecontext.Connect
+	return a
+}
 
 // execute runs one command line and returns its exit code.
 func (a *app) execute(ctx context.Context, args []string) int {

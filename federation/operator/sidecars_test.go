@@ -47,8 +47,7 @@ func (w *world) newMeshedCluster(self catalog.Replica) *meshedCluster {
 	var running sync.WaitGroup
 	running.Go(func() { local.Run(w.t.Context()) })
 	w.t.Cleanup(running.Wait)
-	log := plaintext.NewLog(local, nil)
-	log.Started = time.Now().Add(-time.Hour)
+	log := &plaintext.Table{Started: time.Now().Add(-time.Hour)}
 	describe := func(_ context.Context, pod sidecar.PodName) (string, netip.Addr, bool) {
 		app, _, found := strings.Cut(pod.Name, "-")
 		return "deployment/" + app, netip.Addr{}, found

@@ -38,7 +38,7 @@ import (
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/lrs"
-	"github.com/federator/federator/internal/xds/plaintext"
+	"github.com/federator/federator/internal/xds/plaintext/accesslog"
 	"github.com/federator/federator/internal/xds/signals"
 	"github.com/federator/federator/internal/xds/tap"
 	"github.com/federator/federator/internal/xds/translate"
@@ -77,7 +77,7 @@ type Config struct {
 type Server struct {
 	Config
 	// Plaintext has the callers that reach sidecars in plaintext.
-	Plaintext *plaintext.Log
+	Plaintext *accesslog.Log
 	// Taps samples the requests that its Envoys see.
 	Taps *tap.Hub
 
@@ -118,7 +118,7 @@ func New(c Config) *Server {
 		v.Local = ir.NewLocalView(c.Local, c.TrustDomain)
 	}
 	s.machines = machinecatalog.New(c.Catalog)
-	s.Plaintext = plaintext.NewLog(c.Local, s.machines)
+	s.Plaintext = accesslog.New(c.Local, s.machines)
 	s.Taps = tap.NewHub(tap.Config{View: v, Region: c.Self.Region, Changed: s.tapsChanged, Envoys: s.countTappable})
 	s.loads = lrs.New(v, c.Zone, s.report)
 	s.signals = signals.NewReader(v)

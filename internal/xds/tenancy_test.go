@@ -14,9 +14,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	declared "github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kube/kubenames"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/kube/exports"
 )
 
 // The victim is n/s00000, whose server at 10.0.0.2:80 runs as n/server. The tenant has the namespace team.
@@ -43,7 +43,7 @@ var victimPolicies = [][]string{
 func tenantExport(t *rapid.T) *catalog.EndpointSet {
 	set := &catalog.EndpointSet{
 		SetKey:     catalog.SetKey{Cluster: "c", Service: catalog.ServiceName{Namespace: tenant, Name: rapid.SampledFrom([]string{"a", "s00000"}).Draw(t, "service")}},
-		Source:     exports.Origin,
+		Source:     kubenames.Origin,
 		Ports:      []catalog.Port{{Name: "http", Number: 80, Protocol: catalog.TCP}},
 		Identities: rapid.SampledFrom([][]string{nil, {tenant + "/server"}}).Draw(t, "identities"),
 	}
@@ -132,9 +132,9 @@ func TestAServiceGovernsTheServersThatItOwns(t *testing.T) {
 	}{
 		{"file", "n", true},
 		{"file", tenant, true},
-		{exports.Origin, tenant, true},
-		{exports.Origin, "n", false},
-		{exports.Origin, tenant + "-b", false},
+		{kubenames.Origin, tenant, true},
+		{kubenames.Origin, "n", false},
+		{kubenames.Origin, tenant + "-b", false},
 	} {
 		r := newReplica(t, 1, 1)
 		set := r.set(0)

@@ -9,6 +9,7 @@ import (
 	authentication "k8s.io/api/authentication/v1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/podtoken"
 )
 
 // Errors that callers distinguish.
@@ -21,11 +22,11 @@ var (
 
 // Audience returns the token audience for the replicas of a trust domain. It differs from the
 // API server's audience, and from the bare trust domain, which other software may use.
-func Audience(trustDomain string) string { return "federator." + trustDomain }
+func Audience(trustDomain string) string { return podtoken.Audience(trustDomain) }
 
 // GatewayAudience is the token audience of federator's own gateways, whose manifests are applied
 // before the cluster knows its trust domain. It is accepted only for their service account.
-const GatewayAudience = catalog.GatewayAccount
+const GatewayAudience = podtoken.GatewayAudience
 
 // Pod identifies the pod that a token was issued to, as reported by the API server.
 type Pod struct {
@@ -46,7 +47,7 @@ const (
 )
 
 const (
-	userPrefix  = "system:serviceaccount:"
+	userPrefix  = podtoken.UserPrefix
 	groupPrefix = "system:serviceaccounts:"
 )
 

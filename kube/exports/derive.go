@@ -12,10 +12,11 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/kube/kubenames"
 )
 
 // Origin is the value of [catalog.EndpointSet.Source] for sets from Kubernetes.
-const Origin = "kube"
+const Origin = kubenames.Origin
 
 // The limits for one service in one cluster. The region's Raft state enforces the same limits.
 const (

@@ -9,10 +9,11 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/kubenames"
 )
 
 // IdentitiesAnnotation lists the service accounts that serve an export.
-const IdentitiesAnnotation = "federator.dev/identities"
+const IdentitiesAnnotation = kubenames.IdentitiesAnnotation
 
 // identitiesOf reads the annotation. An account of another namespace is left out: the export's
 // mTLS policy would decide who may call that namespace's servers.

@@ -19,10 +19,12 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	mcs "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned"
+
+	"github.com/federator/federator/internal/kube/kubenames"
 )
 
 // DefaultNamespace is the default namespace of an installation.
-const DefaultNamespace = "federator-system"
+const DefaultNamespace = kubenames.DefaultNamespace
 
 const (
 	// requestTimeout bounds one request to an API server.

@@ -20,9 +20,8 @@ import (
 	"k8s.io/client-go/rest"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/internal/kube/ingresssetup"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/kube/objectsync"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
@@ -266,8 +265,8 @@ func (f *Facts) set(set *appsv1.StatefulSet) {
 	for _, container := range set.Spec.Template.Spec.Containers {
 		f.Image, f.passesNetwork = container.Image, f.passesNetwork || slices.Contains(container.Args, "--network")
 	}
-	f.sidecarSettings = sidecarsetup.Of(set, nil)
-	f.ingress.enabled = ingresssetup.EnabledIn(set)
+	f.sidecarSettings = installed.SidecarsOf(set, nil)
+	f.ingress.enabled = installed.IngressEnabledIn(set)
 	f.templateNetwork = set.Spec.Template.Annotations[networkAnnotation]
 	f.Ephemeral = len(set.Spec.VolumeClaimTemplates) == 0
 	for _, claim := range set.Spec.VolumeClaimTemplates {

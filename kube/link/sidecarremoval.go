@@ -12,10 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/installed"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -92,11 +90,11 @@ func (f *Facts) warnOfInjected(l *problemList) {
 
 // optionalObjects returns the objects for sidecars and for ingress that exist, in the order in which to delete them.
 func optionalObjects(ctx context.Context, c *laptop.Cluster) ([]installed.Object, error) {
-	forSidecars, err := sidecarsetup.Objects(ctx, c.Core, c.Namespace)
+	forSidecars, err := installed.SidecarObjects(ctx, c.Core, c.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	forIngress, err := ingresssetup.Objects(ctx, c.Core, c.Namespace)
+	forIngress, err := installed.IngressObjects(ctx, c.Core, c.Namespace)
 	return append(forSidecars, forIngress...), err
 }
 

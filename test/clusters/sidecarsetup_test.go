@@ -20,6 +20,7 @@ import (
 
 	"github.com/federator/federator/internal/kube/cni"
 	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/test/controlplane"
@@ -164,7 +165,7 @@ func (s setup) isCaptured(pod *corev1.Pod) {
 func (s setup) isRemoved() {
 	s.Helper()
 	s.chainHasPlugin(false)
-	if left, err := sidecarsetup.Objects(s.Context(), s.Core, namespace); err != nil || len(left) > 0 {
+	if left, err := installed.SidecarObjects(s.Context(), s.Core, namespace); err != nil || len(left) > 0 {
 		s.Errorf("these objects are left: %v, %v", left, err)
 	}
 }

@@ -2,8 +2,6 @@
 package imports
 
 import (
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -35,12 +33,12 @@ peering/replication:
 peering/internal/peertest: peering/port
 kube: kube/api/v1alpha1
 kube/api/v1alpha1:
-kube/attest:
+kube/attest: internal/kube/podtoken
 kube/corefile:
-kube/exports: kube source
+kube/exports: kube source internal/kube/kubenames
 kube/imports: internal/follow kube locality
 kube/intents: internal/kube/ratelimit kube kube/api/v1alpha1 locality
-kube/laptop: kube/pod
+kube/laptop: kube/pod internal/kube/kubenames
 kube/link: internal/kube/connectiontest internal/pages internal/kube/objectsync internal/kube/podsigner kube/api/v1alpha1 kube/corefile kube/exports kube/imports kube/laptop kube/pod peering/enroll internal/kube/inject internal/kube/sidecarsetup internal/ingress internal/ingress/edge internal/kube/gatewayfeed internal/kube/ingresssetup internal/kube/installed
 kube/pod:
 federation/catalog/rulefile:
@@ -83,10 +81,10 @@ federation/internal/ca/workloads: federation/internal/ca/issuer federation/inter
 federation/internal/ca/federatedbundles: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle federation/internal/reconcile
 federation/internal/drillrun: internal/host/files dns federation/drill federation/internal/loadreport federation/internal/consensus federation/internal/membership federation/state peering/port source/probe federation/internal/reconcile
 federation/internal/rollout: federation/internal/loadreport internal/golden
-federation/internal/rolloutrun: federation/internal/consensus federation/internal/drillrun federation/internal/loadreport federation/internal/membership federation/internal/rollout federation/state federation/internal/apierror federation/internal/feature federation/internal/reconcile internal/api/rolloutpb internal/golden internal/xds/ir
-federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents kube/pod internal/kube/localsource internal/localcatalog internal/ingress/compile internal/kube/gatewaysync internal/kube/ingressreport internal/kube/ingresssetup federation/internal/setmerge internal/external
+federation/internal/rolloutrun: federation/internal/consensus federation/internal/drillrun federation/internal/loadreport federation/internal/membership federation/internal/rollout federation/state federation/internal/apierror federation/internal/feature federation/internal/reconcile internal/api/rolloutpb internal/golden
+federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents kube/pod internal/kube/localsource internal/localcatalog internal/ingress/compile internal/kube/gatewaysync internal/kube/ingressreport internal/kube/ingresssetup federation/internal/setmerge internal/external internal/kube/kubenames
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
-federation: federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck federation/internal/hostendpoints internal/hostnames/lookup federation/internal/leases federation/internal/externalcheck internal/external federation/internal/maintenancerun federation/internal/apierror federation/internal/health federation/internal/taprelay internal/golden
+federation: federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck federation/internal/hostendpoints internal/hostnames/lookup federation/internal/leases federation/internal/externalcheck internal/external federation/internal/maintenancerun federation/internal/apierror federation/internal/health federation/internal/taprelay internal/golden internal/kube/inject/webhook
 federation/inpod: federation/internal/datadir federation federation/gossip federation/internal/membership kube kube/pod peering/enroll peering/token
 internal/api/loadpb:
 internal/api/plaintextpb:
@@ -95,7 +93,7 @@ internal/follow: locality
 internal/localcatalog: locality
 internal/tunnel:
 internal/capture:
-internal/kube/mesh: internal/kube/podsigner internal/xds/translate/envoy kube/exports kube/laptop internal/kube/inject
+internal/kube/mesh: internal/kube/podsigner kube/laptop internal/kube/inject internal/kube/kubenames internal/xds/envoyprocess
 internal/traffic/gatewayapi:
 internal/traffic/kindtest:
 internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file internal/ingress internal/ingress/edge internal/hostnames internal/external internal/traffic/egress
@@ -126,21 +124,21 @@ internal/spiffe/workloadapi: internal/host/accounts internal/spiffe/bundle inter
 internal/host/logqueue:
 internal/spiffe/reload:
 internal/host/systemd:
-internal/xds: internal/xds/plaintext internal/xds/ir internal/xds/lrs internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc locality internal/xds/translate/transparent internal/ingress internal/xds/translate/edgeproxy internal/api/meshpb internal/machinecatalog internal/external internal/golden internal/xds/signals internal/xds/tap
-internal/xds/bootstrap: internal/xds/ir internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc peering/svid internal/ingress
+internal/xds: internal/xds/ir internal/xds/lrs internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc locality internal/xds/translate/transparent internal/ingress internal/xds/translate/edgeproxy internal/api/meshpb internal/machinecatalog internal/external internal/golden internal/xds/signals internal/xds/tap internal/xds/plaintext/accesslog
+internal/xds/bootstrap: internal/xds/ir internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc peering/svid internal/ingress internal/xds/envoyprocess
 internal/xds/inprocess: internal/xds/translate/grpc
-internal/xds/ir: internal/follow internal/tunnel locality internal/external
+internal/xds/ir: internal/follow internal/tunnel locality internal/external internal/golden
 internal/xds/lrs: internal/xds/ir internal/xds/translate internal/external
-internal/xds/plaintext: internal/xds/translate/transparent internal/machinecatalog
+internal/xds/plaintext:
 internal/xds/relay: peering/svid
 internal/xds/summary: internal/xds/ir internal/xds/translate internal/xds/translate/envoy
 internal/xds/translate: internal/xds/ir
 internal/xds/translate/eastwest: internal/tunnel internal/xds/ir internal/xds/translate internal/xds/translate/envoy
-internal/xds/translate/envoy: internal/xds/ir internal/xds/translate internal/ratelimit/descriptor internal/external
+internal/xds/translate/envoy: internal/xds/ir internal/xds/translate internal/ratelimit/descriptor internal/external internal/xds/envoyprocess
 internal/xds/translate/grpc: internal/xds/ir internal/xds/translate
-internal/kube/inject: internal/capture internal/xds/bootstrap kube/attest
+internal/kube/inject: internal/capture internal/kube/podtoken internal/xds/envoyprocess
 internal/kube/localsource: internal/kube/inject internal/localcatalog kube kube/imports
-internal/kube/sidecarsetup: internal/kube/inject internal/kube/installed
+internal/kube/sidecarsetup: internal/kube/inject
 internal/traffic/egress:
 internal/xds/translate/transparent: internal/xds/ir internal/xds/translate internal/xds/translate/envoy internal/external
 internal/kube/cni: internal/capture internal/kube/inject
@@ -158,10 +156,10 @@ internal/api/publicdnspb:
 internal/ingress/publiczone:
 internal/kube/gatewayfeed: internal/ingress/compile internal/ingress/edge kube
 internal/kube/gatewaysync: internal/ingress internal/ingress/compile internal/ingress/edge internal/kube/gatewayfeed internal/kube/ingressreport internal/kube/ingresssetup internal/kube/objectsync internal/kube/ratelimit internal/localcatalog
-internal/kube/ingresscontroller: internal/ingress internal/ingress/compile internal/kube/gatewayfeed internal/kube/ingressreport internal/kube/ingresssetup internal/kube/inject internal/xds/bootstrap kube/attest
+internal/kube/ingresscontroller: internal/ingress internal/ingress/compile internal/kube/gatewayfeed internal/kube/ingressreport internal/kube/ingresssetup internal/kube/inject internal/kube/podtoken internal/xds/envoyprocess
 internal/kube/ingressreport: internal/host/files internal/ingress/compile peering/svid
-internal/kube/ingresssetup: internal/kube/installed
-internal/kube/installed:
+internal/kube/ingresssetup:
+internal/kube/installed: internal/kube/ingresssetup internal/kube/inject internal/kube/sidecarsetup
 internal/xds/translate/edgeproxy: internal/ingress internal/xds/ir internal/xds/translate internal/xds/translate/edgefilters internal/xds/translate/envoy
 federation/internal/ingresscheck: federation/internal/feature internal/ingress/applied internal/ingress/compile internal/ingress
 internal/spiffe/machinetoken: peering/enroll peering/token
@@ -178,7 +176,7 @@ federation/internal/setmerge:
 federation/internal/externalcheck: federation/internal/feature internal/external
 internal/api/meshpb:
 internal/external: internal/hostnames internal/hostnames/lookup internal/traffic/egress
-internal/machine/mesh: internal/api/meshpb internal/capture internal/host/files internal/machine/mesh/resolver internal/retry internal/spiffe/machinekey internal/version internal/xds/bootstrap internal/xds/relay peering/enroll peering/rpc peering/svid
+internal/machine/mesh: internal/api/meshpb internal/capture internal/host/files internal/machine/mesh/resolver internal/retry internal/spiffe/machinekey internal/version internal/xds/bootstrap internal/xds/relay peering/enroll peering/rpc peering/svid internal/xds/envoyprocess
 internal/machine/mesh/resolver: internal/api/meshpb
 internal/machinecatalog: internal/traffic/egress
 federation/internal/maintenancerun: federation/internal/feature federation/internal/reconcile federation/state
@@ -188,6 +186,11 @@ internal/api/tappb:
 internal/golden:
 internal/xds/signals: internal/external internal/golden internal/xds/ir
 internal/xds/tap: internal/api/tappb internal/external internal/xds/ir
+internal/kube/kubenames:
+internal/kube/podtoken:
+internal/xds/envoyprocess:
+internal/xds/plaintext/accesslog: internal/machinecatalog internal/xds/plaintext internal/xds/translate/transparent
+internal/kube/inject/webhook: internal/kube/inject
 `
 
 func TestPackagesImportWhatThePlanSays(t *testing.T) {
@@ -233,35 +236,12 @@ func TestPackagesImportWhatThePlanSays(t *testing.T) {
 
 // imported returns what each package of the module imports of the others, its tests left out.
 func imported(t *testing.T) map[string][]string {
-	cmd := exec.Command("go", "list", "-f", "{{.ImportPath}} {{.Dir}} {{join .Imports \" \"}}", "./...")
-	cmd.Dir, cmd.Stderr = "../..", os.Stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %v", cmd, err)
-	}
 	all := map[string][]string{}
-	for line := range strings.Lines(string(out)) {
-		words := strings.Fields(line)
-		pkg, ok := strings.CutPrefix(words[0], module)
-		if !ok {
-			continue
-		}
-		// Only what a test itself has looked at makes the go command run it again.
-		files, err := os.ReadDir(words[1])
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, f := range files {
-			if strings.HasSuffix(f.Name(), ".go") {
-				if _, err := os.ReadFile(words[1] + "/" + f.Name()); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
-		all[pkg] = []string{}
-		for _, p := range words[2:] {
-			if own, ok := strings.CutPrefix(p, module); ok {
-				all[pkg] = append(all[pkg], own)
+	for _, p := range list(t, "Imports") {
+		all[p.path] = []string{}
+		for _, path := range p.packages {
+			if own, ok := strings.CutPrefix(path, module); ok {
+				all[p.path] = append(all[p.path], own)
 			}
 		}
 	}

@@ -30,6 +30,7 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kube/gatewaysync"
 	"github.com/federator/federator/internal/kube/ingressreport"
+	"github.com/federator/federator/internal/kube/kubenames"
 	"github.com/federator/federator/internal/kube/localsource"
 	"github.com/federator/federator/internal/kube/objectsync"
 	"github.com/federator/federator/internal/kube/podsigner"
@@ -68,7 +69,7 @@ type Cluster struct {
 }
 
 // DefaultNamespace holds the Lease of the writer where no other is configured.
-const DefaultNamespace = "federator-system"
+const DefaultNamespace = kubenames.DefaultNamespace
 
 // zonesEvery is how often the nodes in each zone are counted. Changes of export statuses are batched for
 // statusDelay.

@@ -15,7 +15,6 @@ import (
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/traffic/canary"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/ir"
 )
 
 const (
@@ -142,7 +141,7 @@ func (r *Runner) observe(v *canary.View, now time.Time) rollout.Observation {
 	step, interval := b.Current(), time.Duration(v.Spec.Interval)
 	since, timedSince := step.Started, step.Started
 	if v.To() == v.Service && len(b.Steps) == 1 { // earlier reports under this name are about the stable version
-		since, timedSince = since.Add(reportDelay), since.Add(reportDelay+ir.SignalsInterval)
+		since, timedSince = since.Add(reportDelay), since.Add(reportDelay+golden.ReportInterval)
 	}
 	o := rollout.Observation{Now: now.UTC(), Percent: step.Percent, Elapsed: now.Sub(step.Started), Baseline: b.Baseline, Step: r.reports(v, since)}
 	if now.Sub(since) > interval {

@@ -40,7 +40,7 @@ type Surveyor struct {
 	// Connect returns a connection to another replica, which stays open.
 	Connect func(catalog.Replica) (*grpc.ClientConn, error)
 	// Log has the reports of the sidecars of pods and of machines.
-	Log *plaintext.Log
+	Log *plaintext.Table
 	// Cluster is nil unless the replica serves the sidecars of pods.
 	Cluster *Cluster
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/kube/inject"
-	"github.com/federator/federator/internal/xds/bootstrap"
-	"github.com/federator/federator/kube/attest"
+	"github.com/federator/federator/internal/kube/podtoken"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // What the command that runs beside Envoy finds in its pod.
@@ -201,7 +201,7 @@ func (b *blueprint) volumes() []corev1.Volume {
 	credentials := &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
 		{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{
 			Path:              "token",
-			Audience:          attest.Audience(b.trust["FEDERATOR_TRUST_DOMAIN"]),
+			Audience:          podtoken.Audience(b.trust["FEDERATOR_TRUST_DOMAIN"]),
 			ExpirationSeconds: new(int64(3600)),
 		}},
 		{ConfigMap: &corev1.ConfigMapProjection{
@@ -253,7 +253,7 @@ func fromField(name, field string) corev1.EnvVar {
 func (b *blueprint) envoy() corev1.Container {
 	c := container("envoy", b.envoyImage)
 	c.Args = []string{"-c", path.Join(Directory, BootstrapFile), "--concurrency", strconv.Itoa(int(b.concurrency)), "--log-level", "warn"}
-	c.Args = append(c.Args, bootstrap.IngressFlags()...)
+	c.Args = append(c.Args, envoyprocess.IngressFlags()...)
 	c.Ports = []corev1.ContainerPort{{Name: "status", ContainerPort: ingress.StatusPort, Protocol: corev1.ProtocolTCP}}
 	// There is no liveness probe, because an Envoy that restarts while the replicas are down has no configuration.
 	c.ReadinessProbe = &corev1.Probe{

@@ -1,5 +1,4 @@
-// Package ingresssetup has the settings with which an installation enables ingress, the names that its parts agree on,
-// and the removal of what it installs.
+// Package ingresssetup has the settings with which an installation enables ingress, and the names that its parts agree on.
 package ingresssetup
 
 const (

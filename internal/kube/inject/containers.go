@@ -9,9 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/federator/federator/internal/kube/podtoken"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/xds/bootstrap"
-	"github.com/federator/federator/kube/attest"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 )
 
 func volumes(s Settings) []corev1.Volume {
-	token := &corev1.ServiceAccountTokenProjection{Path: "token", Audience: attest.Audience(s.TrustDomain), ExpirationSeconds: new(int64(3600))}
+	token := &corev1.ServiceAccountTokenProjection{Path: "token", Audience: podtoken.Audience(s.TrustDomain), ExpirationSeconds: new(int64(3600))}
 	return []corev1.Volume{
 		{Name: stateVolume, VolumeSource: corev1.VolumeSource{
 			EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory, SizeLimit: new(resource.MustParse("4Mi"))},
@@ -89,7 +89,7 @@ func proxyContainer(pod *corev1.Pod, s Settings) (corev1.Container, error) {
 	if err != nil {
 		return c, err
 	}
-	c.Args = append([]string{"-c", path.Join(Directory, BootstrapFile), "--concurrency", strconv.Itoa(concurrency)}, bootstrap.EnvoyFlags()...)
+	c.Args = append([]string{"-c", path.Join(Directory, BootstrapFile), "--concurrency", strconv.Itoa(concurrency)}, envoyprocess.Flags()...)
 	// The component misc warns of the status of each API field, once for every address range.
 	c.Args = append(c.Args, "--log-level", "warn", "--component-log-level", "misc:error")
 	c.Ports = []corev1.ContainerPort{{Name: "federator-stats", ContainerPort: sidecar.StatusPort, Protocol: corev1.ProtocolTCP}}

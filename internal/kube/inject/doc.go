@@ -1,5 +1,5 @@
 // Package inject adds the transparent sidecar to Kubernetes pods. [Pod] is the change as a pure function, and
-// [Webhook] is the admission webhook with which the replicas apply it.
+// package webhook is the admission webhook with which the replicas apply it.
 //
 // A pod gets two native sidecar containers before its own init containers. The first, federator-agent, installs
 // the capture rules, writes Envoy's bootstrap, keeps the certificate valid and answers the kubelet's probes. The

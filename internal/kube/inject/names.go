@@ -44,6 +44,9 @@ const (
 	InjectPath, GuardPath = "/inject", "/guard"
 )
 
+// ServerName returns the name that the API server expects in the webhook's certificate.
+func ServerName(namespace string) string { return ServiceName + "." + namespace + ".svc" }
+
 // Has reports whether a pod has a sidecar. The label alone does not prove that. It reads the labels, hostNetwork
 // and the names of the init containers.
 func Has(pod *corev1.Pod) bool {

@@ -10,12 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes/fake"
 )
 
 func testReviewer() Reviewer {
@@ -72,16 +71,30 @@ func TestThePatchLeadsToTheInjectedPod(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err := fake.NewSimpleClientset(pod).CoreV1().Pods("").Patch(t.Context(), "web", types.JSONPatchType, patch, metav1.PatchOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			expectSame(t, want, got)
+			expectSame(t, want, patched(t, pod, patch))
 		})
 	}
 	if response := answer(t, testReviewer(), InjectPath, reviewOf(t, "shop", once, nil)); !response.Allowed || response.Patch != nil {
 		t.Errorf("a second review: got %s, %v", response.Patch, response.Result)
 	}
+}
+
+// patched applies a JSON patch with the library that the API server uses.
+func patched(t *testing.T, pod *corev1.Pod, patch []byte) *corev1.Pod {
+	t.Helper()
+	operations, err := jsonpatch.DecodePatch(patch)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, err := json.Marshal(pod)
+	if err != nil {
+		t.Fatal(err)
+	}
+	after, err := operations.Apply(before)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parsePod(t, string(after))
 }
 
 func TestReviews(t *testing.T) {

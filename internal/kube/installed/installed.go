@@ -1,4 +1,5 @@
-// Package installed finds and deletes the objects of an optional part of an installation.
+// Package installed reads the settings of the optional parts of an installation from a cluster,
+// and finds and deletes their objects.
 package installed
 
 import (
@@ -30,25 +31,25 @@ func (o Object) Delete(ctx context.Context) error {
 	return nil
 }
 
-// Getter reads one object.
-type Getter func(context.Context) (Object, error)
+// getter reads one object.
+type getter func(context.Context) (Object, error)
 
 type typedClient[T metav1.Object] interface {
 	Get(context.Context, string, metav1.GetOptions) (T, error)
 	Delete(context.Context, string, metav1.DeleteOptions) error
 }
 
-// Get returns the getter of an object.
-func Get[T metav1.Object](kind, name string, client typedClient[T]) Getter {
+// getterOf returns the getter of an object.
+func getterOf[T metav1.Object](kind, name string, client typedClient[T]) getter {
 	return func(ctx context.Context) (Object, error) {
 		o, err := client.Get(ctx, name, metav1.GetOptions{})
 		return Object{Kind: kind, Name: name, Object: o, delete: client.Delete}, err
 	}
 }
 
-// Existing returns the objects that exist. It skips those that the user may not read, because an installation
+// existing returns the objects that exist. It skips those that the user may not read, because an installation
 // without the optional part needs no such permission.
-func Existing(ctx context.Context, getters ...Getter) ([]Object, error) {
+func existing(ctx context.Context, getters ...getter) ([]Object, error) {
 	var found []Object
 	for _, get := range getters {
 		o, err := get(ctx)
@@ -63,8 +64,8 @@ func Existing(ctx context.Context, getters ...Getter) ([]Object, error) {
 	return found, nil
 }
 
-// Variables returns the literal environment variables of a pod's containers.
-func Variables(pod *corev1.PodSpec) map[string]string {
+// variables returns the literal environment variables of a pod's containers.
+func variables(pod *corev1.PodSpec) map[string]string {
 	env := map[string]string{}
 	for _, container := range pod.Containers {
 		for _, variable := range container.Env {

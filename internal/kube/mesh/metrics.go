@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const (
@@ -35,7 +35,7 @@ func (w *Workload) exposeMetrics(a *Addition, pod, sidecar, annotations Object) 
 	}
 	sidecar["ports"] = []Object{{"name": metricsPortName, "containerPort": int64(a.Metrics.Port()), "protocol": "TCP"}}
 	if !w.hasOwnScrapeAnnotations() {
-		annotations[scrapeAnnotation], annotations[portAnnotation], annotations[pathAnnotation] = "true", strconv.Itoa(int(a.Metrics.Port())), envoy.MetricsPath
+		annotations[scrapeAnnotation], annotations[portAnnotation], annotations[pathAnnotation] = "true", strconv.Itoa(int(a.Metrics.Port())), envoyprocess.MetricsPath
 	}
 }
 
@@ -67,5 +67,5 @@ func (w *Workload) metricsNotes(a *Addition) []string {
 	if !a.Metrics.IsValid() || a.Metrics.Addr().IsLoopback() || !w.hasOwnScrapeAnnotations() {
 		return nil
 	}
-	return []string{"the pods keep their own prometheus.io annotations: to collect Envoy's metrics too, scrape " + envoy.MetricsPath + " on the container port " + metricsPortName}
+	return []string{"the pods keep their own prometheus.io annotations: to collect Envoy's metrics too, scrape " + envoyprocess.MetricsPath + " on the container port " + metricsPortName}
 }

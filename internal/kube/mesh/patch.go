@@ -17,14 +17,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/internal/kube/podsigner"
-	"github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const (
 	// BootstrapFile is the name of the bootstrap among [Addition.Files].
 	BootstrapFile = "bootstrap.json"
 	// BootstrapPath is where containers find it.
-	BootstrapPath = envoy.DefaultSVID + "/" + BootstrapFile
+	BootstrapPath = envoyprocess.DefaultSVID + "/" + BootstrapFile
 
 	// ownName names the volume and the sidecar.
 	ownName           = "federator"
@@ -76,7 +76,7 @@ func (w *Workload) patch(a *Addition) (Object, error) {
 		return nil, err
 	}
 	// The whole volume: a file that is mounted by subPath is never renewed.
-	mounts := []corev1.VolumeMount{{Name: ownName, MountPath: envoy.DefaultSVID, ReadOnly: true}}
+	mounts := []corev1.VolumeMount{{Name: ownName, MountPath: envoyprocess.DefaultSVID, ReadOnly: true}}
 	files := corev1.VolumeProjection{ConfigMap: &corev1.ConfigMapProjection{LocalObjectReference: corev1.LocalObjectReference{Name: w.configMapName(a)}}}
 	pod := Object{"volumes": []Object{{"name": ownName, "projected": Object{"sources": append(podsigner.Sources(), files)}}}}
 	var containers []Object
@@ -127,8 +127,8 @@ func (w *Workload) checkConflicts(a *Addition) error {
 	}
 	for _, c := range w.chosen(a) {
 		for _, m := range c.VolumeMounts {
-			if path.Clean(m.MountPath) == envoy.DefaultSVID && m.Name != ownName {
-				return fmt.Errorf("container %s of %s: %s is already the mount path of the volume %s; if \"svid fetch\" fills that volume, it keeps working; to switch to pod certificates, remove the volume and the \"svid fetch\" containers from the manifest", c.Name, w, envoy.DefaultSVID, m.Name)
+			if path.Clean(m.MountPath) == envoyprocess.DefaultSVID && m.Name != ownName {
+				return fmt.Errorf("container %s of %s: %s is already the mount path of the volume %s; if \"svid fetch\" fills that volume, it keeps working; to switch to pod certificates, remove the volume and the \"svid fetch\" containers from the manifest", c.Name, w, envoyprocess.DefaultSVID, m.Name)
 			}
 		}
 		for _, e := range c.Env {

@@ -8,7 +8,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/kube/exports"
+	"github.com/federator/federator/internal/kube/kubenames"
 )
 
 func TestWorkloadsAreNamedAsForKubectl(t *testing.T) {
@@ -48,7 +48,7 @@ func TestAnExportKeepsTheAccountsOfOtherWorkloads(t *testing.T) {
 	w.template.Spec.ServiceAccountName = "web"
 	for before, want := range map[string]string{"": "web", "web": "web", "canary, old": "canary,old,web"} {
 		export := &mcs.ServiceExport{}
-		export.Annotations = map[string]string{exports.IdentitiesAnnotation: before}
+		export.Annotations = map[string]string{kubenames.IdentitiesAnnotation: before}
 		if found := fmt.Sprint(w.offer(export)); !strings.Contains(found, "identities:"+want+"]") {
 			t.Errorf("%q: expected %q, found %s", before, want, found)
 		}

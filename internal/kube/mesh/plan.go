@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/kube/exports"
+	"github.com/federator/federator/internal/kube/kubenames"
 )
 
 // Plan contains the objects and patches to apply.
@@ -119,13 +119,13 @@ func (w *Workload) planService(ctx context.Context, p *Plan, s *corev1.Service, 
 // offer adds the workload's service account, and those of other workloads behind the same Service,
 // to the identities of an export.
 func (w *Workload) offer(export *mcs.ServiceExport, others ...string) Object {
-	accounts := strings.FieldsFunc(export.Annotations[exports.IdentitiesAnnotation], func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
+	accounts := strings.FieldsFunc(export.Annotations[kubenames.IdentitiesAnnotation], func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
 	for _, account := range append([]string{w.Account()}, others...) {
 		if !slices.Contains(accounts, account) {
 			accounts = append(accounts, account)
 		}
 	}
 	o := w.object(mcs.GroupVersion.String(), "ServiceExport", export.Name)
-	o["metadata"].(Object)["annotations"] = Object{exports.IdentitiesAnnotation: strings.Join(accounts, ",")}
+	o["metadata"].(Object)["annotations"] = Object{kubenames.IdentitiesAnnotation: strings.Join(accounts, ",")}
 	return o
 }

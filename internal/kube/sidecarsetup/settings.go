@@ -1,4 +1,4 @@
-// Package sidecarsetup has the settings with which an installation enables sidecars, and removes what they install.
+// Package sidecarsetup has the settings with which an installation enables sidecars.
 package sidecarsetup
 
 import (
@@ -9,10 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	appsv1 "k8s.io/api/apps/v1"
-
 	"github.com/federator/federator/internal/kube/inject"
-	"github.com/federator/federator/internal/kube/installed"
 )
 
 // The environment variables that pass the settings to the replicas.
@@ -66,26 +63,4 @@ func (s Settings) Validate() error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// Of returns the settings of the replicas' StatefulSet, and of the DaemonSet unless that is nil.
-func Of(replicas *appsv1.StatefulSet, daemons *appsv1.DaemonSet) Settings {
-	env := installed.Variables(&replicas.Spec.Template.Spec)
-	if env[EnabledVariable] != "true" {
-		return Settings{}
-	}
-	s := Settings{Enabled: true, Capture: env[CaptureVariable], EnvoyImage: env[EnvoyImageVariable]}
-	if daemons == nil || !s.UsesCNI() {
-		return s
-	}
-	for _, volume := range daemons.Spec.Template.Spec.Volumes {
-		switch {
-		case volume.HostPath == nil:
-		case volume.Name == ConfigVolume:
-			s.CNIConfigDir = volume.HostPath.Path
-		case volume.Name == BinaryVolume:
-			s.CNIBinaryDir = volume.HostPath.Path
-		}
-	}
-	return s
 }

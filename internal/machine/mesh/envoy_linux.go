@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const (
@@ -61,7 +61,7 @@ func newEnvoy(path string, concurrency int, at layout, in cgroup, log *slog.Logg
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", at.adminSocket())
 	}
-	args := append(bootstrap.EnvoyFlags(), "-c", at.bootstrap(), "--concurrency", strconv.Itoa(concurrency))
+	args := append(envoyprocess.Flags(), "-c", at.bootstrap(), "--concurrency", strconv.Itoa(concurrency))
 	return &envoy{
 		path:    path,
 		args:    append(args, "--log-level", "warn", "--component-log-level", "misc:error,main:error", "--file-flush-interval-msec", "1000"),

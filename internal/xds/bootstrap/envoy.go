@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"path"
 	"slices"
-	"strconv"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -138,16 +137,9 @@ func internalListenerExtension() Document {
 	}}
 }
 
-// EnvoyFlags returns the command-line flags for an Envoy with a bootstrap of [Config.Envoy].
-// The drain time cannot be set in a bootstrap. Without hot restart, several Envoys can run on
-// one machine.
-func EnvoyFlags() []string {
-	return []string{"--disable-hot-restart", "--drain-time-s", strconv.Itoa(int(envoy.DrainTime.Seconds()))}
-}
-
 // envoyRuntime makes a draining filter chain close each connection at its next read or write.
 // By default the probability of that rises slowly over the drain time, which is ten minutes
-// for an Envoy that was started without [EnvoyFlags].
+// for an Envoy that was started without [envoyprocess.Flags].
 //
 // It also makes the end of a connection from an internal listener an ordinary one. Envoy 1.40 takes
 // it for a reset, and drops the data that it has not passed on yet.

@@ -12,10 +12,6 @@ import (
 	"github.com/federator/federator/internal/xds/translate/eastwest"
 )
 
-// GatewayFlags returns the command-line flags for an Envoy with a bootstrap of [Config.Gateway].
-// They limit the worker threads, because each worker needs two file descriptors for each lane.
-func GatewayFlags() []string { return append(EnvoyFlags(), "--concurrency", "2") }
-
 // Gateway returns the bootstrap of an east-west gateway. secrets is the absolute path of the directory
 // with the files of [Config.EnvoySecrets]. admin must be on loopback.
 func (b *Config) Gateway(g eastwest.Gateway, secrets string, admin netip.AddrPort) Document {

@@ -19,12 +19,6 @@ import (
 // maxIngressConnections limits the connections of clients to one Envoy.
 const maxIngressConnections = 50_000
 
-// IngressFlags returns the command-line flags for an Envoy with a bootstrap of [Config.Ingress]. The drain time is
-// how long the connections of a listener stay open after that listener has changed.
-func IngressFlags() []string {
-	return []string{"--disable-hot-restart", "--drain-time-s", "60", "--skip-deprecated-logs"}
-}
-
 // Ingress returns the bootstrap of an Envoy of a Gateway. adminSocket is the path of a Unix socket.
 func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 	replicas := b.replicasCluster(node.Secrets)

@@ -24,7 +24,7 @@ import (
 const statusName = ir.StatusCluster
 
 // Sidecar returns the bootstrap of a transparent sidecar. adminSocket is the path of a Unix socket that the
-// program cannot reach. Envoy needs [EnvoyFlags], and should be given --concurrency.
+// program cannot reach. Envoy needs [envoyprocess.Flags], and should be given --concurrency.
 func (b *Config) Sidecar(node sidecar.Node, adminSocket string) Document {
 	return b.sidecar(node, adminSocket, b.replicasCluster(node.Secrets), statusListener(node.Addresses))
 }

@@ -47,6 +47,9 @@ type Caller struct {
 
 // Table holds the recent callers. The zero value is empty, and it is safe for concurrent use.
 type Table struct {
+	// Started is when the replica began to listen.
+	Started time.Time
+
 	mu       sync.Mutex
 	services map[catalog.ServiceName]map[uint16]*portCallers
 	size     int

@@ -10,19 +10,20 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/grpclog"
-
-	"github.com/federator/federator/federation"
 )
+
+// Log has the level and the format of a log, as in the agent's configuration.
+type Log struct{ Level, Format string }
 
 // Logger returns the logger of a long-running command. It writes to standard error through
 // a.logs, so it never blocks. The configuration must be valid.
-func (a *App) Logger(config federation.Log) *slog.Logger {
+func (a *App) Logger(config Log) *slog.Logger {
 	log, _ := a.LeveledLogger(config)
 	return log
 }
 
 // LeveledLogger is like logger, and also returns the level, which may be changed.
-func (a *App) LeveledLogger(config federation.Log) (*slog.Logger, *slog.LevelVar) {
+func (a *App) LeveledLogger(config Log) (*slog.Logger, *slog.LevelVar) {
 	// By default SIGPIPE ends the process when the reader of its log is gone, for example when
 	// journald restarts. systemd does not restart a service that ended this way.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)

@@ -11,8 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
-	"github.com/federator/federator/kube/link"
-	"github.com/federator/federator/peering/pb"
 )
 
 // IsTerminal reports whether a standard stream is connected to a terminal.
@@ -88,21 +86,6 @@ func (a *App) PrintResult(answer any, line string) error {
 
 // Progress prints a line on standard error.
 func (a *App) Progress(line string) { fmt.Fprintln(a.Err, line) }
-
-// ReportBlockers prints problems to standard error. It returns an error if one is severe.
-func (a *App) ReportBlockers(problems []*pb.Problem) error {
-	for _, p := range problems {
-		if p.GetSeverity() == "info" {
-			continue
-		}
-		fmt.Fprintf(a.Err, "%s: %s (%s)\n  expected: %s\n  found:    %s\n  do:       %s\n", strings.ToUpper(p.GetSeverity()), p.GetSubject(), p.GetCode(),
-			p.GetExpected(), p.GetFound(), strings.ReplaceAll(p.GetAction(), "\n", "\n            "))
-	}
-	if n := len(link.Severe(problems)); n > 0 {
-		return fmt.Errorf("found %d blocking problem(s); nothing was changed", n)
-	}
-	return nil
-}
 
 // Confirm asks the user for confirmation, unless yes is set.
 func (a *App) Confirm(yes bool, question string) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
@@ -88,7 +89,7 @@ func (a *app) requireContext(cmd *cobra.Command) {
 
 // changeDNS shows the planned change, asks for confirmation, applies it, and waits for CoreDNS to load it.
 func (a *app) changeDNS(ctx context.Context, d dnsFlags, plan func(context.Context, *laptop.Cluster, link.DNSFacts) (link.Change, error)) error {
-	cluster, err := a.Connection.Cluster()
+	cluster, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
 		return err
 	}

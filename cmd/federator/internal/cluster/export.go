@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/kube/link"
 )
@@ -49,7 +50,7 @@ clusters. You can create and delete the ServiceExport with kubectl instead.`,
 }
 
 func (a *app) export(ctx context.Context, namespace, name string) error {
-	cluster, err := a.Connection.Cluster()
+	cluster, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
 		return err
 	}
@@ -68,7 +69,7 @@ func (a *app) export(ctx context.Context, namespace, name string) error {
 }
 
 func (a *app) unexport(ctx context.Context, namespace, name string) error {
-	cluster, err := a.Connection.Cluster()
+	cluster, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
 		return err
 	}

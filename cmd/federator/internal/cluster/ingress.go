@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/kube/ingresssetup"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )
@@ -41,10 +42,10 @@ func ingressPurposes(wanted, installed ingresssetup.Settings) []link.Purpose {
 
 // unchangedIngress returns the installed settings, or an error if the flags of join differ from them.
 func unchangedIngress(ctx context.Context, c *laptop.Cluster, s ingresssetup.Settings, given func(string) bool) (ingresssetup.Settings, error) {
-	installed, err := ingresssetup.Installed(ctx, c.Core, c.Namespace)
-	if err == nil && withInstalledIngress(s, installed, given) != installed {
+	current, err := installed.Ingress(ctx, c.Core, c.Namespace)
+	if err == nil && withInstalledIngress(s, current, given) != current {
 		err = usage.Errorf("%s is installed with other settings for ingress, and join cannot change them; pass these flags to %s",
 			c.Context, link.Command(c, "install", ""))
 	}
-	return installed, err
+	return current, err
 }

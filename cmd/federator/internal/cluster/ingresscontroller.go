@@ -19,9 +19,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
+	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/kube/ingresscontroller"
 	"github.com/federator/federator/internal/kube/ingressreport"
 	"github.com/federator/federator/internal/kube/ingresssetup"
@@ -47,7 +47,7 @@ func (a *app) ingressControllerCmd() *cobra.Command {
 }
 
 func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod) error {
-	log := a.Logger(federation.Log{Level: "info", Format: "json"})
+	log := a.Logger(cli.Log{Level: "info", Format: "json"})
 	klog.SetSlogLogger(log) // client-go's log
 	keeper, err := pod.Keeper(a.App, log, "")
 	if err != nil {

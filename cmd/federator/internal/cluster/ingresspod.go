@@ -16,7 +16,6 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/ingress"
@@ -45,7 +44,7 @@ func (a *app) ingressPodCmd() *cobra.Command {
 		Hidden: true,
 		Args:   usage.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			log := a.Logger(federation.Log{Level: "info", Format: "json"})
+			log := a.Logger(cli.Log{Level: "info", Format: "json"})
 			if initialize {
 				return a.initializeIngressPod(cmd.Context(), log, &pod)
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/replica"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/deploy"
@@ -105,7 +106,7 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 
 // install installs federator in a cluster.
 func (a *app) install(ctx context.Context, i installFlags, given func(flag string) bool) error {
-	cluster, err := a.Connection.Cluster()
+	cluster, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
 		return err
 	}
@@ -114,7 +115,7 @@ func (a *app) install(ctx context.Context, i installFlags, given func(flag strin
 		return usage.Wrap(err)
 	}
 	facts, err := lookBeforeInstalling(ctx, cluster, &i, given)
-	if err := cmp.Or(a.ReportBlockers(link.Obstacles(&facts)), err); err != nil {
+	if err := cmp.Or(a.reportBlockers(link.Obstacles(&facts)), err); err != nil {
 		return err
 	}
 	v := withInstalledDefaults(i.values, &facts, given)
@@ -160,7 +161,7 @@ func (a *app) checkScheduling(ctx context.Context, cluster *laptop.Cluster, fact
 		return nil
 	}
 	problems, err := link.Unschedulable(ctx, cluster, facts, manifests)
-	return cmp.Or(err, a.ReportBlockers(problems))
+	return cmp.Or(err, a.reportBlockers(problems))
 }
 
 // pendingRecipient is a placeholder for the public key of a recovery key that has not been created yet.

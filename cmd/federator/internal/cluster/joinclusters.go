@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/federation/catalog"
@@ -60,11 +61,11 @@ func (j *joinFlags) flags(f *pflag.FlagSet) []string {
 // joinClusters joins a cluster to the federation of another.
 func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 	ctx := cmd.Context()
-	joining, err := a.Connection.Cluster()
+	joining, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
 		return err
 	}
-	to, err := a.Connection.Open(j.to)
+	to, err := kubecontext.Open(&a.Connection, j.to)
 	if err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 		Wanted: link.Wanted{Install: j.install, Region: j.values.Region, Cluster: j.values.Cluster, Network: j.values.Network},
 	}
 	if !j.skipNetwork {
-		task.Report = func(problems []*pb.Problem) { _ = a.ReportBlockers(problems) } // Run returns the error
+		task.Report = func(problems []*pb.Problem) { _ = a.reportBlockers(problems) } // Run returns the error
 	}
 	if j.install {
 		if err := j.prepareInstall(ctx, cmd, task); err != nil {
@@ -86,7 +87,7 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 		}
 	}
 	problems, steps := task.Plan(ctx)
-	if err := a.ReportBlockers(problems); err != nil {
+	if err := a.reportBlockers(problems); err != nil {
 		return err
 	}
 	a.noteExposure(task.Wanted.Expose, "", task.Wanted.Network)

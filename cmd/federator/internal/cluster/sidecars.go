@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/kube/ingresssetup"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
@@ -58,10 +58,10 @@ func sidecarPurposes(wanted, installed sidecarsetup.Settings) (purposes []link.P
 
 // lookBeforeInstalling returns the facts of a cluster, and completes the settings of sidecars and ingress from the installed ones.
 func lookBeforeInstalling(ctx context.Context, c *laptop.Cluster, i *installFlags, given func(flag string) bool) (link.Facts, error) {
-	installed, err := sidecarsetup.Installed(ctx, c.Core, c.Namespace)
-	i.values.Sidecars = withInstalledSidecars(i.values.Sidecars, installed, given)
-	purposes := append(installPurposes(ctx, c, i.values), sidecarPurposes(i.values.Sidecars, installed)...)
-	ingress, ingressErr := ingresssetup.Installed(ctx, c.Core, c.Namespace)
+	current, err := installed.Sidecars(ctx, c.Core, c.Namespace)
+	i.values.Sidecars = withInstalledSidecars(i.values.Sidecars, current, given)
+	purposes := append(installPurposes(ctx, c, i.values), sidecarPurposes(i.values.Sidecars, current)...)
+	ingress, ingressErr := installed.Ingress(ctx, c.Core, c.Namespace)
 	i.values.Ingress = withInstalledIngress(i.values.Ingress, ingress, given)
 	purposes = append(purposes, ingressPurposes(i.values.Ingress, ingress)...)
 	return link.Look(ctx, c, purposes...), cmp.Or(err, ingressErr)
@@ -69,10 +69,10 @@ func lookBeforeInstalling(ctx context.Context, c *laptop.Cluster, i *installFlag
 
 // unchangedSidecars returns the installed settings, or an error if the flags of join differ from them.
 func unchangedSidecars(ctx context.Context, c *laptop.Cluster, s sidecarsetup.Settings, given func(string) bool) (sidecarsetup.Settings, error) {
-	installed, err := sidecarsetup.Installed(ctx, c.Core, c.Namespace)
-	if err == nil && withInstalledSidecars(s, installed, given) != installed {
+	current, err := installed.Sidecars(ctx, c.Core, c.Namespace)
+	if err == nil && withInstalledSidecars(s, current, given) != current {
 		err = usage.Errorf("%s is installed with other settings for sidecars, and join cannot change them; pass these flags to %s",
 			c.Context, link.Command(c, "install", ""))
 	}
-	return installed, err
+	return current, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/kube/link"
 )
@@ -27,13 +28,13 @@ deletes the trust domain's CA permanently.`,
 		Example: `  federator uninstall --context eu-central --from us-west
   federator uninstall --context us-west`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if u.Cluster, err = a.Connection.Cluster(); err != nil {
+			if u.Cluster, err = kubecontext.Cluster(&a.Connection); err != nil {
 				return err
 			}
 			if from == "" {
 				return a.uninstall(cmd.Context(), &link.Uninstall{Cluster: u.Cluster, Force: u.Force, Within: u.Within, Progress: a.Progress}, yes, dryRun)
 			}
-			if u.From, err = a.Connection.Open(from); err != nil {
+			if u.From, err = kubecontext.Open(&a.Connection, from); err != nil {
 				return err
 			}
 			return a.unlink(cmd.Context(), u, yes, dryRun)
@@ -59,7 +60,7 @@ deletes the trust domain's CA permanently.`,
 func (a *app) uninstall(ctx context.Context, u *link.Uninstall, yes, dryRun bool) error {
 	problems, steps, err := u.Plan(ctx)
 	if err == nil {
-		err = a.ReportBlockers(problems)
+		err = a.reportBlockers(problems)
 	}
 	if err != nil {
 		return err

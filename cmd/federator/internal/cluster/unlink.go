@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/kube/link"
 )
@@ -33,11 +34,11 @@ If the cluster is deleted or unreachable, pass --region instead of --context.`,
   federator unlink --region eu-central --from us-west`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if len(a.Connection.Contexts) > 0 {
-				if u.Cluster, err = a.Connection.Cluster(); err != nil {
+				if u.Cluster, err = kubecontext.Cluster(&a.Connection); err != nil {
 					return err
 				}
 			}
-			if u.From, err = a.Connection.Open(from); err != nil {
+			if u.From, err = kubecontext.Open(&a.Connection, from); err != nil {
 				return err
 			}
 			return a.unlink(cmd.Context(), u, yes, dryRun)
@@ -72,7 +73,7 @@ func (a *app) unlink(ctx context.Context, u *link.Unlink, yes, dryRun bool) erro
 	if err != nil {
 		return err
 	}
-	if err := a.ReportBlockers(problems); err != nil {
+	if err := a.reportBlockers(problems); err != nil {
 		return err
 	}
 	what := u.Region

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"strings"
 
@@ -14,11 +13,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
-	"k8s.io/klog/v2"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/version"
-	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/internal/kube/kubenames"
 )
 
 // ErrUnreachable says that no agent answered.
@@ -32,13 +29,17 @@ type Flags struct {
 	identity string
 
 	Contexts       []string
-	kubeconfig     string
-	kubeconfigData []byte
+	Kubeconfig     string
+	KubeconfigData []byte
 	Namespace      string
+
+	// ConnectInCluster connects through the API server of --context. The root command sets it, so that
+	// this package does not depend on the Kubernetes client.
+	ConnectInCluster func(context.Context, *Flags) (Conn, error)
 }
 
-// conn is a connection to an agent.
-type conn interface {
+// Conn is a connection to an agent.
+type Conn interface {
 	grpc.ClientConnInterface
 	Close() error
 }
@@ -52,8 +53,8 @@ func (r *Flags) Register(flags *pflag.FlagSet, env func(string) string) {
 	flags.StringVar(&r.address, "address", env("FEDERATOR_ADDRESS"), "HOST:PORT of a remote agent; requires --identity (env FEDERATOR_ADDRESS)")
 	flags.StringVar(&r.identity, "identity", env("FEDERATOR_IDENTITY"), "directory of an operator certificate, from \"federator operator create\" (env FEDERATOR_IDENTITY)")
 	flags.StringArrayVar(&r.Contexts, "context", nil, "kubeconfig context of the cluster to connect to")
-	flags.StringVar(&r.kubeconfig, "kubeconfig", "", "kubeconfig file for --context (default: KUBECONFIG, else ~/.kube/config)")
-	flags.StringVar(&r.Namespace, "federator-namespace", laptop.DefaultNamespace, "namespace in which federator is installed")
+	flags.StringVar(&r.Kubeconfig, "kubeconfig", "", "kubeconfig file for --context (default: KUBECONFIG, else ~/.kube/config)")
+	flags.StringVar(&r.Namespace, "federator-namespace", kubenames.DefaultNamespace, "namespace in which federator is installed")
 }
 
 // DataDirOf returns the data directory that the environment selects.
@@ -74,11 +75,11 @@ func DefaultSocket(env func(string) string) string {
 
 // Connect returns a connection to the agent; it is made at the first call, unless it
 // goes through an API server.
-func (r *Flags) Connect(ctx context.Context) (conn, error) {
+func (r *Flags) Connect(ctx context.Context) (Conn, error) {
 	limit := grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer))
 	switch {
 	case len(r.Contexts) > 0:
-		return r.connectInCluster(ctx)
+		return r.ConnectInCluster(ctx, r)
 	case r.address == "" && r.identity != "":
 		return nil, usage.Errorf("--identity needs --address HOST:PORT of an agent")
 	case r.address == "":
@@ -97,23 +98,10 @@ func (r *Flags) Connect(ctx context.Context) (conn, error) {
 	return grpc.NewClient("passthrough:///"+r.address, grpc.WithTransportCredentials(credentials), limit)
 }
 
-// connectInCluster connects through the API server of the one context that was given.
-func (r *Flags) connectInCluster(ctx context.Context) (conn, error) {
-	cluster, err := r.Cluster()
-	if err != nil {
-		return nil, err
-	}
-	agent, err := cluster.Agent(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
-	}
-	return agent, nil
-}
-
 // LoadKubeconfig calls read for "--kubeconfig -", and keeps the result for all contexts.
 func (r *Flags) LoadKubeconfig(read func(path string) ([]byte, error)) (err error) {
-	if r.kubeconfig == "-" {
-		r.kubeconfigData, err = read(r.kubeconfig)
+	if r.Kubeconfig == "-" {
+		r.KubeconfigData, err = read(r.Kubeconfig)
 	}
 	return err
 }
@@ -125,29 +113,10 @@ func (r *Flags) Validate(cmd *cobra.Command) error {
 		return usage.Errorf("%s works on this machine only; remove --context", cmd.CommandPath())
 	case len(r.Contexts) > 0 && (cmd.Flags().Changed("address") || cmd.Flags().Changed("socket")):
 		return usage.Errorf("--context, --address and --socket are three ways to reach an agent; pass only one of them")
-	case len(r.Contexts) == 0 && r.kubeconfig != "" && !cmd.Flags().Changed(cmd.Annotations[usage.ContextAlternative]):
+	case len(r.Contexts) == 0 && r.Kubeconfig != "" && !cmd.Flags().Changed(cmd.Annotations[usage.ContextAlternative]):
 		return usage.Errorf("--kubeconfig needs --context to select a cluster; the current context is never used")
 	}
 	return nil
-}
-
-// Cluster opens the cluster of --context, which must be given exactly once.
-func (r *Flags) Cluster() (*laptop.Cluster, error) {
-	if len(r.Contexts) != 1 {
-		return nil, usage.Errorf("expected one --context, found %d; only check accepts several", len(r.Contexts))
-	}
-	return r.Open(r.Contexts[0])
-}
-
-// Open opens the cluster of a context.
-func (r *Flags) Open(name string) (*laptop.Cluster, error) {
-	// Errors are returned. Discard client-go's log, which would mix with the command's output.
-	klog.SetSlogLogger(slog.New(slog.DiscardHandler))
-	cluster, err := laptop.Open(laptop.Access{Kubeconfig: r.kubeconfig, KubeconfigData: string(r.kubeconfigData), Context: name, Namespace: r.Namespace, Build: version.Build()})
-	if err != nil {
-		return nil, usage.Wrap(err)
-	}
-	return cluster, nil
 }
 
 // maxAnswer bounds an agent's answer, in bytes.

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const (
@@ -116,7 +116,7 @@ func (l *Lab) startGateway(ctx context.Context, envoy string) error {
 	if err != nil {
 		return err
 	}
-	return l.runEnvoy(ctx, exec.Command(envoy, append([]string{"-c", config, "--concurrency", "1"}, bootstrap.IngressFlags()...)...))
+	return l.runEnvoy(ctx, exec.Command(envoy, append([]string{"-c", config, "--concurrency", "1"}, envoyprocess.IngressFlags()...)...))
 }
 
 // runEnvoy returns when Envoy is ready.

@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/internal/xds/translate/eastwest"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/peering/pb"
@@ -106,7 +107,7 @@ func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
 	if err := a.SaveEnvoySecrets(secrets, b.EnvoySecrets()); err != nil {
 		return err
 	}
-	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " + strings.Join(bootstrap.GatewayFlags(), " "))
+	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " + strings.Join(envoyprocess.GatewayFlags(), " "))
 	a.Progress(fmt.Sprintf("Allow TCP from the gateways of other networks to %s, and from this network to ports %d, %d and %d-%d of %s.",
 		strings.Join(g.Advertise, " and "), catalog.GatewayProbePort, catalog.GatewayStatusPort, catalog.FirstLanePort, catalog.LastLanePort, g.Address))
 	if slices.ContainsFunc(append(g.Advertise, netip.AddrPortFrom(g.Address, 1).String()), isLoopback) {

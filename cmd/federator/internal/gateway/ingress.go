@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/peering/pb"
@@ -160,7 +161,7 @@ func (a *app) printIngressBootstrap(ctx context.Context, written string, flags *
 		return err
 	}
 	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " +
-		strings.Join(bootstrap.IngressFlags(), " "))
+		strings.Join(envoyprocess.IngressFlags(), " "))
 	a.Progress(fmt.Sprintf("It is ready when http://%s%s answers 200. Do not open that port to the internet.",
 		netip.AddrPortFrom(node.Address, node.StatusPort), ingress.ReadyPath))
 	format := output.YAML

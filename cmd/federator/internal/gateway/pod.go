@@ -15,7 +15,6 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/retry"
@@ -46,7 +45,7 @@ With --init, write Envoy's bootstrap, wait for the first certificate, and exit. 
 takes its name and address from POD_NAME and POD_IP, and its xDS server from FEDERATOR_XDS.
 If HOST_IP is set, it advertises that address instead of its load balancer's.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			log := a.Logger(federation.Log{Level: "info", Format: "json"})
+			log := a.Logger(cli.Log{Level: "info", Format: "json"})
 			if initialize {
 				return a.initializePod(cmd.Context(), log, &pod, dir)
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/kube/attest"
+	"github.com/federator/federator/internal/kube/podtoken"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/svid"
 )
@@ -29,7 +29,7 @@ type GatewayPod struct {
 // Flags registers the settings with which the pod finds and verifies the replicas.
 func (g *GatewayPod) Flags(f *pflag.FlagSet, env func(string) string) {
 	g.trust.flags(f, env)
-	g.trust.audience = attest.GatewayAudience
+	g.trust.audience = podtoken.GatewayAudience
 	f.StringVar(&g.pinsFile, "pins-file", "/var/run/secrets/federator/pins", "a file with the current pins, which replace --pin; it is read again for each request")
 }
 

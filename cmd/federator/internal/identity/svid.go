@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/kube/attest"
+	"github.com/federator/federator/internal/kube/podtoken"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
@@ -86,13 +86,13 @@ func (p *podTrust) check() (pins []identity.KeyID, err error) {
 // readToken reads the pod's token, checks that its claims make it safe to send, and returns it
 // with the pod's identity.
 func (p *podTrust) readToken(now time.Time) (string, identity.ID, error) {
-	audience := output.Or(p.audience, attest.Audience(p.trustDomain))
-	b, err := files.Read(p.token, attest.MaxToken+2)
+	audience := output.Or(p.audience, podtoken.Audience(p.trustDomain))
+	b, err := files.Read(p.token, podtoken.MaxToken+2)
 	if err != nil {
 		return "", identity.ID{}, fmt.Errorf("the pod's token: %w; mount a projected volume with a serviceAccountToken of audience %s, and pass its path with --token-file", err, audience)
 	}
 	token := strings.TrimSpace(string(b))
-	claims, err := attest.Read(token)
+	claims, err := podtoken.Read(token)
 	if err == nil {
 		// The kubelet replaces a token that has expired, but not one with the wrong claims.
 		if err = claims.Check(audience, now); err != nil && now.Before(claims.Expires) {

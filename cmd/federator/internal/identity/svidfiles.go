@@ -10,13 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/host/accounts"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/spiffe/reload"
-	"github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/svid"
 )
 
@@ -36,7 +36,7 @@ func (s *svidFiles) flags(cmd *cobra.Command, dir string) {
 	f.StringVar(&s.pidFile, "reload-pid-file", "", "send SIGHUP to the process ID in this file after each new certificate")
 }
 
-func (a *app) svidLog() *slog.Logger { return a.Logger(federation.Log{Level: "info", Format: "text"}) }
+func (a *app) svidLog() *slog.Logger { return a.Logger(cli.Log{Level: "info", Format: "text"}) }
 
 func newKeeper(log *slog.Logger) *svid.Keeper {
 	return &svid.Keeper{Now: time.Now, Jitter: rand.Float64, Log: log, Retryable: retryable}
@@ -130,7 +130,7 @@ contact an agent. It fails if:
 			return a.printSVID(leaf.URIs[0].String(), dir, svid.Fetched{Leaf: leaf})
 		},
 	}
-	cmd.Flags().StringVar(&dir, "svid", envoy.DefaultSVID, "the directory of the workload's certificate")
+	cmd.Flags().StringVar(&dir, "svid", envoyprocess.DefaultSVID, "the directory of the workload's certificate")
 	cmd.Flags().DurationVar(&minRemaining, "min-remaining", 0, "fail if the certificate expires sooner than this (default: a third of its lifetime)")
 	return cmd
 }

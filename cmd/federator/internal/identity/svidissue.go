@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
 )
@@ -41,7 +41,7 @@ spiffe://TRUST-DOMAIN/ns/NAMESPACE/sa/ACCOUNT. The command writes the same files
 			return a.keepSVID(cmd.Context(), keeper, files.renew)
 		},
 	}
-	files.flags(cmd, envoy.DefaultSVID)
+	files.flags(cmd, envoyprocess.DefaultSVID)
 	cmd.Flags().DurationVar(&ttl, "ttl", identity.MaxWorkloadTTL, "the certificate's lifetime")
 	usage.Within(cmd, "ttl", &ttl, identity.MinWorkloadTTL, identity.MaxWorkloadTTL)
 	return cmd

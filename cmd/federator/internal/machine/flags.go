@@ -17,7 +17,6 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/machine/definition"
 	"github.com/federator/federator/internal/machine/registrar"
 	"github.com/federator/federator/internal/spiffe/machinekey"
@@ -42,7 +41,7 @@ type sharedFlags struct {
 	join, state string
 	agents      []string
 	drain       time.Duration
-	log         federation.Log
+	log         cli.Log
 }
 
 func (f *sharedFlags) register(cmd *cobra.Command) {
@@ -121,7 +120,7 @@ func (f *sharedFlags) services(o definition.Options) ([]definition.Service, erro
 }
 
 func (a *app) logger(f *sharedFlags, byDefault string) *slog.Logger {
-	return a.Logger(federation.Log{Level: cmp.Or(f.log.Level, byDefault), Format: f.log.Format})
+	return a.Logger(cli.Log{Level: cmp.Or(f.log.Level, byDefault), Format: f.log.Format})
 }
 
 // enrollment finds the token and the state directory. A token file may be deleted once the machine has redeemed it.

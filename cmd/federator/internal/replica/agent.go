@@ -9,6 +9,7 @@ import (
 	"k8s.io/klog/v2"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/host/systemd"
@@ -31,7 +32,7 @@ logs which changes require a restart.`,
 			if show {
 				return a.printConfig(config)
 			}
-			log, level := a.LeveledLogger(config.Log)
+			log, level := a.LeveledLogger(cli.Log(config.Log))
 			klog.SetSlogLogger(log) // client-go's log
 			process := flags.reloader(cmd.Flags(), config, log, level).follow(cmd.Context(), systemd.Of(a.Env))
 			process.Metrics = a.DroppedLogLines()

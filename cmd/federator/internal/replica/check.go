@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/kube/laptop"
@@ -58,7 +59,7 @@ func (a *app) printProblems(found *pb.CheckResponse) error {
 func (a *app) checkClusters(cmd *cobra.Command) error {
 	all := &pb.CheckResponse{Checked: link.Checked()}
 	for _, name := range a.Connection.Contexts {
-		cluster, err := a.Connection.Open(name)
+		cluster, err := kubecontext.Open(&a.Connection, name)
 		if err != nil {
 			return err
 		}

@@ -59,7 +59,7 @@ NODE_NAME from the downward API. "federator manifests" prints a complete example
 				return err
 			}
 			var level *slog.LevelVar
-			options.Log, level = a.LeveledLogger(options.Config.Log)
+			options.Log, level = a.LeveledLogger(cli.Log(options.Config.Log))
 			klog.SetSlogLogger(options.Log) // client-go's log
 			options.Rights = kube.NewRights(options.Log)
 			if config, err = options.Rights.Watch(config); err != nil {

@@ -15,12 +15,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/mesh"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
@@ -64,7 +66,7 @@ GitOps. That requires "federator install --sidecars", and none of the feature ga
 			if err != nil {
 				return usage.Wrap(err)
 			}
-			cluster, err := a.Connection.Cluster()
+			cluster, err := kubecontext.Cluster(&a.Connection)
 			if err == nil {
 				err = w.Read(cmd.Context(), cluster)
 			}
@@ -196,7 +198,7 @@ func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bo
 			out.Files[name] = string(text)
 		}
 		// By default Envoy starts one worker, with its own connections, for each core of the node.
-		document, out.Image, out.Args = b.Envoy(proxy, admin), output.Or(f.image, envoyImage), append([]string{"-c", mesh.BootstrapPath, "--concurrency", "2"}, bootstrap.EnvoyFlags()...)
+		document, out.Image, out.Args = b.Envoy(proxy, admin), output.Or(f.image, envoyImage), append([]string{"-c", mesh.BootstrapPath, "--concurrency", "2"}, envoyprocess.Flags()...)
 	case f.needsRelay():
 		document, out.Args = b.GRPCByRelay(netip.MustParseAddrPort(defaultRelay)), []string{"xds", "relay", "--server", strings.Join(b.Addresses(), ",")}
 		if out.Image == "" {

@@ -13,7 +13,6 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/relay"
 	"github.com/federator/federator/internal/xds/summary"
@@ -158,7 +157,7 @@ to any available replica. The program's own calls do not pass through it.
 			if err != nil {
 				return fmt.Errorf("--listen: %w", err)
 			}
-			r.Log = a.Logger(federation.Log{Level: "info", Format: "text"})
+			r.Log = a.Logger(cli.Log{Level: "info", Format: "text"})
 			r.Log.Info("relaying xDS", "listen", at, "servers", strings.Join(r.Servers, ","))
 			r.Serve(cmd.Context(), l)
 			return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -103,7 +104,7 @@ func (a *app) printEnvoy(b *bootstrap.Config, flags *envoyFlags) error {
 	if socket := proxy.Metrics.AdminSocket; socket != "" {
 		a.Progress("For its metrics, Envoy creates the socket " + socket + "; its user needs write access to that directory.")
 	}
-	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " + strings.Join(bootstrap.EnvoyFlags(), " "))
+	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " + strings.Join(envoyprocess.Flags(), " "))
 	if a.MachineReadable() {
 		return a.PrintData(b.Envoy(proxy, admin))
 	}

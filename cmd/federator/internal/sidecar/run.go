@@ -23,7 +23,6 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/capture"
 	"github.com/federator/federator/internal/host/files"
@@ -77,7 +76,7 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 		return fmt.Errorf("listen for the kubelet's probes: %w", err)
 	}
 	debug.SetGCPercent(25) // there is one agent in every pod, and it is mostly idle
-	log := a.Logger(federation.Log{Level: "info", Format: "json"})
+	log := a.Logger(cli.Log{Level: "info", Format: "json"})
 	start := newStart(inject.Directory, log)
 	probes := newProber(config.Actions, node.Addresses[0], dialProgram, log)
 	g, ctx := errgroup.WithContext(ctx)

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // MetricsPath is the only page of an Envoy's metrics port.
-const MetricsPath = "/stats/prometheus"
+const MetricsPath = envoyprocess.MetricsPath
 
 const (
 	MetricsName        = "metrics"

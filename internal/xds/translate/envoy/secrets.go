@@ -1,7 +1,9 @@
 package envoy
 
+import "github.com/federator/federator/internal/xds/envoyprocess"
+
 // DefaultSVID is the directory of a workload's certificate unless it is told another.
-const DefaultSVID = "/run/svid"
+const DefaultSVID = envoyprocess.DefaultSVID
 
 const SVIDSecret, BundleSecret = "svid", "bundle"
 

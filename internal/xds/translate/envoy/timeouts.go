@@ -18,7 +18,6 @@ const (
 	// connectAttempts is how many endpoints Envoy tries for one request or connection.
 	connectAttempts  = 6
 	HandshakeTimeout = 10 * time.Second
-	DrainTime        = 5 * time.Second
 
 	// DeadPeerTimeout is how long a peer may leave packets unanswered.
 	DeadPeerTimeout        = 20 * time.Second

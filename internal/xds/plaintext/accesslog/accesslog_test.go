@@ -1,11 +1,10 @@
-package plaintext
+package accesslog
 
 import (
 	"context"
 	"fmt"
 	"io"
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
@@ -94,7 +93,7 @@ func TestASidecarReportsTheCallersOfItsOwnPodOnly(t *testing.T) {
 		"an invalid node":         {"shop", "cart", "plaintext", "", "10.0.0.2:5", "10.0.0.1:8080", codes.InvalidArgument, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			log := NewLog(directory, nil)
+			log := New(directory, nil)
 			err := log.Serve(report(t, c.log, c.pod, c.from, c.to), identity.WorkloadID("td", c.namespace, c.account))
 			found := ""
 			callers, _ := log.Callers(cart, anyPort, time.Time{})
@@ -105,44 +104,5 @@ func TestASidecarReportsTheCallersOfItsOwnPodOnly(t *testing.T) {
 				t.Errorf("got %q and the error %v, want %q and %s", found, err, c.want, c.code)
 			}
 		})
-	}
-}
-
-func numberedCaller(n int, at time.Time) Caller {
-	return Caller{Source: Source{Address: netip.AddrFrom4([4]byte{10, 0, byte(n >> 8), byte(n)})}, Port: 80, LastSeen: at}
-}
-
-func TestAFullPortKeepsItsLatestCallersAndSaysThatThereWereMore(t *testing.T) {
-	var table Table
-	start := time.Now()
-	for n := range maxPerPort + 2 {
-		table.Record(cart, numberedCaller(n, start.Add(time.Duration(n)*time.Second)))
-	}
-	callers, more := table.Callers(cart, anyPort, time.Time{})
-	if len(callers) != maxPerPort || !more || callers[0].Source != numberedCaller(maxPerPort+1, start).Source {
-		t.Errorf("got %d callers, first %v, and more: %v", len(callers), callers[0], more)
-	}
-	if callers, more := table.Callers(cart, anyPort, start.Add(maxPerPort*time.Second)); len(callers) != 1 || more {
-		t.Errorf("in the last second: got %v, and more: %v", callers, more)
-	}
-	if callers, more := table.Callers(cart, func(port uint16) bool { return port != 80 }, time.Time{}); len(callers) != 0 || more {
-		t.Errorf("on other ports: got %v, and more: %v", callers, more)
-	}
-}
-
-func TestAFullTableHidesNoServiceAndEmptiesWithTime(t *testing.T) {
-	var table Table
-	start := time.Now()
-	for n := range maxCallers {
-		table.Record(catalog.ServiceName{Namespace: "busy", Name: fmt.Sprint(n / maxPerPort)}, numberedCaller(n%maxPerPort, start))
-	}
-	table.Record(cart, numberedCaller(1, start))
-	if callers, more := table.Callers(cart, anyPort, time.Time{}); len(callers) != 0 || !more {
-		t.Errorf("got %v, and more: %v; want only the sign that there was a caller", callers, more)
-	}
-	later := numberedCaller(1, start.Add(Retention+time.Second))
-	table.Record(cart, later)
-	if callers, more := table.Callers(cart, anyPort, time.Time{}); !slices.Equal(callers, []Caller{later}) || more || len(table.services) != 1 {
-		t.Errorf("got %v, more: %v, and %d services", callers, more, len(table.services))
 	}
 }

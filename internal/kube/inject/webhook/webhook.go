@@ -1,4 +1,5 @@
-package inject
+// Package webhook is the admission webhook with which the replicas inject sidecars.
+package webhook
 
 import (
 	"bytes"
@@ -22,6 +23,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/kube/inject"
 )
 
 const (
@@ -33,28 +35,25 @@ const (
 	maxConnections, maxReviews = 512, 8
 )
 
-// Webhook serves the admission webhook of one replica, and keeps the API server's trust in it up to date.
-type Webhook struct {
-	Options  Options
+// Server serves the admission webhook of one replica, and keeps the API server's trust in it up to date.
+type Server struct {
+	Options  inject.Options
 	Core     kubernetes.Interface
 	Services corelisters.ServiceLister
 	// Namespace is that of the replicas. Pod is the replica's own pod, or "".
 	Namespace, Pod           string
 	Region, Cluster, Release string
-	// TLS has the replica's certificate, which must have the name of [ServerName], and the roots.
+	// TLS has the replica's certificate, which must have the name of [inject.ServerName], and the roots.
 	TLS identity.TLS
 	Log *slog.Logger
 
-	found atomic.Pointer[Settings] // what was last read from the cluster
+	found atomic.Pointer[inject.Settings] // what was last read from the cluster
 }
 
-// ServerName returns the name that the API server expects in the webhook's certificate.
-func ServerName(namespace string) string { return ServiceName + "." + namespace + ".svc" }
-
 // Serve answers reviews on a listener until ctx ends.
-func (w *Webhook) Serve(ctx context.Context, l net.Listener) error {
+func (w *Server) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{
-		Handler:        limitConcurrency(Reviewer{Namespace: w.Namespace, Settings: w.settings}, maxReviews),
+		Handler:        limitConcurrency(inject.Reviewer{Namespace: w.Namespace, Settings: w.settings}, maxReviews),
 		ReadTimeout:    requestTimeout,
 		WriteTimeout:   requestTimeout,
 		IdleTimeout:    2 * time.Minute, // longer than the API server's, so that it never uses a closing connection
@@ -87,12 +86,12 @@ func limitConcurrency(next http.Handler, limit int) http.Handler {
 	})
 }
 
-func (w *Webhook) settings() (Settings, error) {
+func (w *Server) settings() (inject.Settings, error) {
 	found := w.found.Load()
 	if found == nil {
 		err := w.readSettings(context.Background()) // the client has a timeout
 		if found = w.found.Load(); found == nil {
-			return Settings{}, err
+			return inject.Settings{}, err
 		}
 	}
 	s := *found
@@ -104,7 +103,7 @@ func (w *Webhook) settings() (Settings, error) {
 
 // Follow reads the address of the replicas' Service, and keeps the roots in the MutatingWebhookConfiguration,
 // until ctx ends. A new root is listed long before it signs, so the API server never rejects a replica.
-func (w *Webhook) Follow(ctx context.Context) error {
+func (w *Server) Follow(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
 	defer w.TLS.Verifier.OnChange(func() {
 		select {
@@ -135,20 +134,20 @@ func (w *Webhook) Follow(ctx context.Context) error {
 	}
 }
 
-func (w *Webhook) readSettings(ctx context.Context) error {
+func (w *Server) readSettings(ctx context.Context) error {
 	image, err := w.image(ctx)
 	if err != nil {
 		return err
 	}
-	service, err := w.Services.Services(w.Namespace).Get(ServiceName)
+	service, err := w.Services.Services(w.Namespace).Get(inject.ServiceName)
 	if err != nil {
-		return fmt.Errorf("find the Service %s/%s: %w", w.Namespace, ServiceName, err)
+		return fmt.Errorf("find the Service %s/%s: %w", w.Namespace, inject.ServiceName, err)
 	}
 	agents, xds := addressOf(service, "peer"), addressOf(service, "xds")
 	if agents == "" || xds == "" {
-		return fmt.Errorf("the Service %s/%s needs a cluster IP and the ports peer and xds", w.Namespace, ServiceName)
+		return fmt.Errorf("the Service %s/%s needs a cluster IP and the ports peer and xds", w.Namespace, inject.ServiceName)
 	}
-	w.found.Store(&Settings{
+	w.found.Store(&inject.Settings{
 		Image: image, EnvoyImage: w.Options.EnvoyImage, Capture: w.Options.Capture, Release: w.Release,
 		TrustDomain: w.TLS.Verifier.TrustDomain(), Region: w.Region, Cluster: w.Cluster, Agents: agents, XDS: xds,
 	})
@@ -156,7 +155,7 @@ func (w *Webhook) readSettings(ctx context.Context) error {
 }
 
 // image returns the configured image, or else that of the replica.
-func (w *Webhook) image(ctx context.Context) (string, error) {
+func (w *Server) image(ctx context.Context) (string, error) {
 	switch found := w.found.Load(); {
 	case w.Options.Image != "":
 		return w.Options.Image, nil
@@ -182,11 +181,11 @@ func addressOf(service *corev1.Service, port string) string {
 	return net.JoinHostPort(service.Spec.ClusterIP, strconv.Itoa(int(service.Spec.Ports[i].Port)))
 }
 
-func (w *Webhook) writeBundle(ctx context.Context) error {
+func (w *Server) writeBundle(ctx context.Context) error {
 	client := w.Core.AdmissionregistrationV1().MutatingWebhookConfigurations()
-	config, err := client.Get(ctx, ConfigurationName, metav1.GetOptions{})
+	config, err := client.Get(ctx, inject.ConfigurationName, metav1.GetOptions{})
 	if err != nil {
-		return fmt.Errorf("read the MutatingWebhookConfiguration %s: %w", ConfigurationName, err)
+		return fmt.Errorf("read the MutatingWebhookConfiguration %s: %w", inject.ConfigurationName, err)
 	}
 	roots := identity.PEM(identity.DER(w.TLS.Verifier.Bundle())...)
 	outdated := false
@@ -199,7 +198,7 @@ func (w *Webhook) writeBundle(ctx context.Context) error {
 	}
 	_, err = client.Update(ctx, config, metav1.UpdateOptions{FieldManager: "federator-replica"})
 	if err != nil && !apierrors.IsConflict(err) { // another replica was faster
-		return fmt.Errorf("write the roots to the MutatingWebhookConfiguration %s: %w", ConfigurationName, err)
+		return fmt.Errorf("write the roots to the MutatingWebhookConfiguration %s: %w", inject.ConfigurationName, err)
 	}
 	return nil
 }

@@ -1,4 +1,5 @@
-package plaintext
+// Package accesslog is the gRPC access log service to which sidecars report plaintext connections.
+package accesslog
 
 import (
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/machinecatalog"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/xds/plaintext"
 	"github.com/federator/federator/internal/xds/translate/transparent"
 )
 
@@ -26,16 +28,14 @@ const entriesPerSecond = 500
 
 // Log receives the reports of the sidecars of one cluster, and of machines.
 type Log struct {
-	Table
-	// Started is when the replica began to listen.
-	Started   time.Time
+	plaintext.Table
 	directory sidecar.Directory
 	machines  *machinecatalog.Catalog
 }
 
-// NewLog returns an empty log. directory is nil if the replica serves no pods.
-func NewLog(directory sidecar.Directory, machines *machinecatalog.Catalog) *Log {
-	return &Log{Started: time.Now(), directory: directory, machines: machines}
+// New returns an empty log. directory is nil if the replica serves no pods.
+func New(directory sidecar.Directory, machines *machinecatalog.Catalog) *Log {
+	return &Log{Table: plaintext.Table{Started: time.Now()}, directory: directory, machines: machines}
 }
 
 // Serve reads one stream of an authenticated workload until it ends.
@@ -108,8 +108,8 @@ func (l *Log) record(pod *sidecar.Pod, serves func(netip.AddrPort) bool, entry *
 	if !from.IsValid() || !serves(to) {
 		return
 	}
-	caller := Caller{
-		Source:   Source{Address: from.Addr()},
+	caller := plaintext.Caller{
+		Source:   plaintext.Source{Address: from.Addr()},
 		LastSeen: time.Now(),
 		SentData: entry.GetConnectionProperties().GetReceivedBytes() > 0,
 	}

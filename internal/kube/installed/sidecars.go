@@ -1,0 +1,75 @@
+package installed
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/kube/sidecarsetup"
+)
+
+// Sidecars returns the settings of the installation in a namespace. Without one, they are the zero value.
+func Sidecars(ctx context.Context, client kubernetes.Interface, namespace string) (sidecarsetup.Settings, error) {
+	replicas, err := client.AppsV1().StatefulSets(namespace).Get(ctx, "federator", metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return sidecarsetup.Settings{}, nil
+	}
+	if err != nil {
+		return sidecarsetup.Settings{}, fmt.Errorf("reading the settings of sidecars: %w", err)
+	}
+	s := SidecarsOf(replicas, nil)
+	if !s.UsesCNI() {
+		return s, nil
+	}
+	daemons, err := client.AppsV1().DaemonSets(sidecarsetup.DaemonSetNamespace).Get(ctx, sidecarsetup.DaemonSetName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return s, nil
+	}
+	if err != nil {
+		return s, fmt.Errorf("reading the settings of sidecars: %w", err)
+	}
+	return SidecarsOf(replicas, daemons), nil
+}
+
+// SidecarObjects returns the objects for sidecars that exist in a cluster, in the order in which to delete them.
+func SidecarObjects(ctx context.Context, client kubernetes.Interface, namespace string) ([]Object, error) {
+	rbac := client.RbacV1()
+	return existing(ctx,
+		getterOf("MutatingWebhookConfiguration", inject.ConfigurationName, client.AdmissionregistrationV1().MutatingWebhookConfigurations()),
+		getterOf("DaemonSet", sidecarsetup.DaemonSetName, client.AppsV1().DaemonSets(sidecarsetup.DaemonSetNamespace)),
+		getterOf("ClusterRoleBinding", sidecarsetup.DaemonSetName, rbac.ClusterRoleBindings()),
+		getterOf("ClusterRole", sidecarsetup.DaemonSetName, rbac.ClusterRoles()),
+		getterOf("ServiceAccount", sidecarsetup.DaemonSetName, client.CoreV1().ServiceAccounts(sidecarsetup.DaemonSetNamespace)),
+		getterOf("Service", inject.ServiceName, client.CoreV1().Services(namespace)),
+		getterOf("NetworkPolicy", inject.ServiceName, client.NetworkingV1().NetworkPolicies(namespace)),
+		getterOf("ClusterRoleBinding", inject.ServiceName, rbac.ClusterRoleBindings()),
+		getterOf("ClusterRole", inject.ServiceName, rbac.ClusterRoles()),
+	)
+}
+
+// SidecarsOf returns the settings of the replicas' StatefulSet, and of the DaemonSet unless that is nil.
+func SidecarsOf(replicas *appsv1.StatefulSet, daemons *appsv1.DaemonSet) sidecarsetup.Settings {
+	env := variables(&replicas.Spec.Template.Spec)
+	if env[sidecarsetup.EnabledVariable] != "true" {
+		return sidecarsetup.Settings{}
+	}
+	s := sidecarsetup.Settings{Enabled: true, Capture: env[sidecarsetup.CaptureVariable], EnvoyImage: env[sidecarsetup.EnvoyImageVariable]}
+	if daemons == nil || !s.UsesCNI() {
+		return s
+	}
+	for _, volume := range daemons.Spec.Template.Spec.Volumes {
+		switch {
+		case volume.HostPath == nil:
+		case volume.Name == sidecarsetup.ConfigVolume:
+			s.CNIConfigDir = volume.HostPath.Path
+		case volume.Name == sidecarsetup.BinaryVolume:
+			s.CNIBinaryDir = volume.HostPath.Path
+		}
+	}
+	return s
+}

@@ -1,0 +1,58 @@
+package imports
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// largeDependencies multiply the time that linking a test binary takes, which is most of "go test ./...".
+// Each has the packages whose tests may link it. The suites behind the tag e2e are not counted.
+var largeDependencies = []struct{ name, importPath, allowed string }{
+	// Every typed client imports the scheme, and with it all API groups.
+	{"the Kubernetes clientset", "k8s.io/client-go/kubernetes/scheme", `
+		cmd/federator cmd/federator/internal/cluster cmd/federator/internal/replica cmd/federator/internal/service deploy docs
+		federation federation/inpod federation/internal/admission federation/internal/kubecluster internal/kube/cni
+		internal/kube/gatewaysync internal/kube/ingresscontroller internal/kube/localsource internal/kube/mesh
+		internal/kube/objectsync internal/kube/podsigner kube kube/attest kube/exports kube/imports kube/intents kube/laptop
+		kube/link kube/pod
+	`},
+	{"Envoy's API", "github.com/envoyproxy/go-control-plane/envoy/config/core/v3", `
+		cmd/federator cmd/federator/internal/cluster cmd/federator/internal/demo cmd/federator/internal/identity
+		cmd/federator/internal/replica cmd/federator/internal/service cmd/federator/internal/sidecar deploy docs federation
+		federation/inpod federation/internal/taprelay federation/internal/xdsserver internal/machine/mesh internal/ratelimit
+		internal/spiffe/workloadapi internal/xds internal/xds/bootstrap internal/xds/ir internal/xds/lrs
+		internal/xds/plaintext/accesslog internal/xds/relay internal/xds/signals internal/xds/tap internal/xds/translate
+		internal/xds/translate/eastwest internal/xds/translate/edgefilters internal/xds/translate/edgeproxy
+		internal/xds/translate/grpc test/internal/transparency
+	`},
+}
+
+func TestOnlyListedTestsLinkLargeDependencies(t *testing.T) {
+	linked := linkedByTests(t)
+	for _, large := range largeDependencies {
+		allowed := strings.Fields(large.allowed)
+		for pkg, dependencies := range linked {
+			if slices.Contains(dependencies, large.importPath) && !slices.Contains(allowed, pkg) {
+				t.Errorf("the tests of %s link %s; find the import with \"go list -deps -test ./%s\", "+
+					"and move the names that they need to a small package, or else add them to the list", pkg, large.name, pkg)
+			}
+		}
+		for _, pkg := range allowed {
+			if !slices.Contains(linked[pkg], large.importPath) {
+				t.Errorf("the tests of %s no longer link %s: remove them from the list", pkg, large.name)
+			}
+		}
+	}
+}
+
+// linkedByTests returns, for each package with tests, all packages in its test binary.
+func linkedByTests(t *testing.T) map[string][]string {
+	linked := map[string][]string{}
+	for _, p := range list(t, "Deps", "-test", "-tags=") {
+		if pkg, ok := strings.CutSuffix(p.path, ".test"); ok {
+			linked[pkg] = p.packages
+		}
+	}
+	return linked
+}
