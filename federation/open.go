@@ -225,7 +225,7 @@ const callWorkers = 24
 func (r *Replica) openServers() (err error) {
 	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.role, Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
 	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), grpc.ChainUnaryInterceptor(r.markStaleReads)}
-	if r.servers, err = rpc.NewServersWith(access, r.metrics, append(options, r.serverOptions...)...); err != nil {
+	if r.servers, err = rpc.NewServersWith(access, r.metrics, options...); err != nil {
 		return err
 	}
 	server, err := replication.NewServer(replication.ServerConfig{

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/grpc"
 
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
@@ -70,8 +69,7 @@ type Replica struct {
 	lock    *datadir.Lock
 	unsaved error // why the card on disk has an older address; nil if it has not
 
-	wallClock     func() time.Time    // the machine's; nil means time.Now
-	serverOptions []grpc.ServerOption // override those of the peer port's gRPC servers
+	wallClock func() time.Time // the machine's; nil means time.Now
 
 	keys      datadir.Keys
 	verifier  *identity.Verifier

@@ -15,9 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/keepalive"
-
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/operator"
@@ -114,9 +111,6 @@ func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time)
 	cfg.DataDir, cfg.Listen.HTTP, cfg.Listen.Socket = p.DataDir, "off", socket
 	cfg = cfg.WithDefaults()
 	r := &Replica{cfg: cfg, wallClock: wallClock, dir: datadir.Dir(cfg.DataDir), started: time.Now(), changed: make(chan struct{}, 1), leaving: make(chan struct{}), founded: make(chan struct{})}
-	// A replica closes a connection whose ping is unanswered for 5 s. An overloaded test process can stall
-	// for that long, and the clients of dialOnce would take it for a revocation.
-	r.serverOptions = []grpc.ServerOption{grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Hour})}
 	if err := r.open(t.Context(), log); err != nil {
 		_ = r.close()
 		t.Fatal(err)

@@ -42,16 +42,29 @@ type limits struct {
 	keepalive keepalive.ServerParameters
 }
 
+// A server closes a connection on which it has read nothing for pingAfter + pingTimeout.
+//
+// The timeout must be longer than pingAfter. gRPC waits for the acknowledgement in steps of at most pingAfter, and
+// after the last step it closes the connection without reading the socket first. A pause of this process uses up
+// only one step, however long it is, so the next step leaves time to read an acknowledgement that has arrived.
+//
+// gRPC allows a client no interval below ten seconds. These pings come sooner, so a client whose server is alive
+// never sends one of its own.
+const (
+	pingAfter   = 5 * time.Second
+	pingTimeout = 2 * pingAfter
+)
+
 var (
 	// An open connection is never verified again, so it ends after an hour; long
 	// streams resume.
 	mainLimits = limits{message: MaxMessage, streams: 1024, keepalive: keepalive.ServerParameters{
 		MaxConnectionAge: time.Hour, MaxConnectionAgeGrace: 5 * time.Minute,
-		Time: 10 * time.Second, Timeout: 5 * time.Second,
+		Time: pingAfter, Timeout: pingTimeout,
 	}}
 	enrollLimits = limits{message: MaxEnrollMessage, streams: 4, keepalive: keepalive.ServerParameters{
 		MaxConnectionIdle: 30 * time.Second, MaxConnectionAge: 2 * time.Minute, MaxConnectionAgeGrace: 10 * time.Second,
-		Time: 10 * time.Second, Timeout: 5 * time.Second,
+		Time: pingAfter, Timeout: pingTimeout,
 	}}
 )
 
