@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/federator/federator/internal/test/signals"
 )
 
 // BinaryVariable names the environment variable that holds the path of a
@@ -29,8 +32,12 @@ var program struct {
 }
 
 // Main is the TestMain of a package whose tests call [Program]. It runs the tests and removes what Program has built. It
-// returns the code of m.Run, with which the test binary also exits when TestMain returns.
+// returns the code of m.Run, with which the test binary also exits when TestMain returns. The processes that the
+// tests start do not inherit ignored or blocked signals.
 func Main(m *testing.M) int {
+	if err := signals.Reset(); err != nil {
+		log.Fatal(err)
+	}
 	program.inMain = true
 	defer func() { _ = os.RemoveAll(program.dir) }()
 	return m.Run()

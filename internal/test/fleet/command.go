@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -53,7 +54,6 @@ func (f *Fleet) Exec(cmd *exec.Cmd, input string) Result {
 
 // execOn is Exec with the start of the machine on which the command runs.
 func (f *Fleet) execOn(start func(*exec.Cmd) error, cmd *exec.Cmd, input string) Result {
-	f.commands.Add(1)
 	var out, errOut bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errOut
 	result := Result{Args: cmd.Args[1:], Code: -1}
@@ -85,6 +85,14 @@ func (f *Fleet) KilledAfter(delay time.Duration, args ...string) (result Result,
 	_ = cmd.Wait() // how it ended is in ProcessState
 	timer.Stop()
 	return Result{Args: args, Out: out.String(), Err: errOut.String(), Code: cmd.ProcessState.ExitCode()}, cmd.ProcessState.Exited()
+}
+
+// Failure returns nil if the command succeeded, and otherwise an error with its output.
+func (r Result) Failure() error {
+	if r.Code != 0 {
+		return fmt.Errorf("%v: exit code %d: %s%s", r.Args, r.Code, r.Err, r.Out)
+	}
+	return nil
 }
 
 // OK ends the test unless the command succeeded.

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -10,12 +11,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/host/cpuwait"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // TrustDomain and Zone are what every fleet uses.
@@ -44,8 +45,6 @@ type Fleet struct {
 	block   string // of addresses, "127.x.y."
 	lock    net.Listener
 
-	commands atomic.Int64 // how many were run
-
 	recording sync.Once
 	record    *cpuwait.Record
 
@@ -62,10 +61,12 @@ type Fleet struct {
 func (f *Fleet) BeforeRemoval(do func()) { f.last = append(f.last, do) }
 
 // New returns a fleet without replicas, of agents of the given binary. It goes
-// with the test.
+// with the test. If binary is empty, the fleet uses [Program] when it first needs one.
 func New(t testing.TB, binary string) *Fleet {
 	t.Helper()
-	lookAtSources()
+	if binary != "" {
+		lookAtSources()
+	}
 	// Not t.TempDir: the path of a socket may have some 100 bytes, and the names of
 	// tests are sentences.
 	dir, err := os.MkdirTemp("", "fed-")
@@ -81,7 +82,13 @@ func New(t testing.TB, binary string) *Fleet {
 }
 
 // Binary is the path of the federator under test.
-func (f *Fleet) Binary() string { return f.binary }
+func (f *Fleet) Binary() string {
+	if f.binary != "" {
+		return f.binary
+	}
+	lookAtSources()
+	return Program(f)
+}
 
 // close ends every process, tells what they said if the test failed, and removes
 // what they wrote.
@@ -145,35 +152,15 @@ func (f *Fleet) running() map[int]string {
 	return regions
 }
 
-// Until polls a condition until it holds and ends the test if it does not in
-// time. what completes "waiting for". One that runs commands is polled less often: each
-// takes 40 ms of a CPU, and a few such waits would leave none to the agents.
+// Until is [await.Until] for the fleet's test.
 func (f *Fleet) Until(within time.Duration, what string, try func() error) {
 	f.Helper()
-	began := time.Now()
-	err := Await(within, func() error {
-		before := f.commands.Load()
-		err := try()
-		if err != nil && f.commands.Load() != before && time.Since(began) < within {
-			time.Sleep(min(time.Since(began), 300*time.Millisecond))
-		}
-		return err
-	})
-	if err != nil {
-		f.Fatalf("waiting %v for %s: %v", within, what, err)
-	}
+	await.Until(f, within, what, try)
 }
 
-// Await polls a condition until it holds; the error is the last one seen.
+// Await is [await.Poll] without a context.
 func Await(within time.Duration, try func() error) error {
-	deadline := time.Now().Add(within)
-	for {
-		err := try()
-		if err == nil || time.Now().After(deadline) {
-			return err
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	return await.Poll(context.Background(), within, try)
 }
 
 // Write writes a file into the fleet's directory and returns its path.
@@ -228,7 +215,7 @@ func (f *Fleet) Address() string {
 	return f.block + strconv.Itoa(f.taken)
 }
 
-func (f *Fleet) command(args ...string) *exec.Cmd { return f.commandOf(f.binary, args...) }
+func (f *Fleet) command(args ...string) *exec.Cmd { return f.commandOf(f.Binary(), args...) }
 
 func (f *Fleet) commandOf(binary string, args ...string) *exec.Cmd {
 	cmd := exec.Command(binary, args...)

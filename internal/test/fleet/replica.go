@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -13,12 +14,15 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/sandbox"
 )
 
 // Replica is one agent of a fleet, and where it is. The address fields are
 // host:port. Set them before the replica joins.
 type Replica struct {
 	Region, Cluster, Zone, Name   string
+	Network                       string // "" for the default
 	Dir                           string // its data directory
 	Peer, Gossip, DNS, HTTP, Sock string
 
@@ -56,21 +60,32 @@ func (f *Fleet) Place(region, name string) *Replica {
 
 // Placing are the flags that init and join share.
 func (r *Replica) Placing() []string {
-	return []string{
+	flags := []string{
 		"--region", r.Region, "--cluster", r.Cluster, "--zone", r.Zone, "--name", r.Name, "--data-dir", r.Dir,
 		"--peer-address", r.Peer, "--gossip-address", r.Gossip, "--dns-address", r.DNS,
 	}
+	if r.Network != "" {
+		flags = append(flags, "--network", r.Network)
+	}
+	return flags
 }
 
 // Init founds the trust domain with a first replica in the region, and runs it.
 func (f *Fleet) Init(region string) *Replica {
 	f.Helper()
 	r := f.Place(region, region+"-0")
+	r.Init()
+	return r
+}
+
+// Init founds the trust domain with a replica that has been placed, and runs it.
+func (r *Replica) Init() {
+	f := r.fleet
+	f.Helper()
 	args := append([]string{"init", "--trust-domain", TrustDomain, "--recovery-key-file", filepath.Join(f.Dir, "recovery.key")}, r.Placing()...)
 	f.execOn(r.machine.Start, f.command(args...), "").OK(f)
 	r.Start()
 	r.Ready()
-	return r
 }
 
 // Join lets a new replica join by a token of issuer, and runs it.
@@ -94,13 +109,13 @@ func (f *Fleet) Grow(replicas int, regions ...string) {
 		issuer := first
 		if region != first.Region {
 			r := f.Place(region, region+"-0")
-			if err := r.enter(first); err != nil {
+			if err := r.Enter(first); err != nil {
 				return err
 			}
 			issuer = r
 		}
 		for n := 1; n < replicas; n++ {
-			if err := f.Place(region, fmt.Sprintf("%s-%d", region, n)).enter(issuer); err != nil {
+			if err := f.Place(region, fmt.Sprintf("%s-%d", region, n)).Enter(issuer); err != nil {
 				return err
 			}
 		}
@@ -124,10 +139,10 @@ func (f *Fleet) together(regions []string, do func(region string) error) {
 	}
 }
 
-// enter joins, starts and waits until the replica is ready.
-func (r *Replica) enter(issuer *Replica) error {
+// Enter lets a replica that has been placed join by a token of issuer, starts it and waits until it is ready.
+func (r *Replica) Enter(issuer *Replica) error {
 	var token Result
-	err := Await(joinWithin, func() error {
+	err := await.Poll(context.Background(), joinWithin, func() error {
 		if token = issuer.CLI("token", "create"); token.Code != 0 {
 			return fmt.Errorf("%s: token create: %s", issuer, token.Err)
 		}
@@ -140,7 +155,7 @@ func (r *Replica) enter(issuer *Replica) error {
 		return err
 	}
 	r.Start()
-	return Await(readyWithin, r.ready)
+	return await.Poll(context.Background(), readyWithin, r.ready)
 }
 
 // Token returns a new join token of the replica.
@@ -162,7 +177,7 @@ const joinWithin = 60 * time.Second
 // JoinBy joins by a token, and tries again while that does not succeed: which is safe
 // with the same token and directory.
 func (r *Replica) JoinBy(token string) error {
-	return Await(joinWithin, func() error {
+	return await.Poll(context.Background(), joinWithin, func() error {
 		if joined := r.Join(token); joined.Code != 0 {
 			return fmt.Errorf("%s: join: %s", r, joined.Err)
 		}
@@ -203,11 +218,11 @@ func (r *Replica) Start(more ...string) {
 
 // agentCommand is the command that runs the agent, under the fleet's own names.
 func (r *Replica) agentCommand(args []string) *exec.Cmd {
-	if r.fleet.Hosts == "" {
-		return r.fleet.commandOf(r.program(), args...)
+	cmd := r.fleet.commandOf(r.program(), args...)
+	if r.fleet.Hosts != "" {
+		sandbox.Sandbox{Files: map[string]string{"/etc/hosts": r.fleet.Hosts}}.Wrap(cmd)
 	}
-	mount := []string{"--mount", "sh", "-ec", `mount --bind "$1" /etc/hosts; shift; exec "$@"`, "sh", r.fleet.Hosts, r.program()}
-	return r.fleet.commandOf("unshare", append(mount, args...)...)
+	return cmd
 }
 
 // Move gives a replica that does not run another address, and returns the flags
@@ -247,7 +262,7 @@ func (r *Replica) ready() error {
 }
 
 // program is the path of the federator on this replica's machine.
-func (r *Replica) program() string { return cmp.Or(r.binary, r.fleet.binary) }
+func (r *Replica) program() string { return cmp.Or(r.binary, r.fleet.Binary()) }
 
 // Running reports whether the agent runs.
 func (r *Replica) Running() bool { return r.process.Running() }
