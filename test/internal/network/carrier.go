@@ -2,6 +2,7 @@ package network
 
 import (
 	"encoding/binary"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -21,11 +22,18 @@ type carrier struct {
 
 	mu     sync.Mutex // guards what follows
 	router *wan.Router
-	late   time.Duration // the most that a packet was late since Late was asked
+	hosts  map[netip.Addr]string // the names in the router of hosts that have links of their own
+	late   time.Duration         // the most that a packet was late since Late was asked
 }
 
 func newCarrier(r *wan.Router) *carrier {
-	c := &carrier{router: r, made: time.Now(), wake: make(chan struct{}, 1), done: make(chan struct{})}
+	c := &carrier{
+		router: r,
+		hosts:  map[netip.Addr]string{},
+		made:   time.Now(),
+		wake:   make(chan struct{}, 1),
+		done:   make(chan struct{}),
+	}
 	c.close = sync.OnceFunc(func() { close(c.done) })
 	return c
 }
@@ -34,6 +42,24 @@ func (c *carrier) with(do func(*wan.Router) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return do(c.router)
+}
+
+// name tells the carrier which host has an address.
+func (c *carrier) name(ip netip.Addr, host string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.hosts, func(_ netip.Addr, name string) bool { return name == host })
+	c.hosts[ip] = host
+}
+
+// send gives a packet to the path between two regions, or within a region to that between its two hosts.
+func (c *carrier) send(from, to string, packet []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if from == to {
+		from, to = c.hosts[netip.AddrFrom4([4]byte(packet[12:16]))], c.hosts[destination(packet)]
+	}
+	_ = c.router.Send(time.Now(), from, to, packet) // a packet without a path is lost
 }
 
 // lateness is how late the latest packet was since the last call.
@@ -60,11 +86,10 @@ func (c *carrier) collect(from string, tun *os.File, regionOf func(netip.Addr) s
 			continue
 		}
 		to := regionOf(where)
-		if to == "" || to == from {
+		if to == "" {
 			continue // to nobody
 		}
-		packet := append([]byte(nil), buffer[:size]...)
-		_ = c.with(func(r *wan.Router) error { return r.Send(time.Now(), from, to, packet) }) // both are regions
+		c.send(from, to, append([]byte(nil), buffer[:size]...))
 		select {
 		case c.wake <- struct{}{}:
 		default: // it is awake already
@@ -82,7 +107,7 @@ func destination(packet []byte) netip.Addr {
 
 // deliver writes packets into the TUN devices of their regions when they are due,
 // until the carrier is closed.
-func (c *carrier) deliver(tuns map[string]*os.File) {
+func (c *carrier) deliver(tuns map[string]*os.File, regionOf func(netip.Addr) string) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -95,7 +120,7 @@ func (c *carrier) deliver(tuns map[string]*os.File) {
 		next, some := c.router.Next()
 		c.mu.Unlock()
 		for _, d := range due {
-			_, _ = tuns[d.To].Write(d.Packet) // a kernel that has no room drops it, as routers do
+			_, _ = tuns[regionOf(destination(d.Packet))].Write(d.Packet) // a kernel that has no room drops it, as routers do
 		}
 		if some {
 			timer.Reset(time.Until(next))

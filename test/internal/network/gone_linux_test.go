@@ -16,12 +16,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/test/internal/network"
 )
 
-// crashVariable makes the test program build a lab, print what is in it, and wait
+// crashArgument makes the test program build a lab, print what is in it, and wait
 // to be killed.
-const crashVariable = "LAB_NETWORK_CRASH"
+const crashArgument = "crash"
 
 // crash prints the namespaces and the process that it made.
 func crash() int {
@@ -67,18 +68,8 @@ func in(pattern string) map[string]bool {
 	return found
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited 10s for %s", what)
-		}
-	}
-}
-
 func TestAfterCloseNoNamespaceThreadOrProcessIsLeft(t *testing.T) {
-	until(t, "the namespaces of tests before to go", func() bool { return len(own()) == 0 })
+	await.True(t, 10*time.Second, "the namespaces of tests before to go", func() bool { return len(own()) == 0 })
 	n := network.Need(t, 1, "west", "east")
 	h := host(t, n, "west", "a")
 	if found := len(own()); found != 3 {
@@ -96,7 +87,7 @@ func TestAfterCloseNoNamespaceThreadOrProcessIsLeft(t *testing.T) {
 	if status := cmd.ProcessState.Sys().(syscall.WaitStatus); !status.Signaled() || status.Signal() != syscall.SIGKILL {
 		t.Errorf("expected the process to be killed, found %v", cmd.ProcessState)
 	}
-	until(t, "the namespaces to go", func() bool { return len(own()) == 0 && !namespaces()[inside] })
+	await.True(t, 10*time.Second, "the namespaces to go", func() bool { return len(own()) == 0 && !namespaces()[inside] })
 	if err := h.Start(exec.Command("true")); err == nil {
 		t.Error("a process was started in a closed network")
 	}
@@ -111,8 +102,7 @@ func TestAfterACrashNoNamespaceOrProcessIsLeft(t *testing.T) {
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGINT} {
 		t.Run(signal.String(), func(t *testing.T) {
 			_ = network.Need(t, 1, "west") // skips where there can be none
-			lab := exec.Command(os.Args[0])
-			lab.Env = append(os.Environ(), crashVariable+"=1")
+			lab := exec.Command(os.Args[0], crashArgument)
 			out, err := lab.StdoutPipe()
 			ok(t, err)
 			ok(t, lab.Start())
@@ -128,7 +118,7 @@ func TestAfterACrashNoNamespaceOrProcessIsLeft(t *testing.T) {
 			}
 			ok(t, lab.Process.Signal(signal))
 			_ = lab.Wait() // it was killed
-			until(t, "the lab's process and namespaces to go", func() bool {
+			await.True(t, 10*time.Second, "the lab's process and namespaces to go", func() bool {
 				found := namespaces()
 				_, err := os.Readlink(child)
 				return err != nil && !slices.ContainsFunc(words[1:], func(id string) bool { return found[id] })

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/federator/federator/internal/test/priority"
 )
@@ -18,8 +19,15 @@ import (
 type Host struct {
 	region *region
 	name   string
-	ip     netip.Addr
-	ns     *namespace
+	// port is the index of the host's link at the region's bridge.
+	port int
+	ip   atomic.Pointer[netip.Addr]
+	ns   atomic.Pointer[namespace]
+
+	// The region's lock guards what follows.
+	off bool
+	// linked are the hosts of [Host.SetLink].
+	linked []*Host
 }
 
 // Host returns a host of a region, and makes it if there is none of that name.
@@ -57,18 +65,31 @@ func (r *region) newHost(name string) (*Host, error) {
 	if len(r.hosts) >= maxHosts {
 		return nil, fmt.Errorf("expected up to %d hosts in a region", maxHosts)
 	}
-	number := len(r.hosts) + 2 // the first address is the gateway's
-	prefix := r.net.Addr().As4()
-	h := &Host{region: r, name: name, ip: netip.AddrFrom4([4]byte{prefix[0], prefix[1], byte(number >> 8), byte(number)})}
-	var err error
-	if h.ns, err = newNamespace(); err != nil {
-		return nil, err
+	h := &Host{region: r, name: name, port: firstPort + len(r.hosts)}
+	h.ip.Store(new(r.nextAddress()))
+	return h, h.boot()
+}
+
+// nextAddress returns an address that no host has had. It needs the region's lock.
+func (r *region) nextAddress() netip.Addr {
+	r.lastAddress = r.lastAddress.Next()
+	return r.lastAddress
+}
+
+func (r *region) prefixOf(ip netip.Addr) netip.Prefix { return netip.PrefixFrom(ip, r.net.Bits()) }
+
+// boot gives the host a new namespace.
+func (h *Host) boot() error {
+	ns, err := newNamespace()
+	if err != nil {
+		return err
 	}
-	if err := h.ns.layHost(r.ns, fmt.Sprintf("h%d", number), netip.PrefixFrom(h.ip, r.net.Bits()), r.gateway()); err != nil {
-		h.ns.close()
-		return nil, err
+	if err := ns.layHost(h.region.ns, h.port, h.region.prefixOf(h.IP()), h.region.gateway()); err != nil {
+		ns.close()
+		return errors.Join(err, h.region.ns.removeLink(h.port))
 	}
-	return h, nil
+	h.ns.Store(ns)
+	return nil
 }
 
 // Name is the host's name within its region.
@@ -78,10 +99,10 @@ func (h *Host) Name() string { return h.name }
 func (h *Host) Region() string { return h.region.name }
 
 // IP is the host's address.
-func (h *Host) IP() netip.Addr { return h.ip }
+func (h *Host) IP() netip.Addr { return *h.ip.Load() }
 
 // Address is the host's address as text.
-func (h *Host) Address() string { return h.ip.String() }
+func (h *Host) Address() string { return h.IP().String() }
 
 // String returns "region/name".
 func (h *Host) String() string { return h.region.name + "/" + h.name }
@@ -90,16 +111,16 @@ func (h *Host) String() string { return h.region.name + "/" + h.name }
 // process, and is in a process group of its own.
 func (h *Host) Start(cmd *exec.Cmd) error {
 	ofHost(cmd)
-	return h.ns.do(func() error { return priority.Normal(cmd.Start) })
+	return h.ns.Load().do(func() error { return priority.Normal(cmd.Start) })
 }
 
 // DialContext connects from the host, as [net.Dialer.DialContext] does; the
 // address is an IP address and a port.
 func (h *Host) DialContext(ctx context.Context, network, address string) (c net.Conn, err error) {
 	if !strings.HasPrefix(network, "udp") {
-		return h.ns.dial(ctx, network, address)
+		return h.ns.Load().dial(ctx, network, address)
 	}
-	err = h.ns.do(func() (err error) { // which does not wait for an answer
+	err = h.ns.Load().do(func() (err error) { // which does not wait for an answer
 		c, err = new(net.Dialer).DialContext(ctx, network, address)
 		return err
 	})
@@ -108,13 +129,13 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (c net.
 
 // Listen listens in the host for connections, as [net.Listen] does.
 func (h *Host) Listen(network, address string) (l net.Listener, err error) {
-	err = h.ns.do(func() (err error) { l, err = net.Listen(network, address); return err })
+	err = h.ns.Load().do(func() (err error) { l, err = net.Listen(network, address); return err })
 	return l, err
 }
 
 // ListenPacket listens in the host for packets, as [net.ListenPacket] does.
 func (h *Host) ListenPacket(network, address string) (c net.PacketConn, err error) {
-	err = h.ns.do(func() (err error) { c, err = net.ListenPacket(network, address); return err })
+	err = h.ns.Load().do(func() (err error) { c, err = net.ListenPacket(network, address); return err })
 	return c, err
 }
 
@@ -123,11 +144,11 @@ func (h *Host) ListenPacket(network, address string) (c net.PacketConn, err erro
 // other regions. Which packets are lost is the kernel's luck, not the seed's.
 func (h *Host) Drop(share float64, to ...*Host) error {
 	if len(to) == 0 {
-		return h.region.set(&rule{from: h.ip, share: share})
+		return h.region.set(&rule{from: h.IP(), share: share})
 	}
 	var errs []error
 	for _, other := range to {
-		errs = append(errs, other.region.set(&rule{from: h.ip, to: other.ip, share: share}))
+		errs = append(errs, other.region.set(&rule{from: h.IP(), to: other.IP(), share: share}))
 	}
 	return errors.Join(errs...)
 }
@@ -147,13 +168,13 @@ func (h *Host) between(share float64, others []*Host) error {
 	return errors.Join(errs...)
 }
 
-// Freeze loses everything that the host sends and that is sent to it. To others
-// it is as if the machine had lost its power. [Host.Thaw] ends it.
+// Freeze loses everything that the host sends and that is sent to it. Unlike with
+// [Host.PowerOff], its processes and connections remain. [Host.Thaw] ends it.
 func (h *Host) Freeze() error { return h.silence(1) }
 
 // Thaw ends Freeze, and a Drop to everybody.
 func (h *Host) Thaw() error { return h.silence(0) }
 
 func (h *Host) silence(share float64) error {
-	return errors.Join(h.Drop(share), h.region.set(&rule{to: h.ip, share: share}))
+	return errors.Join(h.Drop(share), h.region.set(&rule{to: h.IP(), share: share}))
 }

@@ -14,7 +14,8 @@ import (
 // namespace is a network namespace without a name, and the thread that lives in
 // it.
 type namespace struct {
-	fd    int // its descriptor, closed by the thread
+	fd    int    // its descriptor, closed by the thread
+	id    uint64 // its inode
 	work  chan func()
 	done  chan struct{}
 	close func()
@@ -75,6 +76,11 @@ func (n *namespace) enter() (err error) {
 	if n.fd, err = unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0); err != nil {
 		return fmt.Errorf("open the new network namespace: %w", err)
 	}
+	var stat unix.Stat_t
+	if err := unix.Fstat(n.fd, &stat); err != nil {
+		return errors.Join(err, unix.Close(n.fd))
+	}
+	n.id = stat.Ino
 	return nil
 }
 

@@ -16,7 +16,7 @@ import (
 // ErrUnavailable is in the error of [New] where there can be no lab.
 var ErrUnavailable = errors.New("the failure lab needs Linux, root and /dev/net/tun; run it there")
 
-var errClosed = errors.New("the network of the lab is closed")
+var errClosed = errors.New("the host is off, or its network is closed")
 
 // maxRegions and maxHosts bound a network, so that every host has an address:
 // region n has 10.n.0.0/16.
@@ -24,6 +24,9 @@ const (
 	maxRegions = 200
 	maxHosts   = 1000 // what a bridge can hold is a little more
 )
+
+// firstPort is the index of the link of a region's first host. The region's own links have lower ones.
+const firstPort = 1000
 
 // Network is regions of hosts and the WAN between them. Its methods may be called
 // from any goroutine.
@@ -40,14 +43,16 @@ type Network struct {
 
 // region is a namespace with a bridge and a TUN device.
 type region struct {
-	name string
-	net  netip.Prefix
-	ns   *namespace
-	tun  *os.File
+	name    string
+	net     netip.Prefix
+	ns      *namespace
+	tun     *os.File
+	carrier *carrier
 
-	mu     sync.Mutex // guards what follows
-	hosts  []*Host
-	faults faults
+	mu          sync.Mutex // guards what follows
+	lastAddress netip.Addr
+	hosts       []*Host
+	faults      faults
 }
 
 // New makes a network of regions without hosts, between which the WAN is perfect.
@@ -72,6 +77,7 @@ func New(seed uint64, regions ...string) (*Network, error) {
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("region %s of the lab: %w", name, err), n.Close())
 		}
+		r.carrier = n.carrier
 		n.regions = append(n.regions, r)
 	}
 	if err := n.run(); err != nil {
@@ -86,6 +92,7 @@ func all() netip.Prefix { return netip.PrefixFrom(netip.AddrFrom4([4]byte{10}), 
 // newRegion makes the region with the given number, 1 or more.
 func newRegion(name string, number int) (*region, error) {
 	r := &region{name: name, faults: faults{}, net: netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(number)}), 16)}
+	r.lastAddress = r.gateway()
 	var err error
 	if r.ns, err = newNamespace(); err != nil {
 		return nil, fmt.Errorf("%w; %w", err, ErrUnavailable)
@@ -106,7 +113,7 @@ func (n *Network) run() error {
 	for _, r := range n.regions {
 		tuns[r.name] = r.tun
 	}
-	n.readers.Go(func() { n.carrier.deliver(tuns) })
+	n.readers.Go(func() { n.carrier.deliver(tuns, n.regionOf) })
 	for _, r := range n.regions {
 		n.readers.Go(func() { n.carrier.collect(r.name, r.tun, n.regionOf) })
 	}
@@ -148,7 +155,7 @@ func (n *Network) shut() error {
 		hosts := r.hosts
 		r.mu.Unlock()
 		for _, h := range hosts {
-			h.ns.close()
+			h.ns.Load().close()
 		}
 		r.ns.close()
 	}

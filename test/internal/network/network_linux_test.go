@@ -19,7 +19,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/signals"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/reap"
@@ -29,7 +31,7 @@ func TestMain(m *testing.M) {
 	if reap.Child() {
 		return
 	}
-	if os.Getenv(crashVariable) != "" {
+	if len(os.Args) == 2 && os.Args[1] == crashArgument {
 		os.Exit(crash())
 	}
 	os.Exit(run(m))
@@ -37,6 +39,10 @@ func TestMain(m *testing.M) {
 
 // run has the files of a run of the lab removed however it ends.
 func run(m *testing.M) int {
+	if err := signals.Reset(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
 	_, end, err := reap.Files()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -95,7 +101,7 @@ func TestACutIsOneWayAndHealed(t *testing.T) {
 	cut := func() uint64 { return uint64(stats("west", "east").Cut) }
 	misses(t, "cut", west, east, cut)
 	misses(t, "cut", east, west, cut)
-	until(t, "what arrived to be counted", func() bool { return stats("east", "west").Delivered >= 3 })
+	await.True(t, 10*time.Second, "what arrived to be counted", func() bool { return stats("east", "west").Delivered >= 3 })
 	there, back := stats("west", "east"), stats("east", "west")
 	// Three pings from west are lost; three from east arrive and their echoes are lost.
 	if there.Sent != 6 || there.Cut != 6 || there.Delivered != 0 || back.Sent != 3 || back.Delivered != 3 {

@@ -94,7 +94,7 @@ func (n *Network) Heal() error {
 	n.mu.Unlock()
 	err := n.pairs(func(from, to string) error { return errors.Join(n.Mend(from, to), n.Set(from, to, base)) })
 	for _, r := range n.regions {
-		err = errors.Join(err, r.set(nil))
+		err = errors.Join(err, r.set(nil), r.healLinks())
 	}
 	return err
 }

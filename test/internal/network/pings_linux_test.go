@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/test/internal/network"
 )
 
@@ -87,7 +88,7 @@ func misses(t *testing.T, when string, from, to *network.Host, lost func() uint6
 	if answers := len(pings(t, from, to, 3, time.Millisecond, 150*time.Millisecond)); answers != 0 {
 		t.Errorf("%s: %s does not reach %s: expected no answer, found %d answers to 3 pings", when, from, to, answers)
 	}
-	until(t, when+": 3 packets to be lost between "+from.String()+" and "+to.String(), func() bool { return lost() >= before+3 })
+	await.True(t, 10*time.Second, when+": 3 packets to be lost between "+from.String()+" and "+to.String(), func() bool { return lost() >= before+3 })
 }
 
 // takes fails the test for a round trip that is shorter than low, or a median that is
@@ -152,7 +153,7 @@ func lostOf(t *testing.T, n *network.Network, from, to *network.Host, count int)
 			ok(t, err)
 			sent++
 		}
-		until(t, fmt.Sprintf("%d pings of %s to be answered or dropped", sent, to), func() bool { return uint64(answers.Load())+dropped()-before == uint64(sent) })
+		await.True(t, 10*time.Second, fmt.Sprintf("%d pings of %s to be answered or dropped", sent, to), func() bool { return uint64(answers.Load())+dropped()-before == uint64(sent) })
 	}
 	return dropped() - before
 }

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // The names of links; each namespace has its own, so that they never collide.
@@ -25,6 +28,9 @@ const mtu = 1500
 
 // tunQueue is how many packets wait in a TUN device for this process.
 const tunQueue = 4096
+
+// forwardedTable routes what hosts send to their gateway. It leads to the TUN device even for a host of the same region.
+const forwardedTable = 100
 
 // quiet are settings of every namespace: no IPv6, whose autoconfiguration would
 // talk by itself, and no TCP that remembers the network that was.
@@ -75,6 +81,12 @@ func ipNet(p netip.Prefix) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}
 }
 
+// hardwareAddress follows from the IP address, so the ARP caches of other hosts stay right when a host boots again or an
+// address moves to another host.
+func hardwareAddress(ip netip.Addr) net.HardwareAddr {
+	return append(net.HardwareAddr{2, 0}, ip.AsSlice()...)
+}
+
 // layRegion makes the bridge, which has the address and prefix of gateway, and
 // the TUN device, through which all is reached. It returns the device's other end.
 func (n *namespace) layRegion(gateway, all netip.Prefix) (tun *os.File, err error) {
@@ -84,9 +96,7 @@ func (n *namespace) layRegion(gateway, all netip.Prefix) (tun *os.File, err erro
 		}
 		// A bridge without an address of its own takes the lowest of its ports. It would change
 		// with a new host, and the others would send to the old one until they ask again.
-		ip := gateway.Addr().As4()
-		own := net.HardwareAddr{2, 0, ip[0], ip[1], ip[2], ip[3]}
-		bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridgeName, MTU: mtu, HardwareAddr: own}}
+		bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridgeName, MTU: mtu, HardwareAddr: hardwareAddress(gateway.Addr())}}
 		if err := netlink.LinkAdd(bridge); err != nil {
 			return fmt.Errorf("make a bridge: %w", err)
 		}
@@ -104,8 +114,17 @@ func (n *namespace) layRegion(gateway, all netip.Prefix) (tun *os.File, err erro
 		if err != nil {
 			return fmt.Errorf("bring the links of a region up: %w", err)
 		}
-		if err := netlink.RouteAdd(&netlink.Route{LinkIndex: wan.Attrs().Index, Dst: ipNet(all), Scope: netlink.SCOPE_LINK}); err != nil {
-			return fmt.Errorf("route %s to the TUN device: %w", all, err)
+		for _, table := range []int{unix.RT_TABLE_MAIN, forwardedTable} {
+			route := &netlink.Route{LinkIndex: wan.Attrs().Index, Dst: ipNet(all), Scope: netlink.SCOPE_LINK, Table: table}
+			if err := netlink.RouteAdd(route); err != nil {
+				return fmt.Errorf("route %s to the TUN device: %w", all, err)
+			}
+		}
+		forwarded := netlink.NewRule()
+		forwarded.IifName = bridgeName
+		forwarded.Table = forwardedTable
+		if err := netlink.RuleAdd(forwarded); err != nil {
+			return fmt.Errorf("route what the hosts send to their gateway: %w", err)
 		}
 		return nil
 	})
@@ -133,9 +152,10 @@ func openTUN() (*os.File, error) {
 	return os.NewFile(uintptr(fd), device), nil
 }
 
-// layHost joins the namespace of a host to the bridge of its region by a link of
-// the given name there.
-func (n *namespace) layHost(region *namespace, port string, address netip.Prefix, gateway netip.Addr) error {
+// layHost joins the namespace of a host to the bridge of its region by a link with
+// the given index there.
+func (n *namespace) layHost(region *namespace, index int, address netip.Prefix, gateway netip.Addr) error {
+	port := fmt.Sprint("h", index)
 	if err := n.do(func() error { return errors.Join(tune(quiet), loopback()) }); err != nil {
 		return err
 	}
@@ -145,8 +165,8 @@ func (n *namespace) layHost(region *namespace, port string, address netip.Prefix
 			return fmt.Errorf("find the bridge: %w", err)
 		}
 		veth := &netlink.Veth{
-			LinkAttrs: netlink.LinkAttrs{Name: port, MTU: mtu, MasterIndex: bridge.Attrs().Index},
-			PeerName:  hostName, PeerMTU: mtu, PeerNamespace: netlink.NsFd(n.fd),
+			LinkAttrs: netlink.LinkAttrs{Name: port, Index: index, MTU: mtu, MasterIndex: bridge.Attrs().Index},
+			PeerName:  hostName, PeerMTU: mtu, PeerNamespace: netlink.NsFd(n.fd), PeerHardwareAddr: hardwareAddress(address.Addr()),
 		}
 		if err := netlink.LinkAdd(veth); err != nil {
 			return fmt.Errorf("make a veth pair: %w", err)
@@ -174,26 +194,60 @@ func (n *namespace) layHost(region *namespace, port string, address netip.Prefix
 		}
 		return nil
 	})
-	return errors.Join(err, n.carries(hostName), region.carries(port), region.carries(bridgeName))
+	if err != nil {
+		return err
+	}
+	return errors.Join(n.carries(hostName), region.carries(port), region.carries(bridgeName))
+}
+
+// readdress replaces the address of a host.
+func (n *namespace) readdress(old, address netip.Prefix, gateway netip.Addr) error {
+	return n.do(func() error {
+		link, err := netlink.LinkByName(hostName)
+		if err != nil {
+			return fmt.Errorf("find the link of a host: %w", err)
+		}
+		err = errors.Join(
+			netlink.AddrDel(link, &netlink.Addr{IPNet: ipNet(old)}),
+			netlink.AddrAdd(link, &netlink.Addr{IPNet: ipNet(address)}),
+			netlink.RouteReplace(&netlink.Route{LinkIndex: link.Attrs().Index, Gw: gateway.AsSlice()}),
+			// The host announces its new hardware address, so that the bridge learns its port.
+			tune(map[string]string{"ipv4/conf/all/arp_notify": "1"}),
+			netlink.LinkSetHardwareAddr(link, hardwareAddress(address.Addr())),
+		)
+		if err != nil {
+			return fmt.Errorf("give a host the address %s: %w", address, err)
+		}
+		return nil
+	})
+}
+
+// routeVia adds or removes a route by which a host reaches one address through its gateway.
+func (n *namespace) routeVia(to, gateway netip.Addr, add bool) error {
+	return n.do(func() error {
+		route := &netlink.Route{Dst: ipNet(netip.PrefixFrom(to, to.BitLen())), Gw: gateway.AsSlice()}
+		if add {
+			return netlink.RouteReplace(route)
+		}
+		return netlink.RouteDel(route)
+	})
+}
+
+// removeLink also removes the other end of a veth pair.
+func (n *namespace) removeLink(index int) error {
+	return n.do(func() error { return netlink.LinkDel(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Index: index}}) })
 }
 
 // carries waits until a link carries packets. The kernel tells a bridge of the
 // carrier of its ports up to a second late, and the first packets would be lost.
 func (n *namespace) carries(name string) error {
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		var state netlink.LinkOperState
-		err := n.do(func() error {
+	return await.Poll(context.Background(), 10*time.Second, func() error {
+		return n.do(func() error {
 			link, err := netlink.LinkByName(name)
-			if err == nil {
-				state = link.Attrs().OperState
+			if err == nil && link.Attrs().OperState != netlink.OperUp {
+				err = fmt.Errorf("expected the link %s to be up within 10s, found it %s", name, link.Attrs().OperState)
 			}
 			return err
 		})
-		if err != nil || state == netlink.OperUp {
-			return err
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("expected the link %s to be up within 10s, found it %s", name, state)
-		}
-	}
+	})
 }

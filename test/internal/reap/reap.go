@@ -3,17 +3,19 @@
 package reap
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
-// reapVariable tells the test binary that it is the child of [Files], and what to
-// remove.
-const reapVariable = "FEDERATOR_LAB_REAP"
+// reapArgument tells the test binary that it is the child of [Files]. The directory to remove follows.
+const reapArgument = "reap-files"
 
 // Files makes a directory for temporary files, has all be made there, and starts a
 // child that removes it when end is closed, which is at the latest when this
@@ -27,8 +29,7 @@ func Files() (dir string, end io.Closer, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	child := exec.Command(self)
-	child.Env = append(os.Environ(), reapVariable+"="+dir)
+	child := exec.Command(self, reapArgument, dir)
 	child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that Ctrl-C is not for it
 	end, err = child.StdinPipe()                            // never written to
 	if err != nil {
@@ -43,19 +44,12 @@ func Files() (dir string, end io.Closer, err error) {
 // Child reports whether this process is the child of [Files]; if so it has done
 // its work when it returns.
 func Child() bool {
-	dir := os.Getenv(reapVariable)
-	if dir == "" {
+	if len(os.Args) != 3 || os.Args[1] != reapArgument {
 		return false
 	}
+	dir := os.Args[2]
 	_, _ = io.Copy(io.Discard, os.Stdin) // until the parent is gone
 	// Agents of the parent are being killed, and may yet write.
-	for range 50 {
-		if os.RemoveAll(dir) == nil {
-			if _, err := os.Stat(dir); os.IsNotExist(err) {
-				break
-			}
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+	_ = await.Poll(context.Background(), 5*time.Second, func() error { return os.RemoveAll(dir) })
 	return true
 }

@@ -10,18 +10,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/test/internal/reap"
 )
 
-// dieVariable has the test binary make temporary files and crash.
-const dieVariable = "FEDERATOR_LAB_DIE"
+// dieArgument has the test binary make temporary files and crash.
+const dieArgument = "die"
 
 func TestMain(m *testing.M) {
 	if reap.Child() {
 		return
 	}
-	if os.Getenv(dieVariable) != "" {
+	if len(os.Args) == 2 && os.Args[1] == dieArgument {
 		die()
 	}
 	os.Exit(m.Run())
@@ -42,8 +42,8 @@ func TestTheFilesOfATestThatIsKilledAreRemoved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	victim := exec.Command(self)
-	victim.Env = append(os.Environ(), dieVariable+"=1", "TMPDIR="+t.TempDir())
+	victim := exec.Command(self, dieArgument)
+	victim.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 	out, err := victim.Output()
 	if err == nil {
 		t.Fatal("expected it to be killed")
@@ -52,13 +52,10 @@ func TestTheFilesOfATestThatIsKilledAreRemoved(t *testing.T) {
 	if rest != "true <nil>" || !strings.Contains(dir, "fedlab-") {
 		t.Fatalf("expected a directory that is reaped, found %q", out)
 	}
-	err = fleet.Await(20*time.Second, func() error {
+	await.Until(t, 20*time.Second, "the files to be removed", func() error {
 		if _, err := os.Stat(dir); !os.IsNotExist(err) {
 			return fmt.Errorf("%s is still there (%v)", dir, err)
 		}
 		return nil
 	})
-	if err != nil {
-		t.Error(err)
-	}
 }

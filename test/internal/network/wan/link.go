@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Link is how one direction between two regions behaves. The zero value is a
+// Link is how one direction between two regions or hosts behaves. The zero value is a
 // perfect wire: nothing is lost, and everything arrives at once.
 type Link struct {
 	// Delay is how long every packet travels; the round trip is the sum of both

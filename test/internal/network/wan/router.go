@@ -31,6 +31,7 @@ type Delivery struct {
 
 // Router carries packets between regions. It is not safe for concurrent use.
 type Router struct {
+	seed  uint64
 	paths map[[2]string]*path // from, to
 	queue arrivals
 	count uint64 // packets put into the queue
@@ -38,15 +39,21 @@ type Router struct {
 
 // New returns a router between all of the regions, with perfect links.
 func New(seed uint64, regions ...string) *Router {
-	r := &Router{paths: map[[2]string]*path{}}
+	r := &Router{seed: seed, paths: map[[2]string]*path{}}
 	for _, from := range regions {
 		for _, to := range regions {
-			if from != to {
-				r.paths[[2]string{from, to}] = newPath(seed, from, to)
-			}
+			r.Connect(from, to)
 		}
 	}
 	return r
+}
+
+// Connect adds perfect paths in both directions between two different ends, unless they have paths. An end need not be a region.
+func (r *Router) Connect(a, b string) {
+	if a != b && r.paths[[2]string{a, b}] == nil {
+		r.paths[[2]string{a, b}] = newPath(r.seed, a, b)
+		r.paths[[2]string{b, a}] = newPath(r.seed, b, a)
+	}
 }
 
 func (r *Router) path(from, to string) (*path, error) {
