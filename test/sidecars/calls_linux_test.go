@@ -21,7 +21,7 @@ import (
 func (p *pod) port(number uint16) netip.AddrPort { return netip.AddrPortFrom(p.IP(), number) }
 
 // is fails the test at once unless a result starts with a text.
-func (w *world) is(what, found, want string) {
+func (w *site) is(what, found, want string) {
 	w.Helper()
 	if err := expect(found, want); err != nil {
 		w.Fatalf("%s: %v", what, err)
@@ -30,8 +30,8 @@ func (w *world) is(what, found, want string) {
 
 func (p *pod) logs(text string) {
 	p.w.Helper()
-	p.w.until("a line in the log of "+p.spec.Name, func() error {
-		log, err := os.ReadFile(p.log())
+	p.w.Await("a line in the log of "+p.spec.Name, func() error {
+		log, err := os.ReadFile(p.process.Log)
 		if err == nil && !strings.Contains(string(log), text) {
 			err = fmt.Errorf("expected %s in %s", text, log)
 		}
@@ -41,7 +41,7 @@ func (p *pod) logs(text string) {
 
 func TestTheFirstCallToEachKindOfAddressSucceeds(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	client, server, plain := w.meshed("team/client"), w.pod("shop/server"), w.pod("shop/plain")
 	for _, p := range []*pod{client, server, plain} {
 		p.serveHTTP(80)
@@ -76,7 +76,7 @@ func TestTheFirstCallToEachKindOfAddressSucceeds(t *testing.T) {
 
 func TestAnAddressFollowsItsOwner(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	client, a, b := w.meshed("team/client"), w.meshed("shop/a"), w.meshed("shop/b")
 	a.serveHTTP(80)
 	b.serveHTTP(80)
@@ -103,7 +103,7 @@ func TestAnAddressFollowsItsOwner(t *testing.T) {
 
 func TestARouteSplitsTheConnectionsOfATCPPortWithoutReadingThem(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	client, a, b := w.meshed("team/client"), w.meshed("shop/a"), w.meshed("shop/b")
 	a.serveLines(":6379")
 	b.serveLines(":6379")
@@ -117,7 +117,7 @@ func TestARouteSplitsTheConnectionsOfATCPPortWithoutReadingThem(t *testing.T) {
 
 func TestPoliciesCloseOnlyTheConnectionsThatTheyDeny(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	server := w.pod("shop/db")
 	server.serveLines(":5432")
 	server.serveLines(":5433")
@@ -130,7 +130,7 @@ func TestPoliciesCloseOnlyTheConnectionsThatTheyDeny(t *testing.T) {
 	ofPlain, toOtherPort := plain.connects(server.port(5432), "db"), plain.connects(server.port(5433), "db")
 	closes := func(what string, s *session) {
 		t.Helper()
-		w.until(what+" to be closed", func() error { return expect(s.state(), "closed") })
+		w.Await(what+" to be closed", func() error { return expect(s.state(), "closed") })
 	}
 
 	w.Object(catalog.KindMTLS, "shop/db", catalog.MTLS{})
@@ -160,7 +160,7 @@ func TestPoliciesCloseOnlyTheConnectionsThatTheyDeny(t *testing.T) {
 
 func TestRulesAndLimitsForRequests(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	logged := traffic.Telemetry{TelemetrySettings: traffic.TelemetrySettings{AccessLog: &traffic.AccessLog{}}}
 	w.Object(catalog.ObjectKind(traffic.TelemetryPolicy.StoredAs()), "shop/all", logged)
 	client, server, plain := w.meshed("shop/client"), w.pod("shop/web"), w.pod("shop/plain")
@@ -176,9 +176,9 @@ func TestRulesAndLimitsForRequests(t *testing.T) {
 	w.is("a path for everyone", plain.get(server.port(80), "/public"), "200 web")
 
 	for p, side := range map[*pod]string{client: "client", server: "server"} {
-		w.until("the access log of the "+side, func() error {
+		w.Await("the access log of the "+side, func() error {
 			client.get(web, "/private")
-			log, _ := os.ReadFile(p.log())
+			log, _ := os.ReadFile(p.process.Log)
 			return expect(fmt.Sprint(strings.Contains(string(log), `"side":"`+side+`"`)), "true")
 		})
 	}
@@ -189,7 +189,7 @@ func TestRulesAndLimitsForRequests(t *testing.T) {
 	w.meshed("shop/stranger").gets(web, "/public", "403 federator: a policy denies")
 
 	var limited traffic.Policy
-	w.must(json.Unmarshal([]byte(`{"targetRefs": [{"kind": "Service", "name": "web"}], "rateLimits": [{"requests": 1, "unit": "Hour", "caller": "*"}]}`), &limited))
+	w.Must(json.Unmarshal([]byte(`{"targetRefs": [{"kind": "Service", "name": "web"}], "rateLimits": [{"requests": 1, "unit": "Hour", "caller": "*"}]}`), &limited))
 	w.Object(catalog.ObjectKind(traffic.TrafficPolicy.StoredAs()), "shop/web", limited)
 	client.gets(web, "/private", fmt.Sprint(http.StatusTooManyRequests))
 
@@ -205,30 +205,28 @@ func TestEgressRules(t *testing.T) {
 	for _, in := range []string{"internet", region} { // a node can be inside the ranges of the pods
 		t.Run(in, func(t *testing.T) {
 			t.Parallel()
-			testEgressRules(newWorld(t, "internet"), in)
+			testEgressRules(newSite(t, "internet"), in)
 		})
 	}
 }
 
-func testEgressRules(w *world, in string) {
+func testEgressRules(w *site, in string) {
 	client := w.meshed("shop/client")
-	host, err := w.net.Host(in, "outside")
-	w.must(err)
-	outside := &pod{Host: host, w: w, spec: localcatalog.Pod{PodName: sidecar.PodName{Name: "outside"}}}
+	outside := &pod{Machine: w.Machine(in, "outside"), w: w, spec: localcatalog.Pod{PodName: sidecar.PodName{Name: "outside"}}}
 	outside.serveLines(":443")
 	outside.serveLines(":25")
 	w.is("by default", client.connect(outside.port(25)).server, "outside")
 
 	rules := &sidecar.EgressRules{Allow: []sidecar.EgressException{
-		{Network: netip.PrefixFrom(host.IP(), 32), Ports: []uint16{22}},
-		{Network: netip.PrefixFrom(host.IP(), 24).Masked(), Ports: []uint16{443}},
+		{Network: netip.PrefixFrom(outside.IP(), 32), Ports: []uint16{22}},
+		{Network: netip.PrefixFrom(outside.IP(), 24).Masked(), Ports: []uint16{443}},
 	}}
 	w.objects.Egress = map[string]sidecar.Egress{"shop": {DryRun: rules}}
 	w.local.SetObjects(w.objects)
 	var denied *session
-	w.until("the dry run to log", func() error {
+	w.Await("the dry run to log", func() error {
 		denied = client.connects(outside.port(25), "outside")
-		log, _ := os.ReadFile(client.log())
+		log, _ := os.ReadFile(client.process.Log)
 		return expect(fmt.Sprint(strings.Contains(string(log), "dry run would deny egress")), "true")
 	})
 	allowed := client.connects(outside.port(443), "outside")
@@ -237,7 +235,7 @@ func testEgressRules(w *world, in string) {
 	w.local.SetObjects(w.objects)
 	client.connects(outside.port(25), "closed")
 	client.logs(`"federator":"egress denied"`)
-	w.until("the denied connection to be closed", func() error { return expect(denied.state(), "closed") })
+	w.Await("the denied connection to be closed", func() error { return expect(denied.state(), "closed") })
 	w.is("an allowed connection", allowed.state(), "open")
 	w.is("a new allowed connection", client.connect(outside.port(443)).server, "outside")
 }

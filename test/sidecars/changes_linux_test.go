@@ -14,7 +14,7 @@ import (
 
 func TestChangesFailNoRequest(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	client := w.meshed("team/client")
 	plain, injected, next := w.pod("shop/web-plain"), w.meshed("shop/web-injected"), w.meshed("shop/next")
 	for _, p := range []*pod{plain, injected, next} {
@@ -23,35 +23,35 @@ func TestChangesFailNoRequest(t *testing.T) {
 	web := w.service("shop/web", "http", 80, plain)
 	w.service("shop/next", "http", 80, next)
 	l := client.sendLoad(web)
-	w.reaches(l, "web-plain")
+	l.AwaitAnswers(streak, "web-plain")
 
 	w.service("shop/web", "http", 80, plain, injected)
-	w.reaches(l, "web-")
+	l.AwaitAnswers(streak, "web-")
 	w.service("shop/web", "http", 80, injected)
-	w.reaches(l, "web-injected")
+	l.AwaitAnswers(streak, "web-injected")
 
 	w.Object(catalog.KindMTLS, "shop/web", catalog.MTLS{})
 	plain.gets(injected.port(80), "/", "failed")
-	w.reaches(l, "web-injected")
+	l.AwaitAnswers(streak, "web-injected")
 
 	w.route("shop", "web", to("", "next", 80))
-	w.reaches(l, "next")
+	l.AwaitAnswers(streak, "next")
 
 	// Without a replica it keeps calling, and after one returns it follows what has changed meanwhile.
 	w.Stop()
 	w.removeRoutes()
-	w.reaches(l, "next")
+	l.AwaitAnswers(streak, "next")
 	w.startReplica()
-	w.reaches(l, "web-injected")
+	l.AwaitAnswers(streak, "web-injected")
 
 	// A pod with another account.
 	w.service("shop/web", "http", 80, injected, next)
-	w.reaches(l, "")
+	l.AwaitAnswers(streak, "")
 	w.service("shop/web", "http", 80, next)
-	w.reaches(l, "next")
+	l.AwaitAnswers(streak, "next")
 
-	for _, a := range l.stop() {
-		t.Errorf("the request at %s got %s", a.began.Format(time.StampMilli), a.text)
+	for _, failure := range l.Stop().Failures() {
+		t.Error(failure)
 	}
 	if n := injected.accepted("mtls"); n == 0 {
 		t.Error("expected connections with mTLS")
@@ -60,7 +60,7 @@ func TestChangesFailNoRequest(t *testing.T) {
 
 func TestWithoutAReplicaASidecarCallsWhatItWasGivenInAdvance(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	server := w.meshed("shop/server")
 	server.serveHTTP(80)
 	server.serveLines(":25")
@@ -78,13 +78,13 @@ func TestWithoutAReplicaASidecarCallsWhatItWasGivenInAdvance(t *testing.T) {
 }
 
 // awaitDestination waits until an Envoy has the cluster of an address, without dialing it.
-func (w *world) awaitDestination(p *pod, at netip.AddrPort) {
+func (w *site) awaitDestination(p *pod, at netip.AddrPort) {
 	w.Helper()
-	w.until(fmt.Sprint(p.spec.Name, " to have ", at), func() error { return p.adminShows("/clusters", "dst/"+at.String()) })
+	w.Await(fmt.Sprint(p.spec.Name, " to have ", at), func() error { return p.adminShows("/clusters", "dst/"+at.String()) })
 }
 
 // federate exports shop/web from the regions of some pods, and returns its clusterset IP.
-func (w *world) federate(pods ...*pod) netip.AddrPort {
+func (w *site) federate(pods ...*pod) netip.AddrPort {
 	name := catalog.ServiceName{Namespace: "shop", Name: "web"}
 	for _, p := range pods {
 		w.Export(&catalog.EndpointSet{
@@ -104,27 +104,27 @@ func (w *world) federate(pods ...*pod) netip.AddrPort {
 // No replica learns of the loss here, so the sidecar has to fail over by itself.
 func TestTheLossOfARegionFailsOnlyTheRequestsInFlight(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "east", "south")
+	w := newSite(t, "east", "south")
 	client, east, south := w.meshed("team/client"), w.podIn("east", "shop/web-east").inject(), w.podIn("south", "shop/web-south").inject()
 	program := east.serveHTTP(80)
 	south.serveHTTP(80)
 	w.Object(catalog.KindPolicy, "shop/web", catalog.Policy{RegionOrder: []string{"east", "south"}, Ramp: new(catalog.Duration)})
 	l := client.sendLoad(w.federate(east, south))
-	w.reaches(l, "web-east")
+	l.AwaitAnswers(streak, "web-east")
 
 	killing := time.Now()
 	east.process.Kill()
-	w.must(program.Close())
+	w.Must(program.Close())
 	killed := time.Now()
-	w.reaches(l, "web-south")
-	for _, a := range l.stop() {
-		if a.began.After(killed) || a.end.Before(killing) {
-			t.Errorf("a request that began %s after the loss got %s", a.began.Sub(killed), a.text)
+	l.AwaitAnswers(streak, "web-south")
+	for _, a := range l.Stop().Failures() {
+		if a.Began.After(killed) || a.Ended.Before(killing) {
+			t.Errorf("a request that began %s after the loss failed: %v", a.Began.Sub(killed), a.Err)
 		}
 	}
-	for _, a := range l.answers {
-		if a.text == "200 web-south" {
-			t.Logf("the first answer from the next region came %s after the loss", a.end.Sub(killing))
+	for _, a := range l.Outcomes() {
+		if a.Answer == "web-south" {
+			t.Logf("the first answer from the next region came %s after the loss", a.Ended.Sub(killing))
 			break
 		}
 	}

@@ -36,7 +36,7 @@ const minimalTLS = `"transport_socket": {"name": "tls", "typed_config": {
     "validation_context": {"trusted_ca": {"filename": "%[3]s/bundle.pem"}}}}},`
 
 // minimalPair starts two minimal Envoys with mTLS, which lead from port 8000 of the client's loopback to port 80 of the server.
-func (w *world) minimalPair() (client, server *pod) {
+func (w *site) minimalPair() (client, server *pod) {
 	client, server = w.pod("plain/client"), w.pod("plain/server")
 	server.serveHTTP(80)
 	downstream := fmt.Sprintf(minimalTLS, "Downstream", `"require_client_certificate": true,`, server.writeIdentity().SVID)
@@ -49,13 +49,13 @@ func (w *world) minimalPair() (client, server *pod) {
 
 // cpu returns how long all threads of the pod's Envoy have run.
 func (p *pod) cpu() (total time.Duration) {
-	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.process.Cmd.Process.Pid))
-	p.w.must(err)
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.process.PID()))
+	p.w.Must(err)
 	for _, file := range threads {
 		text, err := os.ReadFile(file)
-		p.w.must(err)
+		p.w.Must(err)
 		nanoseconds, err := strconv.Atoi(strings.Fields(string(text))[0])
-		p.w.must(err)
+		p.w.Must(err)
 		total += time.Duration(nanoseconds)
 	}
 	return total
@@ -69,7 +69,7 @@ type measuredPath struct {
 	cpu, latencies []float64
 }
 
-func (m *measuredPath) round(w *world, requests int) {
+func (m *measuredPath) round(w *site, requests int) {
 	used := func() (total time.Duration) {
 		for _, p := range m.envoys {
 			total += p.cpu()
@@ -92,7 +92,7 @@ func (m *measuredPath) latency(percentile int) float64 {
 
 func TestPerformanceSidecarRequests(t *testing.T) {
 	result.Require(t)
-	w := newWorld(t)
+	w := newSite(t)
 	client, server := w.meshed("shop/client"), w.pod("shop/server")
 	server.serveHTTP(80)
 	web := w.service("shop/web", "http", 80, server)
@@ -124,17 +124,17 @@ func TestPerformanceSidecarRequests(t *testing.T) {
 
 // memory returns a line of the status of the pod's Envoy, in bytes.
 func (p *pod) memory(field string) float64 {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.process.Cmd.Process.Pid))
-	p.w.must(err)
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.process.PID()))
+	p.w.Must(err)
 	kib, err := strconv.ParseFloat(string(regexp.MustCompile(field + `:\s+(\d+)`).FindSubmatch(status)[1]), 64)
-	p.w.must(err)
+	p.w.Must(err)
 	return kib * 1024
 }
 
 func TestPerformanceSidecarMemory(t *testing.T) {
 	result.Require(t)
 	among := func(services int) *pod {
-		w := newWorld(t)
+		w := newSite(t)
 		server, other := w.meshed("shop/server"), w.pod("shop/other")
 		server.serveHTTP(80)
 		for i := range services - 10 { // half of them are in the caller's own namespace

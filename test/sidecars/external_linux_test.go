@@ -30,15 +30,14 @@ import (
 	"github.com/federator/federator/internal/external"
 	"github.com/federator/federator/internal/localcatalog"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/nameserver"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/lrs"
 )
 
 // internet has the real server of some names, and a bystander that no name leads to.
 type internet struct {
-	*world
+	*site
 	client, real, bystander, greeter *pod
 	// certificate is for example.com and *.example.com, and signs itself.
 	certificate tls.Certificate
@@ -48,7 +47,7 @@ type internet struct {
 }
 
 func newInternet(t *testing.T, in string) *internet {
-	n := &internet{world: newWorld(t, "internet"), roots: x509.NewCertPool()}
+	n := &internet{site: newSite(t, "internet"), roots: x509.NewCertPool()}
 	server := httptest.NewTLSServer(nil)
 	server.Close()
 	n.certificate = server.TLS.Certificates[0]
@@ -61,17 +60,12 @@ func newInternet(t *testing.T, in string) *internet {
 	n.greeter.serveLines(":80")
 	n.greeter.serveLines(":443")
 
-	resolver := n.host("internet", "dns")
-	packets, err := resolver.ListenPacket("udp", ":53")
-	n.must(err)
 	var records []string
 	for _, name := range []string{"api.example.com", "plain.example.com", "files.example.com", "db.example.com", "wrong.test"} {
 		records = append(records, fmt.Sprint(name, ". 1 A ", n.real.IP()))
 	}
-	nameserver.On(t, packets).Set(records...)
+	n.Outside("internet").Names.Set(records...)
 	n.names.Set(records...)
-	n.resolvConf = filepath.Join(n.dir, "resolv.conf")
-	n.must(os.WriteFile(n.resolvConf, []byte("nameserver "+resolver.Address()+"\n"), 0o644))
 	report := func(r lrs.Report) {
 		for _, load := range r.Loads {
 			n.reported.Store(fmt.Sprint(load.Service, " in ", load.Locality.Region), true)
@@ -83,9 +77,7 @@ func newInternet(t *testing.T, in string) *internet {
 }
 
 func (n *internet) host(in, name string) *pod {
-	host, err := n.net.Host(in, name)
-	n.must(err)
-	return &pod{Host: host, w: n.world, spec: localcatalog.Pod{PodName: sidecar.PodName{Name: name}}}
+	return &pod{Machine: n.Machine(in, name), w: n.site, spec: localcatalog.Pod{PodName: sidecar.PodName{Name: name}}}
 }
 
 // serveWeb answers on ports 80 and 443 with the server's name, and how it was called.
@@ -110,7 +102,7 @@ func (n *internet) serveWeb(p *pod) {
 	})
 	for _, port := range []int{80, 443} {
 		l, err := p.Listen("tcp", fmt.Sprint(":", port))
-		n.must(err)
+		n.Must(err)
 		if port == 443 {
 			l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{n.certificate}, NextProtos: []string{"h2", "http/1.1"}})
 		}
@@ -126,7 +118,7 @@ func (n *internet) ca() []byte {
 
 func (n *internet) declare(name, text string) {
 	var spec external.Spec
-	n.must(yaml.UnmarshalStrict([]byte(strings.ReplaceAll(text, "$CA", fmt.Sprintf("%q", n.ca()))), &spec))
+	n.Must(yaml.UnmarshalStrict([]byte(strings.ReplaceAll(text, "$CA", fmt.Sprintf("%q", n.ca()))), &spec))
 	n.Object(catalog.ObjectKind(external.Kind.StoredAs()), name, spec)
 }
 
@@ -151,7 +143,7 @@ func (n *internet) get(url string, at *pod) string { return n.call(n.client, htt
 
 func (n *internet) gets(url string, at *pod, want string) {
 	n.Helper()
-	n.until("the answer of "+url, func() error { return expect(n.get(url, at), want) })
+	n.Await("the answer of "+url, func() error { return expect(n.get(url, at), want) })
 }
 
 // overHTTP2 requests a URL of the real server without TLS, and with a header that Envoy would otherwise set.
@@ -217,7 +209,7 @@ func TestExternalServicesAreCalledByTheirNames(t *testing.T) {
 	defer slow.Wait()
 	meanwhile := func(what string, result func() string, want string) {
 		slow.Go(func() {
-			if err := fleet.Await(xdsserver.Patience, func() error { return expect(result(), want) }); err != nil {
+			if err := await.Poll(t.Context(), n.Patience, func() error { return expect(result(), want) }); err != nil {
 				t.Errorf("%s: %v", what, err)
 			}
 		})
@@ -232,7 +224,7 @@ func TestExternalServicesAreCalledByTheirNames(t *testing.T) {
 	n.gets("https://example.com/", n.bystander, "200 bystander by TLS")                                     // another server name
 	n.gets("http://API.example.com.:80/", n.real, "200 real by TLS to api.example.com for api.example.com") // a host in capitals
 	n.is("an unknown method", n.call(n.client, "FROB", "http://api.example.com/", n.real), "200 real by TLS")
-	n.until("retries", func() error {
+	n.Await("retries", func() error {
 		n.failures.Store(0)
 		return expect(n.get("http://api.example.com/flaky", n.real), "200 real")
 	})
@@ -245,10 +237,10 @@ func TestExternalServicesAreCalledByTheirNames(t *testing.T) {
 	n.client.logs(`"service":"shop/api"`)
 	n.client.logs(`"service":"shop/files"`)
 
-	n.systemRoots = filepath.Join(n.dir, "roots.pem")
-	n.must(os.WriteFile(n.systemRoots, n.ca(), 0o644))
+	n.systemRoots = filepath.Join(n.Dir, "roots.pem")
+	n.Must(os.WriteFile(n.systemRoots, n.ca(), 0o644))
 	trusting := n.meshed("shop/trusting")
-	n.until("a sidecar whose system trusts the CA", func() error {
+	n.Await("a sidecar whose system trusts the CA", func() error {
 		return expect(n.call(trusting, http.MethodGet, "http://files.example.com/", n.real), "200 real by TLS")
 	})
 
@@ -257,7 +249,7 @@ func TestExternalServicesAreCalledByTheirNames(t *testing.T) {
 	n.gets("http://api.example.com/", pod, "200 web") // a pod
 
 	for _, service := range []string{"shop/api", "shop/files", "shop/db"} {
-		n.until("the load report of "+service, func() error {
+		n.Await("the load report of "+service, func() error {
 			n.get("http://api.example.com/", n.real)
 			n.get("https://files.example.com/", n.real)
 			n.client.connect(n.real.port(5432))
@@ -272,7 +264,7 @@ func TestExternalServicesAreCalledByTheirNames(t *testing.T) {
 		"shop/db":      `plaintext: connections=\d+ received=\d+ open`,
 	} {
 		pattern := regexp.MustCompile("shop/client in west: external " + service + " in .*" + want)
-		n.until("the golden signals of "+service, func() error {
+		n.Await("the golden signals of "+service, func() error {
 			if lines := n.Received.Lines(service); !slices.ContainsFunc(lines, pattern.MatchString) {
 				return fmt.Errorf("expected %s, found %q", pattern, lines)
 			}
@@ -291,11 +283,11 @@ func TestCircuitBreakersOfExternalServices(t *testing.T) {
 	n.gets("http://api.example.com/fine", n.bystander, "200 real")
 	n.gets("http://api.example.com/broken", n.real, "503 no healthy upstream")
 	n.gets("http://other.test/", n.real, "200 real") // another host
-	if failed := others.stop(); len(failed) > 0 {
+	if failed := others.Stop().Failures(); len(failed) > 0 {
 		t.Errorf("the declarations have failed requests to another host: %v", failed)
 	}
 	n.client.logs(`"path":"/broken"`)
-	if log, _ := os.ReadFile(n.client.log()); strings.Contains(string(log), `"status":200`) {
+	if log, _ := os.ReadFile(n.client.process.Log); strings.Contains(string(log), `"status":200`) {
 		t.Error("errorsOnly has logged a success")
 	}
 	n.client.connects(n.real.port(5432), "closed")
@@ -320,11 +312,11 @@ func testEgressToExternalServices(n *internet) {
 	n.declareAll()
 	set(sidecar.Egress{DryRun: &sidecar.EgressRules{}})
 	for _, service := range []string{"api", "files", "db"} {
-		n.until("the dry run to log "+service, func() error {
+		n.Await("the dry run to log "+service, func() error {
 			n.is("a request in a dry run", n.get("http://api.example.com/", n.real), "200 real by TLS")
 			n.get("https://files.example.com/", n.real)
 			n.client.connect(n.real.port(5432))
-			log, _ := os.ReadFile(n.client.log())
+			log, _ := os.ReadFile(n.client.process.Log)
 			return expect(fmt.Sprint(strings.Contains(string(log), `"externalService":"shop/`+service)), "true")
 		})
 	}
@@ -332,7 +324,7 @@ func testEgressToExternalServices(n *internet) {
 
 	greeter := sidecar.EgressException{Network: netip.PrefixFrom(n.greeter.IP(), 32)}
 	set(sidecar.Egress{Enforced: &sidecar.EgressRules{Services: []string{"*"}, Allow: []sidecar.EgressException{greeter}}})
-	n.until("the denied connection to be closed", func() error { return expect(other.state(), "closed") })
+	n.Await("the denied connection to be closed", func() error { return expect(other.state(), "closed") })
 	n.gets("http://other.test/", n.bystander, "503")
 	n.is("a connection to the database", db.state(), "open")
 	n.is("a new one", n.client.connect(n.real.port(5432)).server, "real")
@@ -345,7 +337,7 @@ func testEgressToExternalServices(n *internet) {
 
 	set(sidecar.Egress{Enforced: &sidecar.EgressRules{Services: []string{"files"}}})
 	n.gets("http://api.example.com/", n.real, "403 federator: no EgressPolicy")
-	n.until("the database to be closed", func() error { return expect(db.state(), "closed") })
+	n.Await("the database to be closed", func() error { return expect(db.state(), "closed") })
 	n.client.connects(n.real.port(5432), "closed")
 	n.gets("https://files.example.com/", n.real, "200 real") // the service that stays
 }

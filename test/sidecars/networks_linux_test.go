@@ -15,13 +15,13 @@ import (
 )
 
 // startGateway runs an east-west gateway in a pod without a sidecar, and returns it as its replica registers it.
-func (w *world) startGateway() catalog.Gateway {
+func (w *site) startGateway() catalog.Gateway {
 	p := w.pod("federator-system/" + w.Self.Region)
 	p.spec.Account = catalog.GatewayAccount
 	gateway := eastwest.Gateway{Name: "g", Address: p.IP(), Advertise: []string{p.port(catalog.GatewayTunnelPort).String()}}
 	p.relayToReplica()
 	p.startEnvoy(p.writeIdentity().Gateway(gateway, p.dir, netip.MustParseAddrPort("127.0.0.1:7448")))
-	w.until("the gateway to accept its configuration", func() error {
+	w.Await("the gateway to accept its configuration", func() error {
 		if len(w.Gateways()) == 0 {
 			return errors.New("its replica lists none")
 		}
@@ -32,7 +32,7 @@ func (w *world) startGateway() catalog.Gateway {
 
 func TestSidecarsUseMTLSFromEndToEndThroughGateways(t *testing.T) {
 	t.Parallel()
-	west := newWorld(t, "east")
+	west := newSite(t, "east")
 	east := west.clusterIn("east")
 	publish := func(region string, record catalog.Record) {
 		west.Publish(region, record)
@@ -40,10 +40,10 @@ func TestSidecarsUseMTLSFromEndToEndThroughGateways(t *testing.T) {
 	}
 	object := func(region string, key catalog.ObjectKey, spec any) {
 		text, err := json.Marshal(spec)
-		west.must(err)
+		west.Must(err)
 		publish(region, catalog.Record{Object: &catalog.Object{ObjectKey: key, Spec: text, Version: catalog.ObjectVersion{Generation: 1, Region: region}}})
 	}
-	for _, w := range []*world{west, east} {
+	for _, w := range []*site{west, east} {
 		in := w.Self.Region
 		publish(region, catalog.Record{Region: &catalog.Region{Name: in, Epoch: 1, Clusters: []string{in + "-1"}}})
 		publish(in, catalog.Record{Replica: &catalog.Replica{Name: "a", Region: in, Network: in}})
@@ -53,7 +53,7 @@ func TestSidecarsUseMTLSFromEndToEndThroughGateways(t *testing.T) {
 	west.Catalog.SetGatewayHealth(map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayReady, Reaches: map[string]bool{"east": true}}})
 
 	client, stranger, server := west.meshed("team/client"), west.meshed("team/stranger"), east.meshed("shop/web")
-	west.must(client.CutFrom(server.Host))
+	client.CutFrom(server.Machine)
 	server.serveHTTP(80)
 	east.service("shop/web", "http", 80, server)
 	east.federate(server)
@@ -70,7 +70,7 @@ func TestSidecarsUseMTLSFromEndToEndThroughGateways(t *testing.T) {
 	if n := server.accepted("plaintext"); n != 0 {
 		t.Errorf("expected no plaintext, found %d connections", n)
 	}
-	west.until("the golden signals", func() error {
+	west.Await("the golden signals", func() error {
 		return expect(strings.Join(west.Received.Lines("shop/web"), "\n"), "team/client in west: federated shop/web in east-1 encrypted: 2xx=")
 	})
 }

@@ -25,7 +25,7 @@ import (
 
 func (p *pod) serveGRPC(port uint16, options ...grpc.ServerOption) {
 	l, err := p.Listen("tcp", fmt.Sprint(":", port))
-	p.w.must(err)
+	p.w.Must(err)
 	server := grpc.NewServer(options...)
 	grpc_health_v1.RegisterHealthServer(server, health.NewServer())
 	p.w.Cleanup(server.Stop)
@@ -35,9 +35,9 @@ func (p *pod) serveGRPC(port uint16, options ...grpc.ServerOption) {
 func (p *pod) callsGRPC(at netip.AddrPort, creds credentials.TransportCredentials) {
 	p.w.Helper()
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return p.DialContext(ctx, "tcp", address) }
-	p.w.until(fmt.Sprint(p.spec.Name, " to call ", at), func() error {
+	p.w.Await(fmt.Sprint(p.spec.Name, " to call ", at), func() error {
 		conn, err := grpc.NewClient("passthrough:///"+at.String(), grpc.WithContextDialer(dial), grpc.WithTransportCredentials(creds))
-		p.w.must(err)
+		p.w.Must(err)
 		defer conn.Close()
 		_, err = grpc_health_v1.NewHealthClient(conn).Check(p.w.Context(), &grpc_health_v1.HealthCheckRequest{})
 		return err
@@ -47,7 +47,7 @@ func (p *pod) callsGRPC(at netip.AddrPort, creds credentials.TransportCredential
 // gRPC demands the ALPN value h2 in both directions, and cannot offer that of sidecars.
 func TestSidecarsAndGRPCWithItsOwnTLSCallEachOtherOnStrictPorts(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	meshed, proxyless := w.meshed("shop/meshed"), w.pod("shop/proxyless")
 	own := xdsserver.Showing(w.SVID("shop/proxyless", time.Now()))
 	own.ClientAuth = tls.RequireAnyClientCert
@@ -74,7 +74,7 @@ func TestSidecarsAndGRPCWithItsOwnTLSCallEachOtherOnStrictPorts(t *testing.T) {
 
 func TestAProgramsOwnTLSPassesAPermissivePort(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	server, meshed, plain := w.meshed("shop/server"), w.meshed("shop/meshed"), w.pod("shop/plain")
 	server.serveGRPC(443, grpc.Creds(credentials.NewTLS(xdsserver.Showing(w.SVID("shop/own", time.Now())))))
 	at := w.service("shop/server", "https", 443, server)
@@ -85,17 +85,15 @@ func TestAProgramsOwnTLSPassesAPermissivePort(t *testing.T) {
 func TestIPv6(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip("no ip in PATH")
+		t.Fatal(err)
 	}
-	w := newWorld(t)
+	w := newSite(t)
 	w.local.SetServiceRanges([]netip.Prefix{netip.MustParsePrefix("fd00:96::/112")})
 	dualStack := func(name, address string) *pod {
 		p := w.pod(name)
 		p.spec.Addresses = append(p.spec.Addresses, netip.MustParseAddr(address))
-		cmd := exec.Command("sh", "-ec", "echo 0 >/proc/sys/net/ipv6/conf/all/disable_ipv6; "+
-			"ip address add "+address+"/64 dev eth0 nodad; ip route add fd00:96::/112 dev eth0")
-		w.must(p.Start(cmd))
-		w.must(cmd.Wait())
+		p.Exec("sh", "-ec", "echo 0 >/proc/sys/net/ipv6/conf/all/disable_ipv6; "+
+			"ip address add "+address+"/64 dev eth0 nodad; ip route add fd00:96::/112 dev eth0").OK(t)
 		return p.inject()
 	}
 	client, server := dualStack("shop/client", "fd00:1::1"), dualStack("shop/server", "fd00:1::2")

@@ -15,18 +15,18 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/test/internal/load"
+	"github.com/federator/federator/test/internal/world"
 )
 
 // serveHTTP answers every request with the pod's name.
 func (p *pod) serveHTTP(port uint16) *http.Server {
 	l, err := p.Listen("tcp", fmt.Sprint(":", port))
-	p.w.must(err)
+	p.w.Must(err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, p.spec.Name) })}
 	p.w.Cleanup(func() { _ = server.Close() })
 	go server.Serve(l)
@@ -76,7 +76,7 @@ func expect(found, prefix string) error {
 // gets waits until a request has an answer that starts with a text.
 func (p *pod) gets(address any, path, want string) {
 	p.w.Helper()
-	p.w.until(fmt.Sprint(p.spec.Name, " to get ", address, path), func() error { return expect(p.get(address, path), want) })
+	p.w.Await(fmt.Sprint(p.spec.Name, " to get ", address, path), func() error { return expect(p.get(address, path), want) })
 }
 
 // session is a connection to [pod.serveLines].
@@ -101,7 +101,7 @@ func (p *pod) connect(at netip.AddrPort) *session {
 // connects waits until a connection is greeted by a server, or is "closed".
 func (p *pod) connects(at netip.AddrPort, server string) (s *session) {
 	p.w.Helper()
-	p.w.until(fmt.Sprint(p.spec.Name, " to connect to ", at), func() error {
+	p.w.Await(fmt.Sprint(p.spec.Name, " to connect to ", at), func() error {
 		s = p.connect(at)
 		return expect(s.server, server)
 	})
@@ -138,71 +138,17 @@ func (p *pod) accepted(how string) int {
 	return n
 }
 
-// load sends POST requests, which nothing repeats, on kept and on new connections.
-type load struct {
-	stopped atomic.Bool
-	senders sync.WaitGroup
-
-	mu      sync.Mutex
-	answers []answer
-}
-
-type answer struct {
-	text       string
-	began, end time.Time
-}
-
-func (p *pod) sendLoad(address netip.AddrPort) *load {
-	l := &load{}
+// sendLoad sends POST requests, which nothing repeats, on two kept connections and on new ones.
+func (p *pod) sendLoad(address netip.AddrPort) *load.Load {
+	var calls []load.Call
 	for _, keepAlive := range []bool{true, true, false} {
-		client := p.httpClient(keepAlive)
-		l.senders.Go(func() {
-			for ticks := time.Tick(20 * time.Millisecond); !l.stopped.Load(); <-ticks {
-				a := answer{began: time.Now()}
-				a.text = request(client, http.MethodPost, address, "/")
-				a.end = time.Now()
-				l.mu.Lock()
-				l.answers = append(l.answers, a)
-				l.mu.Unlock()
-			}
-		})
+		calls = append(calls, world.Request(p.httpClient(keepAlive), http.MethodPost, fmt.Sprint("http://", address, "/"), ""))
 	}
-	p.w.Cleanup(func() { l.stop() })
-	return l
+	return load.StartSerial(p.w, 20*time.Millisecond, calls...)
 }
 
-// reaches waits until the last 30 answers, all newer than the call, come from servers with a prefix.
-func (w *world) reaches(l *load, server string) {
-	w.Helper()
-	l.mu.Lock()
-	before := len(l.answers)
-	l.mu.Unlock()
-	w.until("the load to reach "+server, func() (err error) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if len(l.answers) < before+30 {
-			return errors.New("too few answers")
-		}
-		for _, a := range l.answers[len(l.answers)-30:] {
-			if err := expect(a.text, "200 "+server); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// stop returns the requests that failed.
-func (l *load) stop() (failed []answer) {
-	l.stopped.Store(true)
-	l.senders.Wait()
-	for _, a := range l.answers {
-		if !strings.HasPrefix(a.text, "200 ") {
-			failed = append(failed, a)
-		}
-	}
-	return failed
-}
+// streak is how many answers in a row show where a load goes.
+const streak = 30
 
 // adminShows fails unless a page of Envoy's admin interface has a text.
 func (p *pod) adminShows(path, text string) error {

@@ -20,7 +20,7 @@ import (
 
 func TestASidecarReportsEachRequestAndConnectionOnce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "east")
+	w := newSite(t, "east")
 	server, plain, remote := w.pod("shop/server"), w.pod("shop/plain"), w.podIn("east", "shop/web-east").inject()
 	for _, p := range []*pod{server, plain, remote} {
 		p.serveHTTP(80)
@@ -54,7 +54,7 @@ func TestASidecarReportsEachRequestAndConnectionOnce(t *testing.T) {
 
 func TestATapShowsARequestOnBothSides(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newSite(t)
 	client, server := w.meshed("team/client"), w.pod("shop/server")
 	server.serveHTTP(80)
 	web := w.service("shop/web", "http", 80, server)
@@ -82,7 +82,7 @@ func TestATapShowsARequestOnBothSides(t *testing.T) {
 		"client team/sa/client GET /cart 200 in west \n",
 		"server team/sa/client POST /cart 403 in west no allow rule matches, and accesspolicy/shop/web denies",
 	} {
-		w.until("a tapped request", func() error {
+		w.Await("a tapped request", func() error {
 			client.get(web, "/cart?secret")
 			request(client.httpClient(false), http.MethodPost, web, "/cart")
 			var lines []string

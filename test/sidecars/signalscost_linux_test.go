@@ -23,7 +23,7 @@ func withoutSignals(config bootstrap.Document) {
 
 func TestPerformanceGoldenSignalsInASidecar(t *testing.T) {
 	result.Require(t)
-	w := newWorld(t)
+	w := newSite(t)
 	server := w.pod("shop/server")
 	server.serveHTTP(80)
 	var services []any

@@ -29,7 +29,7 @@ type sidecarPath struct {
 }
 
 func (p sidecarPath) path(t *testing.T, name string, traits transparency.Traits) transparency.Path {
-	w := newWorld(t)
+	w := newSite(t)
 	client, server := w.pod("shop/client"), w.pod(transparency.Namespace+"/server")
 	open := func(_ *testing.T, servers []transparency.Server) (addresses []netip.AddrPort) {
 		for _, s := range servers {

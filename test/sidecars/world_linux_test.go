@@ -24,12 +24,12 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/capture"
 	"github.com/federator/federator/internal/external"
-	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/internal/localcatalog"
 	"github.com/federator/federator/internal/ratelimit"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/internal/test/installed"
 	"github.com/federator/federator/internal/test/nameserver"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/internal/test/xdsserver"
@@ -38,12 +38,12 @@ import (
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/lrs"
 	"github.com/federator/federator/peering/pb"
-	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/internal/world"
 )
 
 func TestMain(m *testing.M) {
 	parallel.Limit(6)
-	os.Exit(m.Run())
+	world.Main(m)
 }
 
 const (
@@ -52,19 +52,15 @@ const (
 	replicaAddress = "127.0.0.1:7444"
 )
 
-// world is one cluster. It has no kube-proxy, so only a sidecar can reach a cluster IP.
-type world struct {
-	testing.TB
+// site is one cluster. It has no kube-proxy, so only a sidecar can reach a cluster IP.
+type site struct {
+	*world.World
 	*xdsserver.Server
-	net     *network.Network
 	local   *localcatalog.Catalog
 	replica atomic.Pointer[xdsserver.Server]
-	// dir and envoy are accessible to the sidecar's user.
-	dir, envoy string
-	// names is the replica's DNS server. resolvConf, if set, is the file /etc/resolv.conf of new sidecars.
-	names      *nameserver.Server
-	resolvConf string
-	// systemRoots, if set, is the file with their CA certificates.
+	// names is the replica's DNS server.
+	names *nameserver.Server
+	// systemRoots, if set, is the file with the sidecars' CA certificates.
 	systemRoots string
 	onReport    atomic.Pointer[func(lrs.Report)]
 
@@ -72,26 +68,14 @@ type world struct {
 	objects  localcatalog.Objects
 }
 
-func newWorld(t testing.TB, otherRegions ...string) *world {
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
-	w := &world{TB: t, net: network.Need(t, 1, append([]string{region}, otherRegions...)...)}
+func newSite(t testing.TB, otherRegions ...string) *site {
+	w := &site{World: world.New(t, append([]string{region}, otherRegions...)...)}
+	w.Patience = xdsserver.Patience
 	w.startCluster(xdsserver.NewDomain(t, xdsserver.TrustDomain), region)
-
-	var err error
-	w.dir, err = os.MkdirTemp("", "sidecars")
-	w.must(err)
-	t.Cleanup(func() { _ = os.RemoveAll(w.dir) })
-	w.must(os.Chmod(w.dir, 0o755))
-	w.envoy = filepath.Join(w.dir, "envoy")
-	if os.Link(xdsserver.Envoy(), w.envoy) != nil {
-		w.must(exec.Command("cp", xdsserver.Envoy(), w.envoy).Run())
-	}
 	return w
 }
 
-func (w *world) startCluster(domain *xdsserver.Domain, in string) {
+func (w *site) startCluster(domain *xdsserver.Domain, in string) {
 	federated := catalog.New(in, region)
 	w.services, w.local = map[catalog.ServiceName]localcatalog.Service{}, xdsserver.Cluster(w, federated)
 	w.local.SetServiceRanges([]netip.Prefix{netip.MustParsePrefix("10.96.0.0/16")})
@@ -120,50 +104,35 @@ func (w *world) startCluster(domain *xdsserver.Domain, in string) {
 }
 
 // clusterIn returns a second cluster of the trust domain, with a replica of its own.
-func (w *world) clusterIn(region string) *world {
-	other := &world{TB: w.TB, net: w.net, dir: w.dir, envoy: w.envoy}
+func (w *site) clusterIn(region string) *site {
+	other := &site{World: w.World}
 	other.startCluster(w.Domain, region)
 	return other
 }
 
-func (w *world) must(err error) {
-	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
-}
-
-func (w *world) until(what string, condition func() error) {
-	w.Helper()
-	if err := fleet.Await(xdsserver.Patience, condition); err != nil {
-		w.Fatalf("waiting for %s: %v", what, err)
-	}
-}
-
 // startReplica starts a replica that knows nothing of the streams of the stopped one.
-func (w *world) startReplica() {
+func (w *site) startReplica() {
 	w.replica.Store(xdsserver.WithSidecars(w, w.Domain, w.Catalog, w.local))
 }
 
 type pod struct {
-	*network.Host
-	w       *world
+	*world.Machine
+	w       *site
 	spec    localcatalog.Pod
 	dir     string
-	process *child.Process
+	process *world.Process
 	// editBootstrap, if set, changes the bootstrap of its sidecar.
 	editBootstrap func(bootstrap.Document)
 }
 
 // pod starts a pod NAMESPACE/NAME without a sidecar. Its account is its name up to a hyphen, which is also its label app.
-func (w *world) pod(name string) *pod { return w.podIn(w.Self.Region, name) }
+func (w *site) pod(name string) *pod { return w.podIn(w.Self.Region, name) }
 
-func (w *world) podIn(region, name string) *pod {
+func (w *site) podIn(region, name string) *pod {
 	namespace, name, _ := strings.Cut(name, "/")
 	account, _, _ := strings.Cut(name, "-")
-	host, err := w.net.Host(region, namespace+"-"+name)
-	w.must(err)
-	p := &pod{Host: host, w: w, dir: filepath.Join(w.dir, namespace+"-"+name), spec: localcatalog.Pod{
+	host := w.Machine(region, namespace+"-"+name)
+	p := &pod{Machine: host, w: w, dir: filepath.Join(w.Dir, namespace+"-"+name), spec: localcatalog.Pod{
 		PodName: sidecar.PodName{Namespace: namespace, Name: name}, UID: namespace + "/" + name, Account: account,
 		Addresses: []netip.Addr{host.IP()}, Labels: map[string]string{"app": account},
 	}}
@@ -172,7 +141,7 @@ func (w *world) podIn(region, name string) *pod {
 }
 
 // meshed starts a pod with a sidecar.
-func (w *world) meshed(name string) *pod { return w.pod(name).inject() }
+func (w *site) meshed(name string) *pod { return w.pod(name).inject() }
 
 // inject starts the sidecar, and returns when it is ready.
 func (p *pod) inject() *pod {
@@ -187,8 +156,8 @@ func (p *pod) inject() *pod {
 		p.editBootstrap(config)
 	}
 	p.startEnvoy(config)
-	w.must(capture.Install(capture.Config{Namespace: fmt.Sprintf("/proc/%d/ns/net", p.process.Cmd.Process.Pid)}))
-	w.until("the sidecar of "+p.spec.Name+" to be ready", func() error {
+	w.Must(capture.Install(capture.Config{Namespace: fmt.Sprintf("/proc/%d/ns/net", p.process.PID())}))
+	w.Await("the sidecar of "+p.spec.Name+" to be ready", func() error {
 		return expect(p.get(fmt.Sprintf("127.0.0.1:%d", sidecar.StatusPort), sidecar.ReadyPath), "200 LIVE")
 	})
 	return p
@@ -199,10 +168,10 @@ func (p *pod) writeIdentity() *bootstrap.Config {
 		TrustDomain: xdsserver.TrustDomain, Servers: []*pb.XDSServer{{Address: replicaAddress}}, Node: p.spec.Name,
 		Locality: catalog.Locality{Region: p.w.Self.Region}, SVID: filepath.Join(p.dir, "svid"),
 	}
-	p.w.must(os.MkdirAll(b.SVID, 0o755))
+	p.w.Must(os.MkdirAll(b.SVID, 0o755))
 	p.w.Renew(b.SVID, p.spec.Namespace+"/"+p.spec.Account, time.Now())
 	for name, text := range b.EnvoySecrets() {
-		p.w.must(os.WriteFile(filepath.Join(p.dir, name), text, 0o644))
+		p.w.Must(os.WriteFile(filepath.Join(p.dir, name), text, 0o644))
 	}
 	return b
 }
@@ -210,28 +179,25 @@ func (p *pod) writeIdentity() *bootstrap.Config {
 func (p *pod) startEnvoy(config any) {
 	w := p.w
 	text, err := json.Marshal(config)
-	w.must(err)
+	w.Must(err)
 	file := filepath.Join(p.dir, "envoy.json")
-	w.must(os.WriteFile(file, text, 0o644))
-	w.must(filepath.WalkDir(p.dir, func(path string, _ fs.DirEntry, _ error) error { return os.Lchown(path, sidecar.User, sidecar.User) }))
-	cmd := exec.Command(w.envoy, append(bootstrap.EnvoyFlags(), "-c", file, "-l", "error", "--concurrency", "1", "--file-flush-interval-msec", "100")...)
+	w.Must(os.WriteFile(file, text, 0o644))
+	w.Must(filepath.WalkDir(p.dir, func(path string, _ fs.DirEntry, _ error) error { return os.Lchown(path, sidecar.User, sidecar.User) }))
+	cmd := envoy.Command(w, file, append(bootstrap.EnvoyFlags(), "-l", "error", "--file-flush-interval-msec", "100")...)
+	cmd.Path, err = publicEnvoy()
+	w.Must(err)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sidecar.User, Gid: sidecar.User}}
-	if w.resolvConf != "" {
-		script := fmt.Sprintf(`mount --bind "$0" /etc/resolv.conf && exec setpriv --reuid %d --regid %[1]d --clear-groups --pdeathsig KILL "$@"`, sidecar.User)
-		cmd = exec.Command("unshare", append([]string{"--mount", "sh", "-c", script, w.resolvConf}, cmd.Args...)...)
-	}
-	process, err := child.Launch(p.Start, p.log(), cmd)
-	w.must(err)
-	p.process = process
-	w.Cleanup(func() {
-		process.Kill()
-		if w.Failed() {
-			w.Logf("the end of the log of the Envoy of %s:\n%s", p.spec.Name, child.Tail(p.log(), 10))
-		}
-	})
+	p.process = p.Launch("envoy", cmd)
 }
 
-func (p *pod) log() string { return filepath.Join(p.dir, "envoy.log") }
+// publicEnvoy returns a path of Envoy that the sidecar's user can reach. world.Main removes it.
+var publicEnvoy = sync.OnceValues(func() (string, error) {
+	path := filepath.Join(os.TempDir(), "envoy")
+	if os.Link(installed.Envoy(), path) == nil {
+		return path, nil
+	}
+	return path, exec.Command("cp", installed.Envoy(), path).Run()
+})
 
 func (p *pod) relayToReplica() {
 	p.accept(replicaAddress, func(inside net.Conn) {
@@ -253,7 +219,7 @@ func (p *pod) relayToReplica() {
 // accept serves an address of the pod until the test ends.
 func (p *pod) accept(address string, serve func(net.Conn)) {
 	l, err := p.Listen("tcp", address)
-	p.w.must(err)
+	p.w.Must(err)
 	context.AfterFunc(p.w.Context(), func() { _ = l.Close() })
 	go func() {
 		for {
@@ -271,9 +237,9 @@ func (p *pod) accept(address string, serve func(net.Conn)) {
 
 // service sets a Service NAMESPACE/NAME that selects the account of the first pod, and returns its address. Its one
 // port has a protocol as its name, and leads to the same number.
-func (w *world) service(name, protocol string, port uint16, pods ...*pod) netip.AddrPort {
+func (w *site) service(name, protocol string, port uint16, pods ...*pod) netip.AddrPort {
 	parsed, err := catalog.ParseServiceName(name)
-	w.must(err)
+	w.Must(err)
 	s, known := w.services[parsed]
 	if !known {
 		n := len(w.services) + 10
@@ -288,13 +254,13 @@ func (w *world) service(name, protocol string, port uint16, pods ...*pod) netip.
 	return netip.AddrPortFrom(s.Addresses[0], port)
 }
 
-func (w *world) setService(s localcatalog.Service) {
+func (w *site) setService(s localcatalog.Service) {
 	w.services[s.Name] = s
 	w.local.SetService(s)
 }
 
 // route replaces the cluster's routes by one of a namespace, for a Service of shop.
-func (w *world) route(namespace, parent string, rules ...traffic.RouteRule) {
+func (w *site) route(namespace, parent string, rules ...traffic.RouteRule) {
 	w.objects.Traffic = []*traffic.Object{{
 		Origin: traffic.Origin{Kind: traffic.HTTPRoute, Cluster: cluster, Namespace: namespace, Name: parent},
 		Route:  &traffic.Route{Parents: []traffic.Parent{{Service: traffic.Name{Namespace: "shop", Name: parent}}}, Rules: rules},
@@ -302,7 +268,7 @@ func (w *world) route(namespace, parent string, rules ...traffic.RouteRule) {
 	w.local.SetObjects(w.objects)
 }
 
-func (w *world) removeRoutes() {
+func (w *site) removeRoutes() {
 	w.objects.Traffic = nil
 	w.local.SetObjects(w.objects)
 }
