@@ -8,11 +8,8 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"os"
 	"os/exec"
-	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -24,27 +21,12 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/test/internal/network"
 )
 
 func waitsForTimeouts(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
-}
-
-// inOwnNetwork reports whether the test runs in a network namespace of its own. If it does not,
-// inOwnNetwork runs the test again in a new one, which requires root.
-func inOwnNetwork(t *testing.T) bool {
-	const variable = "FEDERATOR_TEST_OUTER_NETWORK"
-	own, err := os.Readlink("/proc/self/ns/net")
-	ok(t, err)
-	if outer := os.Getenv(variable); strings.HasPrefix(outer, "net:") && outer != own {
-		mustRun(t, exec.Command("ip", "link", "set", "lo", "up"))
-		return true
-	}
-	again := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
-	again.Env, again.SysProcAttr = append(os.Environ(), variable+"="+own), &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	mustRun(t, again)
-	return false
 }
 
 func mustRun(t *testing.T, cmd *exec.Cmd) {
@@ -57,7 +39,8 @@ func mustRun(t *testing.T, cmd *exec.Cmd) {
 
 // The control plane never learns of the failure here, so each client has to detect it.
 func TestClientsLeaveAnEndpointThatDropsAllPackets(t *testing.T) {
-	if waitsForTimeouts(t); !inOwnNetwork(t) {
+	waitsForTimeouts(t)
+	if !network.Isolated(t) {
 		return
 	}
 	near := freeAddress(t)

@@ -26,9 +26,9 @@ type federation struct {
 
 // federate makes a federation whose regions have so many replicas and two
 // endpoints each.
-func federate(t *testing.T, n *network.Network, binary string, replicas int) *federation {
+func federate(t *testing.T, n *network.Network, replicas int) *federation {
 	t.Helper()
-	f := &federation{Fleet: fleet.New(t, binary), net: n, endpoints: map[string][]*fleet.Endpoint{}}
+	f := &federation{Fleet: fleet.New(t, fleet.Program(t)), net: n, endpoints: map[string][]*fleet.Endpoint{}}
 	f.Machines = func(region, name string) (fleet.Machine, error) { return n.Host(region, name) }
 	for _, region := range n.Regions() {
 		for i := range 2 {
@@ -117,13 +117,11 @@ func (f *federation) already(look func(within time.Duration) error) {
 }
 
 func TestRealAgentsFederateOverTheWANAndACutRegionGoesSilentAndComesBack(t *testing.T) {
-	binary, err := fleet.Binary("../../..", t.TempDir())
-	ok(t, err)
 	for _, replicas := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d replicas", replicas), func(t *testing.T) {
 			n := network.Need(t, 1, "west", "east", "south")
 			ok(t, n.Base(wan.Link{Delay: 50 * time.Millisecond, Jitter: 5 * time.Millisecond}))
-			f := federate(t, n, binary, replicas)
+			f := federate(t, n, replicas)
 			f.answers(90 * time.Second)
 			f.isFar("west", "east", "south")
 
@@ -162,10 +160,8 @@ func (f *federation) isFar(from string, to ...string) {
 
 func TestARegionWhoseReplicasAloneAreCutKeepsItsEndpointsInTheAnswers(t *testing.T) {
 	n := network.Need(t, 1, "west", "east", "south")
-	binary, err := fleet.Binary("../../..", t.TempDir())
-	ok(t, err)
 	ok(t, n.Base(wan.RTT(100*time.Millisecond)))
-	f := federate(t, n, binary, 1)
+	f := federate(t, n, 1)
 	f.answers(90 * time.Second)
 	hosts := map[string]*network.Host{}
 	for _, r := range f.Replicas("") {

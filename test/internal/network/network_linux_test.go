@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -21,35 +20,16 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/test/signals"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
-	"github.com/federator/federator/test/internal/reap"
+	"github.com/federator/federator/test/internal/world"
 )
 
 func TestMain(m *testing.M) {
-	if reap.Child() {
-		return
-	}
 	if len(os.Args) == 2 && os.Args[1] == crashArgument {
 		os.Exit(crash())
 	}
-	os.Exit(run(m))
-}
-
-// run has the files of a run of the lab removed however it ends.
-func run(m *testing.M) int {
-	if err := signals.Reset(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	_, end, err := reap.Files()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer end.Close()
-	return leaks.Code(m.Run())
+	os.Exit(leaks.Code(world.Main(m)))
 }
 
 // host returns a host, or ends the test.
