@@ -13,6 +13,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/locality"
 )
 
@@ -99,9 +100,9 @@ func TestARunningServerFinishesARamp(t *testing.T) {
 	var elapsed atomic.Int64
 	s := f.run(func(c *Config) { c.Clock = func() time.Time { return epoch.Add(time.Duration(elapsed.Load())) } })
 	f.upsert("us-west", set("us-west-1", far, false, ep("10.1.7.1", "a"), ep("10.1.7.2", "b")))
-	eventually(t, "the ramp begins", func() bool { return len(s.Ramp(far)) > 0 })
+	await.True(t, 30*time.Second, "the ramp begins", func() bool { return len(s.Ramp(far)) > 0 })
 	elapsed.Store(int64(time.Minute))
-	eventually(t, "the ramp ends", func() bool { return len(s.Ramp(far)) == 0 })
+	await.True(t, 30*time.Second, "the ramp ends", func() bool { return len(s.Ramp(far)) == 0 })
 }
 
 func TestNameTableEqualsAMapWhileItIsRead(t *testing.T) {

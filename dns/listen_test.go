@@ -13,6 +13,8 @@ import (
 	"time"
 
 	mdns "github.com/miekg/dns"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // hold takes a port at an address over UDP and TCP, as another DNS server does.
@@ -56,15 +58,6 @@ func answers(to netip.AddrPort, network string) bool {
 	return err == nil && len(r.Answer) > 0
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !ok(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
-
 // As systemd-resolved does at 127.0.0.53.
 func TestBesideAResolverOfTheMachineEachOtherAddressIsServed(t *testing.T) {
 	for _, wildcard := range []string{"0.0.0.0", "::"} {
@@ -100,8 +93,10 @@ func TestBesideAResolverOfTheMachineEachOtherAddressIsServed(t *testing.T) {
 			}
 		}
 		has("127.0.0.2", "127.0.0.4") // the machine gets another address
-		eventually(t, "the new address is served", func() bool { return answers(at("127.0.0.4"), "udp") && answers(at("127.0.0.4"), "tcp") })
-		eventually(t, "the old one is closed", func() bool { return !answers(at("127.0.0.3"), "tcp") })
+		await.True(t, 30*time.Second, "the new address is served", func() bool {
+			return answers(at("127.0.0.4"), "udp") && answers(at("127.0.0.4"), "tcp")
+		})
+		await.True(t, 30*time.Second, "the old one is closed", func() bool { return !answers(at("127.0.0.3"), "tcp") })
 		if !answers(at("127.0.0.2"), "udp") {
 			t.Error("the address that stayed is served no longer")
 		}
@@ -117,7 +112,7 @@ func TestAnAddressThatIsTakenIsServedOnceItIsFree(t *testing.T) {
 		c.Listen = []string{held.String(), free.String()}
 		c.Refused = func(r []Refusal) { last.Store(&r) }
 	})
-	eventually(t, "it says which address is taken", func() bool {
+	await.True(t, 30*time.Second, "it says which address is taken", func() bool {
 		r := last.Load()
 		return r != nil && len(*r) == 1 && (*r)[0].Address == held && errors.Is((*r)[0].Err, syscall.EADDRINUSE)
 	})
@@ -128,7 +123,7 @@ func TestAnAddressThatIsTakenIsServedOnceItIsFree(t *testing.T) {
 		t.Errorf("it is ready without %v", held)
 	}
 	release()
-	eventually(t, "it says that nothing is in the way", func() bool { return len(*last.Load()) == 0 })
+	await.True(t, 30*time.Second, "it says that nothing is in the way", func() bool { return len(*last.Load()) == 0 })
 	<-s.Ready()
 	if !answers(held, "udp") || !answers(held, "tcp") {
 		t.Error("the address that became free is not served")
@@ -145,7 +140,7 @@ func TestTheMainAddressOfAMachineIsNotLeftToOthers(t *testing.T) {
 		c.Machine = func() []netip.Addr { return []netip.Addr{held.Addr(), at.Addr()} }
 		c.Refused = func(r []Refusal) { last.Store(&r) }
 	})
-	eventually(t, "it names the main address", func() bool {
+	await.True(t, 30*time.Second, "it names the main address", func() bool {
 		r := last.Load()
 		return r != nil && len(*r) == 1 && (*r)[0].Address == held
 	})
@@ -154,7 +149,7 @@ func TestTheMainAddressOfAMachineIsNotLeftToOthers(t *testing.T) {
 	}
 	release()
 	<-s.Ready()
-	eventually(t, "the main address is served", func() bool { return answers(held, "udp") })
+	await.True(t, 30*time.Second, "the main address is served", func() bool { return answers(held, "udp") })
 }
 
 func TestResolversCanBeReplacedWhileItServes(t *testing.T) {

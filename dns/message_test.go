@@ -14,6 +14,8 @@ import (
 	"time"
 
 	mdns "github.com/miekg/dns"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 func packQuery(t testing.TB, name string, qtype uint16, changes ...func(*mdns.Msg)) []byte {
@@ -163,7 +165,7 @@ func TestTCPClosesAfterAResponseOrAnOversizedQuery(t *testing.T) {
 			t.Errorf("the connection stayed open after a message of %d bytes: %v", len(packet), r)
 		}
 	}
-	eventually(t, "the connections are no longer counted", func() bool { return s.conns.open.Load() == 0 })
+	await.True(t, 30*time.Second, "the connections are no longer counted", func() bool { return s.conns.open.Load() == 0 })
 }
 
 func TestAFloodOfUnusualMessagesIsDroppedAndOrdinaryQueriesAreNot(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func exchange(t *testing.T, network, name string, qtype uint16, to netip.AddrPort) *mdns.Msg {
@@ -70,12 +71,9 @@ func TestAnswersFollowTheCatalog(t *testing.T) {
 	f := newFixture(t)
 	s := f.run()
 	f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "new", Name: "one"}, false, ep("10.1.5.1", "a")))
-	deadline := time.Now().Add(30 * time.Second)
-	for len(exchange(t, "udp", "one.new.svc.clusterset.local.", mdns.TypeA, s.Addr()[0]).Answer) == 0 {
-		if time.Now().After(deadline) {
-			t.Fatal("a new service is not answered")
-		}
-	}
+	await.True(t, 30*time.Second, "an answer for the new service", func() bool {
+		return len(exchange(t, "udp", "one.new.svc.clusterset.local.", mdns.TypeA, s.Addr()[0]).Answer) > 0
+	})
 }
 
 func TestTCPAnswersPipelinedQuestionsInOrder(t *testing.T) {

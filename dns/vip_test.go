@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // vips are the clusterset IPs of a test's cluster.
@@ -104,17 +106,13 @@ func TestAClustersetIPThatComesAndGoesIsAnsweredAtOnce(t *testing.T) {
 	s := f.run(inCluster(v))
 	until := func(client, want string) {
 		t.Helper()
-		deadline := time.Now().Add(10 * time.Second)
-		for {
+		await.Until(t, 10*time.Second, "the answer", func() error {
 			got := strings.Join(addresses(t, s, svc, client), " ")
 			if got == want || want == "" && strings.HasPrefix(got, "10.1.0.") {
-				return
+				return nil
 			}
-			if time.Now().After(deadline) {
-				t.Fatalf("answered %q, expected %q", got, want)
-			}
-			time.Sleep(time.Millisecond)
-		}
+			return fmt.Errorf("answered %q, expected %q", got, want)
+		})
 	}
 	answers := func(want string) { t.Helper(); until("10.1.0.9", want) }
 	answers("")

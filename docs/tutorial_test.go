@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // tutorialStep is a command of the tutorial, and the output that the page shows for it.
@@ -123,7 +125,7 @@ func (term *terminal) startDemo(t *testing.T, line string) (guide string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // the error is that of the canceled context
-	eventually(t, func() error {
+	await.Until(t, time.Minute, "the gateway to answer", func() error {
 		guide = page(t, log.Name())
 		if !strings.Contains(guide, "Press Ctrl-C") {
 			return fmt.Errorf("the demo is not ready:\n%s", guide)
@@ -131,17 +133,6 @@ func (term *terminal) startDemo(t *testing.T, line string) (guide string) {
 		return nil
 	})
 	return guide
-}
-
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
 }
 
 // fromGuide replaces the two values that the tutorial tells the reader to take from the demo's output.
@@ -168,7 +159,7 @@ func (term *terminal) tryGateway(t *testing.T, guide string) {
 		t.Fatalf("expected commands for the gateway, found\n%s", guide)
 	}
 	export := regexp.MustCompile(`export FEDERATOR_SOCKET=.*\n`).FindString(guide)
-	eventually(t, func() error {
+	await.Until(t, time.Minute, "the gateway to answer", func() error {
 		for i, want := range []string{"us-west", "Accepted", "shop/checkout"} {
 			output, err := term.command(t.Context(), export+commands[i+1]).CombinedOutput()
 			if err != nil || !strings.Contains(string(output), want) {
@@ -196,7 +187,7 @@ func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
 		case strings.HasPrefix(step.command, "export "):
 			term.exports += step.command + "\n"
 		case readOnly.MatchString(step.command):
-			eventually(t, func() error { return term.run(t.Context(), step) })
+			await.Until(t, time.Minute, "the output that the tutorial shows", func() error { return term.run(t.Context(), step) })
 		default:
 			if err := term.run(t.Context(), step); err != nil {
 				t.Fatal(err)

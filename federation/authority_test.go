@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )
@@ -15,7 +16,9 @@ func TestAReplicaOfOneRegionCannotTakeTheAuthorityOfAnother(t *testing.T) {
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	asia := west.admit(t, "asia-east", "a", "")
-	eventually(t, patience, "asia knows eu", func() bool { return len(asia.members.Of("eu-central")) > 0 && len(asia.members.Of("us-west")) > 0 })
+	await.True(t, patience, "asia knows eu", func() bool {
+		return len(asia.members.Of("eu-central")) > 0 && len(asia.members.Of("us-west")) > 0
+	})
 	victim := eu.info.Replica
 	for _, r := range asia.members.Of("eu-central") {
 		victim = r // all of it public

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
@@ -44,7 +45,9 @@ func TestARegionsReplicaActsForNoOtherRegion(t *testing.T) {
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	asia := west.admit(t, "asia-east", "a", "")
-	eventually(t, patience, "us-west and asia-east hear eu-central", func() bool { return west.answers("eu-central") && asia.answers("eu-central") })
+	await.True(t, patience, "us-west and asia-east hear eu-central", func() bool {
+		return west.answers("eu-central") && asia.answers("eu-central")
+	})
 	ctx, c := deadline(t, patience), asia.federation(t, west)
 	seedOf := func(a *agent) *pb.Replica {
 		seed := enroll.ReplicaToWire(&a.info.Replica)
@@ -185,7 +188,7 @@ func TestACallThatWasForwardedIsNotForwardedAgain(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
-	eventually(t, patience, "b follows", func() bool { leader, ok := b.region.Leader(); return ok && leader == west.info.Replica.RaftID() })
+	await.True(t, patience, "b follows", func() bool { leader, ok := b.region.Leader(); return ok && leader == west.info.Replica.RaftID() })
 	calls := 0
 	call := func(context.Context, *grpc.ClientConn) (int, error) { calls++; return calls, nil }
 	if _, err := consensus.OnLeader(context.Background(), b.region, call); err != nil || calls != 1 {

@@ -6,6 +6,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestAReplicaTellsTheBuildThatRunsAndNotTheOneThatMadeIt(t *testing.T) {
@@ -14,7 +15,7 @@ func TestAReplicaTellsTheBuildThatRunsAndNotTheOneThatMadeIt(t *testing.T) {
 		t.Fatal("the toolchain wrote no version into this test")
 	}
 	r := initialise(t, "west", "west-0", "") // made by the build "test"
-	eventually(t, patience, "the record to name the build that runs", func() bool {
+	await.True(t, patience, "the record to name the build that runs", func() bool {
 		var record *catalog.Replica
 		r.region.Read(func(s *state.State) { record = s.Replica("west-0") })
 		return record != nil && record.Build == operator.Build()

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
@@ -18,7 +19,7 @@ import (
 // reports waits until check on the agent lists a problem whose text contains all the words.
 func (a *agent) reports(t *testing.T, code string, words ...string) {
 	t.Helper()
-	works(t, "check on "+a.info.Replica.Name+" to report "+code, func() error {
+	await.Until(t, 2*patience, "check on "+a.info.Replica.Name+" to report "+code, func() error {
 		found := got(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
 		for _, p := range found {
 			text := p.GetSubject() + ": " + p.GetFound()
@@ -36,7 +37,7 @@ func (a *agent) listsTokens(t *testing.T, words string) {
 	t.Helper()
 	conn := got(rpc.LocalClient(a.cfg.Listen.Socket))(t)
 	defer conn.Close()
-	works(t, fmt.Sprintf("a listing with the warning %q", words), func() error {
+	await.Until(t, 2*patience, fmt.Sprintf("a listing with the warning %q", words), func() error {
 		var header metadata.MD
 		_, err := pb.NewOperatorClient(conn).ListTokens(t.Context(), &pb.ListTokensRequest{}, grpc.Header(&header))
 		if warning := strings.Join(header.Get(rpc.StaleHeader), ""); err == nil && (!strings.Contains(warning, words) || words == "" && warning != "") {
@@ -58,9 +59,9 @@ func TestEveryReplicaReportsWhatOnlyOneOfThemKnows(t *testing.T) {
 	common := string(got(os.ReadFile(files[0]))(t))
 	rewrite(files[0], common+"  - name: shop/cart\n    ports: [{name: http, port: 80}]\n    endpoints: [{address: 127.0.0.12}]\n")
 	a := initialise(t, "us-west", "a", files[0])
-	eventually(t, patience, "shop/cart is published", func() bool { return len(backends(a, "shop/cart")) == 1 })
+	await.True(t, patience, "shop/cart is published", func() bool { return len(backends(a, "shop/cart")) == 1 })
 	b, c := a.admit(t, "us-west", "b", files[1]), a.admit(t, "us-west", "c", "")
-	eventually(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
 	for _, asked := range []*agent{a, b, c} {
 		// On a busy machine b may have taken over already; then the file of a is the one that differs.
 		asked.reports(t, "services-file-differs", "shop/cart")
@@ -70,7 +71,7 @@ func TestEveryReplicaReportsWhatOnlyOneOfThemKnows(t *testing.T) {
 
 	_ = a.stop()
 	c.reports(t, "replica-unchecked", "replica a", "not checked")
-	works(t, "the withdrawal to be audited", func() error {
+	await.Until(t, 2*patience, "the withdrawal to be audited", func() error {
 		entries := got(c.operatorServer().ListAudit(t.Context(), &pb.ListAuditRequest{}))(t).GetEntries()
 		if !slices.ContainsFunc(entries, func(e *pb.AuditEntry) bool {
 			return e.GetAction() == "withdraw-services" && strings.Contains(e.GetDetail(), "replica b withdraws shop/cart")

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 )
@@ -28,7 +29,9 @@ func (c *wrongClock) start(t *testing.T, p Place) *agent {
 // issuesValidCertificates checks that a workload gets a certificate that its bundle accepts now.
 func (a *agent) issuesValidCertificates(t *testing.T) {
 	t.Helper()
-	works(t, "a valid certificate", func() error { return errors.Join(speak(a), byBundle(t, a, a.svid(t, "checkout").GetChain())) })
+	await.Until(t, 2*patience, "a valid certificate", func() error {
+		return errors.Join(speak(a), byBundle(t, a, a.svid(t, "checkout").GetChain()))
+	})
 }
 
 func TestALeaderWhoseClockIsAheadDoesNothingIrreversible(t *testing.T) {
@@ -40,7 +43,7 @@ func TestALeaderWhoseClockIsAheadDoesNothingIrreversible(t *testing.T) {
 	settled(t, west)
 	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
 	settled(t, west, east, south)
-	eventually(t, patience, "heartbeats of both regions", func() bool { return len(west.gossip.Skew()) == 2 })
+	await.True(t, patience, "heartbeats of both regions", func() bool { return len(west.gossip.Skew()) == 2 })
 	open := west.invite(t)
 
 	// Rotations are due by this clock, and the token has long expired.
@@ -61,17 +64,20 @@ func TestALeaderWhoseClockIsAheadDoesNothingIrreversible(t *testing.T) {
 	})
 
 	clock.set(0)
-	eventually(t, patience, "the rotation continues", func() bool { return len(west.certs.Plan().Region("west").In(rotation.Old)) == 1 })
+	await.True(t, patience, "the rotation continues", func() bool { return len(west.certs.Plan().Region("west").In(rotation.Old)) == 1 })
 	west.issuesValidCertificates(t)
 	joiner := place(t, "north", "a")
-	works(t, "a join by the earlier token", func() error { _, err := Join(t.Context(), JoinOptions{Place: joiner, Token: open}); return err })
+	await.Until(t, 2*patience, "a join by the earlier token", func() error {
+		_, err := Join(t.Context(), JoinOptions{Place: joiner, Token: open})
+		return err
+	})
 }
 
 func TestCAsThatAreNotValidYetAreRepaired(t *testing.T) {
 	t.Parallel()
 	repaired := func(t *testing.T, a *agent) {
 		t.Helper()
-		works(t, "all keys to be valid and due in time", func() error {
+		await.Until(t, 2*patience, "all keys to be valid and due in time", func() error {
 			for _, line := range a.certs.Plan().Histories() {
 				for _, k := range line.In(rotation.Active) {
 					if k.NotValidYet(time.Now()) || time.Until(k.Since) > identity.Backdate {
@@ -96,7 +102,7 @@ func TestCAsThatAreNotValidYetAreRepaired(t *testing.T) {
 		clock.set(15 * brief.Day)
 		west := clock.start(t, p)
 		west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "root", WithoutWorkloads: true})
-		eventually(t, 2*patience, "a root and a CA from the future", func() bool {
+		await.True(t, 2*patience, "a root and a CA from the future", func() bool {
 			ca, ok := west.certs.Signer()
 			return ok && time.Now().Before(ca.Certificate.NotBefore) && time.Now().Before(ca.Root.NotBefore)
 		})

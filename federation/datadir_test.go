@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestADirectoryInUseIsLeftAlone(t *testing.T) {
@@ -132,7 +133,7 @@ func TestAnInitThatWasCutShortFoundsNothingInADirectoryThatJoins(t *testing.T) {
 		}
 	}
 	b := start(t, p, "")
-	eventually(t, patience, "b follows a and knows the region", func() bool {
+	await.True(t, patience, "b follows a and knows the region", func() bool {
 		leader, ok := b.region.Leader()
 		return ok && leader == west.info.Replica.RaftID() && b.region.Registered("a") && b.region.Registered("b") && b.region.About().Epoch == 1
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 )
@@ -22,7 +23,7 @@ func TestRegionsRankByTheDistancesOfTheClientsRegionWhoeverIsAsked(t *testing.T)
 	asia := west.admit(t, "asia-east", "a", writeServices(t, "127.0.0.31"))
 	all := []*agent{west, eu, asia}
 	for _, a := range all {
-		eventually(t, longest, a.info.Replica.Region+" knows what every region has published of both others", func() bool {
+		await.True(t, longest, a.info.Replica.Region+" knows what every region has published of both others", func() bool {
 			complete := func(o *catalog.Object) bool { return len(o.Distances()) == 2 }
 			return len(slices.DeleteFunc(a.catalog.Objects(), func(o *catalog.Object) bool { return !complete(o) })) == 3
 		})
@@ -31,7 +32,7 @@ func TestRegionsRankByTheDistancesOfTheClientsRegionWhoeverIsAsked(t *testing.T)
 		tellDistances(t, west, order)
 		for _, a := range all {
 			want := append([]string{"us-west"}, order...)
-			eventually(t, patience, "replica of "+a.info.Replica.Region+" sends clients of us-west on to "+order[0], func() bool {
+			await.True(t, patience, "replica of "+a.info.Replica.Region+" sends clients of us-west on to "+order[0], func() bool {
 				return slices.Equal(ranked(a, "us-west"), want)
 			})
 		}

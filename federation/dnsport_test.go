@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -57,18 +58,18 @@ func TestHealthChecksGoOnWhileAnotherServerHasTheDNSPort(t *testing.T) {
 		}
 		return s.Backends[0].Health[0]
 	}
-	eventually(t, patience, "the replica says who has the port", func() bool {
+	await.True(t, patience, "the replica says who has the port", func() bool {
 		waits := strings.Join(a.ready.WaitingFor(), "; ")
 		return strings.Contains(waits, "DNS to listen at "+p.DNSAddress+": the port is taken by ") && strings.Contains(waits, fmt.Sprintf("(process %d of user ", os.Getpid())) &&
 			strings.Contains(a.logged(t), "DNS cannot listen; retrying while everything else runs")
 	})
-	eventually(t, patience, "the endpoint is found healthy", func() bool { return health() == catalog.Healthy })
+	await.True(t, patience, "the endpoint is found healthy", func() bool { return health() == catalog.Healthy })
 	checked.Close()
-	eventually(t, patience, "the endpoint is found dead", func() bool { return health() == catalog.Unhealthy })
+	await.True(t, patience, "the endpoint is found dead", func() bool { return health() == catalog.Unhealthy })
 
 	leave()
-	eventually(t, patience, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
-	eventually(t, patience, "DNS answers", func() bool { return answers(t, p.DNSAddress, "127.0.0.11") })
+	await.True(t, patience, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+	await.True(t, patience, "DNS answers", func() bool { return answers(t, p.DNSAddress, "127.0.0.11") })
 }
 
 // The machine had another address when the replica was made, so that DNS would listen on
@@ -86,8 +87,10 @@ func TestDNSListensBesideTheResolverOfItsMachineWhenItsAddressHasChanged(t *test
 	a.config.Listen.HTTP, a.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
 	a.config = a.config.WithDefaults()
 	a.start(having("127.0.0.33/32"))
-	eventually(t, patience, "the replica is ready", func() bool { ready, _ := a.readiness(); return ready })
-	eventually(t, patience, "DNS answers at the address of the machine", func() bool { return answers(t, net.JoinHostPort("127.0.0.33", port), "127.0.0.11") })
+	await.True(t, patience, "the replica is ready", func() bool { ready, _ := a.readiness(); return ready })
+	await.True(t, patience, "DNS answers at the address of the machine", func() bool {
+		return answers(t, net.JoinHostPort("127.0.0.33", port), "127.0.0.11")
+	})
 }
 
 func TestLookupsGoOnWhileAnotherServerHasTheHTTPPort(t *testing.T) {
@@ -102,9 +105,9 @@ func TestLookupsGoOnWhileAnotherServerHasTheHTTPPort(t *testing.T) {
 	a.config = a.config.WithDefaults()
 	leave := occupy(t, a.config.Listen.HTTP)
 	a.start(having("127.0.0.1/8"))
-	eventually(t, patience, "DNS answers", func() bool { return answers(t, p.DNSAddress, "127.0.0.11") })
+	await.True(t, patience, "DNS answers", func() bool { return answers(t, p.DNSAddress, "127.0.0.11") })
 	leave()
-	eventually(t, patience, "HTTP says that it is ready", func() bool { ready, _ := a.readiness(); return ready })
+	await.True(t, patience, "HTTP says that it is ready", func() bool { ready, _ := a.readiness(); return ready })
 }
 
 // Docker Swarm has the port of gossip, for example.

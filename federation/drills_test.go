@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 )
@@ -50,7 +51,7 @@ func newPractice(t *testing.T) practice {
 	p.eu = p.west.admit(t, "eu-central", "a", checkedServices(t, p.workload))
 	p.asia = p.west.admit(t, "asia-east", "a", writeServices(t, "127.0.0.31"))
 	for _, a := range p.all() {
-		eventually(t, patience, a.info.Replica.Region+" knows all three, and their releases", func() bool {
+		await.True(t, patience, a.info.Replica.Region+" knows all three, and their releases", func() bool {
 			w := a.drills.World(time.Now())
 			reach := a.catalog.Conditions().Reach
 			ok := len(backends(a, "shop/checkout")) == 3 && len(w.Members) == 3 && !w.Older["us-west"] && !w.Older["eu-central"] && !w.Older["asia-east"]
@@ -91,7 +92,7 @@ const untilStopped = 10 * time.Minute
 func (p practice) everywhere(t *testing.T, within time.Duration, id, what string, ok func(*agent, *catalog.DrillView) bool) {
 	t.Helper()
 	for _, a := range p.all() {
-		eventually(t, within, a.info.Replica.Region+": "+what, func() bool { return ok(a, a.view(id)) })
+		await.True(t, within, a.info.Replica.Region+": "+what, func() bool { return ok(a, a.view(id)) })
 	}
 }
 
@@ -100,7 +101,7 @@ func (p practice) everywhere(t *testing.T, within time.Duration, id, what string
 func meanwhile(t *testing.T, id string, agents []*agent, ok func(*agent, *catalog.DrillView) bool) (all bool) {
 	t.Helper()
 	for _, a := range agents {
-		eventually(t, longest, a.info.Replica.Region+": the end of drill "+id, func() bool {
+		await.True(t, longest, a.info.Replica.Region+": the end of drill "+id, func() bool {
 			over := a.view(id).State == catalog.DrillEnded
 			all = ok(a, a.view(id)) // after that look
 			return all || over
@@ -181,15 +182,19 @@ func (p practice) whole(t *testing.T, id string, hold time.Duration) (why string
 	}
 	p.everywhere(t, patience, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
 	for _, a := range p.all() {
-		if !soon(patience, func() bool {
+		err := await.Poll(t.Context(), patience, func() error {
 			v := a.view(id)
 			ok := len(v.Ballots) == 3
 			for _, b := range v.Ballots {
 				ok = ok && b.Granted && b.Released && len(b.Acks) == 3
 			}
-			return ok
-		}) {
-			return fmt.Sprintf("not every region granted it, acknowledged every phase and released its vote: %+v", a.view(id).Ballots)
+			if !ok {
+				return fmt.Errorf("not every region granted it, acknowledged every phase and released its vote: %+v", v.Ballots)
+			}
+			return nil
+		})
+		if err != nil {
+			return err.Error()
 		}
 	}
 	return ""
@@ -233,7 +238,7 @@ func (p practice) refuse(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, a := range p.all() {
-		eventually(t, patience, a.info.Replica.Region+" knows the policy", func() bool {
+		await.True(t, patience, a.info.Replica.Region+" knows the policy", func() bool {
 			safety := a.catalog.Conditions().Policies[catalog.DefaultPolicy].Safety
 			return safety != nil && safety.MinRegions == 3
 		})
@@ -245,7 +250,10 @@ func (p practice) refuse(t *testing.T) {
 			t.Errorf("expected %q in %q", want, v.Detail)
 		}
 	}
-	eventually(t, patience, "us-west releases its vote", func() bool { b := p.west.view("unsafe").Ballot("us-west"); return b != nil && b.Released })
+	await.True(t, patience, "us-west releases its vote", func() bool {
+		b := p.west.view("unsafe").Ballot("us-west")
+		return b != nil && b.Released
+	})
 }
 
 func TestADrillOutlivesItsCoordinatorAndARestart(t *testing.T) {
@@ -286,17 +294,17 @@ func (p *practice) outlive(t *testing.T, id string, hold time.Duration) (why str
 		return why
 	}
 	for _, a := range []*agent{p.eu, p.asia} {
-		eventually(t, longest, a.info.Replica.Region+" restores by its own countdown", func() bool {
+		await.True(t, longest, a.info.Replica.Region+" restores by its own countdown", func() bool {
 			v := a.view(id)
 			return v.State == catalog.DrillEnded && v.Recorded == catalog.DrillRunning && v.Outcome == catalog.OutcomeSucceeded && len(a.catalog.Conditions().Drills) == 0
 		})
 	}
-	eventually(t, patience, "their votes are free again", func() bool {
+	await.True(t, patience, "their votes are free again", func() bool {
 		b := p.asia.view(id).Ballot("asia-east")
 		return b != nil && b.Released
 	})
 	p.west = start(t, Place{DataDir: p.west.cfg.DataDir}, p.west.cfg.Services)
-	eventually(t, patience, "the coordinator is back and writes its end", func() bool {
+	await.True(t, patience, "the coordinator is back and writes its end", func() bool {
 		return p.west.view(id).Recorded == catalog.DrillEnded && p.asia.view(id).Recorded == catalog.DrillEnded
 	})
 	return ""
@@ -310,7 +318,7 @@ func TestAChangeOfLeaderDoesNotDisturbADrill(t *testing.T) {
 	c := west.admit(t, "us-west", "c", "")
 	eu := b.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	all := []*agent{west, b, c}
-	eventually(t, longest, "three voters, and everybody knows both", func() bool {
+	await.True(t, longest, "three voters, and everybody knows both", func() bool {
 		return voters(west) == 3 && len(backends(west, "shop/checkout")) == 2 && len(backends(eu, "shop/checkout")) == 2 && len(b.members.Of("eu-central")) == 1
 	})
 	inTime(t, "handed-over", 6*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
@@ -318,7 +326,7 @@ func TestAChangeOfLeaderDoesNotDisturbADrill(t *testing.T) {
 		ran := meanwhile(t, id, []*agent{eu}, func(_ *agent, v *catalog.DrillView) bool { return v.State == catalog.DrillRunning })
 		handOver(t, all)
 		ran = ran && eu.view(id).State == catalog.DrillRunning
-		eventually(t, longest, "the new leader ends it", func() bool {
+		await.True(t, longest, "the new leader ends it", func() bool {
 			v := eu.view(id)
 			b := v.Ballot("eu-central")
 			return v.Recorded == catalog.DrillEnded && (b == nil || !b.Granted || b.Released)
@@ -340,7 +348,7 @@ func TestAnIsolatedRegionIsCutOffAndComesBackByItself(t *testing.T) {
 		d.Kind = catalog.DrillIsolate
 		p.west.startDrill(t, d)
 		why = p.isolated(t, id)
-		eventually(t, longest, "the isolation is over", func() bool { return p.eu.catalog.Conditions().CutOff == "" })
+		await.True(t, longest, "the isolation is over", func() bool { return p.eu.catalog.Conditions().CutOff == "" })
 		p.settled(t, id)
 		p.reunited(t)
 		if v := p.asia.view(id); why != "" || v.Outcome != catalog.OutcomeSucceeded {
@@ -355,7 +363,7 @@ func TestAnIsolatedRegionIsCutOffAndComesBackByItself(t *testing.T) {
 func (p *practice) reunited(t *testing.T) {
 	t.Helper()
 	for _, a := range p.all() {
-		eventually(t, patience, a.info.Replica.Region+" sees all others again", func() bool {
+		await.True(t, patience, a.info.Replica.Region+" sees all others again", func() bool {
 			ok := !a.catalog.Conditions().Isolated
 			for _, reach := range a.catalog.Conditions().Reach {
 				ok = ok && reach == catalog.Reachable

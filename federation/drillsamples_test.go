@@ -6,6 +6,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -22,16 +23,16 @@ func TestTheLeaderAsksItsSiblingsForTheirSamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := start(t, first, writeServices(t, "127.0.0.11"))
-	eventually(t, patience, "the region is founded", func() bool { return a.keystore.Keyring().Version > 0 })
+	await.True(t, patience, "the region is founded", func() bool { return a.keystore.Keyring().Version > 0 })
 	a.join(t, second)
 	b := start(t, second, "")
-	eventually(t, patience, "both know the service", func() bool {
+	await.True(t, patience, "both know the service", func() bool {
 		return len(backends(a, "shop/checkout")) == 1 && len(backends(b, "shop/checkout")) == 1 && len(a.members.Siblings()) == 1
 	})
 	d := drillFor(a, "d", "us-west", time.Minute)
 	d.Forced = true // nothing would be left
 	a.startDrill(t, d)
-	eventually(t, patience, "both replicas' answers are in the sum", func() bool {
+	await.True(t, patience, "both replicas' answers are in the sum", func() bool {
 		for _, p := range []Place{first, second} {
 			q := new(mdns.Msg).SetQuestion("checkout.shop.svc.clusterset.local.", mdns.TypeA)
 			if _, _, err := (&mdns.Client{Timeout: time.Second}).Exchange(q, p.DNSAddress); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/internal/datadir"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/smalldisk"
 )
 
@@ -34,7 +35,7 @@ func TestAVoterWhoseCertificateExpiredStartsOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := start(t, p, "")
-	eventually(t, patience, "the region is founded", func() bool { return a.region.Self() != nil && len(a.ready.WaitingFor()) == 0 })
+	await.True(t, patience, "the region is founded", func() bool { return a.region.Self() != nil && len(a.ready.WaitingFor()) == 0 })
 	if err := errors.Join(a.stop(), os.WriteFile(stored, expired, 0o600), smalldisk.Fill(p.DataDir)); err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +43,7 @@ func TestAVoterWhoseCertificateExpiredStartsOnAFullDisk(t *testing.T) {
 	if !a.keys.Source.Valid(time.Now()) {
 		t.Errorf("expected a certificate that is valid now, found one until %s", a.keys.Source.NotAfter())
 	}
-	eventually(t, patience, "it is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+	await.True(t, patience, "it is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 }
 
 // So it is with a clock that is not set yet: lookups need no certificate.
@@ -55,7 +56,7 @@ func TestAReplicaThatCannotRenewItsCertificateStarts(t *testing.T) {
 	unset := &wrongClock{}
 	unset.set(time.Until(time.Unix(0, 0)))
 	a := unset.start(t, p)
-	eventually(t, patience, "it is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+	await.True(t, patience, "it is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 	if a.keys.Source.Valid(unset.now()) {
 		t.Error("the certificate is valid: this proves nothing")
 	}

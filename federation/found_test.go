@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -14,7 +15,7 @@ func TestARestoredAuthorityIsFoundUnderANewName(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
-	eventually(t, patience, "eu knows west", func() bool { return eu.importsKnown() })
+	await.True(t, patience, "eu knows west", func() bool { return eu.importsKnown() })
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
@@ -31,5 +32,5 @@ func TestARestoredAuthorityIsFoundUnderANewName(t *testing.T) {
 		t.Fatal(err)
 	}
 	start(t, p, "")
-	eventually(t, patience, "eu takes the restored authority's epoch", func() bool { return eu.catalog.Version("us-west").Epoch == 2 })
+	await.True(t, patience, "eu takes the restored authority's epoch", func() bool { return eu.catalog.Version("us-west").Epoch == 2 })
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/golden"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/xds/plaintext"
 	"github.com/federator/federator/peering/pb"
@@ -63,7 +64,7 @@ func (v viewer) apply(documents string) {
 	for _, o := range l.Objects {
 		request.Objects = append(request.Objects, &kindspb.Object{Kind: o.Kind.Name, Name: o.Name, Spec: o.Spec})
 	}
-	works(v.t, "the objects to be applied", func() error {
+	await.Until(v.t, 2*patience, "the objects to be applied", func() error {
 		_, err := kindspb.NewObjectsClient(v.conn).Apply(v.t.Context(), request)
 		return err
 	})
@@ -78,7 +79,7 @@ func (v viewer) checkout() *livepb.Service {
 func (v viewer) agree(want string) {
 	v.t.Helper()
 	agent, ctx := pb.NewOperatorClient(v.conn), v.t.Context()
-	works(v.t, "every view to say "+want, func() error {
+	await.Until(v.t, 2*patience, "every view to say "+want, func() error {
 		nodes := look(v, v.WatchHealth, &livepb.HealthRequest{Services: []string{"shop/checkout"}})
 		overview := look(v, v.WatchOverview, &livepb.OverviewRequest{})
 		levels := []string{
@@ -125,7 +126,7 @@ func TestEveryViewShowsTheSameHealth(t *testing.T) {
 	v.apply(routeTo("chekout"))
 	v.agree("unhealthy")
 	// During an election, the missing leader comes first.
-	works(t, "the route to be the first reason and the first problem", func() error {
+	await.Until(t, 2*patience, "the route to be the first reason and the first problem", func() error {
 		overview := look(v, v.WatchOverview, &livepb.OverviewRequest{})
 		reason := overview.GetHealth().GetReasons()[0]
 		if reason.GetCode() != "route-without-backend" || reason.GetService() != "shop/checkout" || overview.GetServicesByLevel()["unhealthy"] != 1 {
@@ -147,7 +148,7 @@ func TestEveryViewShowsTheSameHealth(t *testing.T) {
 		},
 		Counts: golden.Counts{Status2xx: 90, Status5xx: 10, Errors: 10},
 	}
-	works(t, "failing calls in plaintext to be shown", func() error {
+	await.Until(t, 2*patience, "failing calls in plaintext to be shown", func() error {
 		a.load.ReceiveGolden(golden.Report{Caller: "spiffe://test.example/ns/shop/sa/web", ClientRegion: "us-west", Rows: []golden.Row{row}})
 		summary, calls := v.checkout().GetSummary(), look(v, v.WatchCoverage, &livepb.CoverageRequest{}).GetPlaintext()
 		found := fmt.Sprintf("%s %.1f", summary.GetHealth().GetLevel(), summary.GetTraffic().GetErrorRate())
@@ -160,7 +161,7 @@ func TestEveryViewShowsTheSameHealth(t *testing.T) {
 	a.xds.Plaintext.Record(checkout, plaintext.Caller{
 		Source: plaintext.Source{Address: netip.MustParseAddr("127.0.0.99")}, Port: 80, LastSeen: time.Now(), SentData: true,
 	})
-	works(t, "a caller that another replica knows to be shown", func() error {
+	await.Until(t, 2*patience, "a caller that another replica knows to be shown", func() error {
 		coverage := look(v, v.WatchCoverage, &livepb.CoverageRequest{})
 		if callers := coverage.GetCallers(); len(callers) != 1 || callers[0].GetCaller() != "127.0.0.99" || coverage.GetTotalServices() != 1 {
 			return fmt.Errorf("found %v", coverage)
@@ -234,7 +235,7 @@ func TestTheViewsShowTheConfigurationWithoutTheValuesOfHeaders(t *testing.T) {
 	}
 	shows := func(view func() proto.Message, wanted ...string) {
 		t.Helper()
-		works(t, fmt.Sprintf("a view with %q", wanted), func() error {
+		await.Until(t, 2*patience, fmt.Sprintf("a view with %q", wanted), func() error {
 			var compact bytes.Buffer // protojson varies its spacing on purpose
 			if err := json.Compact(&compact, got(protojson.Marshal(view()))(t)); err != nil {
 				t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/nameserver"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
@@ -43,7 +44,7 @@ func TestADatabaseWithHostNamesFailsOverAndOutlastsItsResolver(t *testing.T) {
 	west := start(t, westPlace, westFile)
 	answer := func(service, want string) {
 		t.Helper()
-		works(t, "DNS to answer "+want+" for "+service, func() error {
+		await.Until(t, 2*patience, "DNS to answer "+want+" for "+service, func() error {
 			reply, err := mdns.Exchange(new(mdns.Msg).SetQuestion(service+".shop.svc.clusterset.local.", mdns.TypeA), westPlace.DNSAddress)
 			if err == nil && (len(reply.Answer) != 1 || reply.Answer[0].(*mdns.A).A.String() != want) {
 				err = fmt.Errorf("found %v", reply.Answer)
@@ -89,18 +90,18 @@ func TestADatabaseWithHostNamesFailsOverAndOutlastsItsResolver(t *testing.T) {
 		set := a.catalog.Set("west", catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: service}})
 		return set != nil && len(set.Endpoints) == 1 && set.Endpoints[0].Address == netip.MustParseAddr(address)
 	}
-	eventually(t, patience, "the other region has the new address", func() bool { return hasAddress(east, "db", "127.0.0.12") })
+	await.True(t, patience, "the other region has the new address", func() bool { return hasAddress(east, "db", "127.0.0.12") })
 
 	// The next health owner has never had an answer. Another service in its file shows when it has published that.
 	names.Fail(mdns.TypeA, mdns.TypeAAAA)
 	nextFile := services("db.west.test", primary, "- {name: shop/next, ports: [{port: 80}], endpoints: [{address: 127.0.0.41}]}")
 	next := west.admit(t, "west", "b", nextFile)
 	west.admit(t, "west", "c", nextFile)
-	eventually(t, longest, "three voters", func() bool { return voters(west) == 3 })
+	await.True(t, longest, "three voters", func() bool { return voters(west) == 3 })
 	if err := west.stop(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, longest, "the next owner has published its file", func() bool { return hasAddress(next, "next", "127.0.0.41") })
+	await.True(t, longest, "the next owner has published its file", func() bool { return hasAddress(next, "next", "127.0.0.41") })
 	if !hasAddress(next, "db", "127.0.0.12") || !hasAddress(next, "cache", "127.0.0.32") {
 		t.Error("a host name has lost its address with the health owner")
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"
@@ -34,7 +35,7 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 	t.Parallel()
 	west, _ := founded(t, time.Now())
 	sibling, used := place(t, "west", "b"), west.invite(t)
-	works(t, "a join", func() error { _, err := Join(t.Context(), JoinOptions{Place: sibling, Token: used}); return err })
+	await.Until(t, 2*patience, "a join", func() error { _, err := Join(t.Context(), JoinOptions{Place: sibling, Token: used}); return err })
 	b := start(t, sibling, "")
 	connect := func(config *tls.Config) *grpc.ClientConn {
 		c := got(rpc.Client(func(ctx context.Context) (net.Conn, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // Replicas behind load balancers are reached by names, which a region that is cut off
@@ -36,11 +37,11 @@ func TestAReplicaWhoseNameCannotBeLookedUpStartsAndAnswers(t *testing.T) {
 				t.Fatal(err)
 			}
 			a := startWith(t, p, cfg)
-			eventually(t, patience, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
-			eventually(t, patience, "the service is known", func() bool {
+			await.True(t, patience, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+			await.True(t, patience, "the service is known", func() bool {
 				return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}) != nil
 			})
-			eventually(t, patience, "DNS answers", func() bool { return answers(t, question, "127.0.0.11") })
+			await.True(t, patience, "DNS answers", func() bool { return answers(t, question, "127.0.0.11") })
 		})
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/intents"
@@ -59,14 +60,14 @@ func cluster(t *testing.T, replicas int, regions ...string) *clustered {
 				c.must(err)
 			}
 			a := startWith(t, p, Config{Services: writeServices(t, fmt.Sprintf("127.0.%d.1", 10+i)), Kubernetes: Kubernetes{Enabled: true, Kubeconfig: k.Kubeconfig, Context: region}})
-			eventually(t, patience, "the replica has its region", func() bool {
+			await.True(t, patience, "the replica has its region", func() bool {
 				return a.catalog.Version(region) != (catalog.Version{}) && a.keystore.Keyring().Version > 0
 			})
 			c.agents[region] = append(c.agents[region], a)
 		}
 	}
 	for region, all := range c.agents {
-		eventually(t, patience, region+" has a writer and knows all endpoints", func() bool {
+		await.True(t, patience, region+" has a writer and knows all endpoints", func() bool {
 			s := all[0].catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"})
 			return c.writer(region) != nil && s != nil && len(s.Backends) == len(regions)
 		})
@@ -103,7 +104,7 @@ func (c *clustered) install(region string) {
 		_, err = definitions.Create(c.Context(), &d, metav1.CreateOptions{})
 		c.must(err)
 		objects := c.world.Cluster(region).Dynamic.Resource(v1alpha1.GroupVersion().WithResource(resource))
-		eventually(c.T, patience, resource+" are served", func() bool {
+		await.True(c.T, patience, resource+" are served", func() bool {
 			_, err := objects.List(c.Context(), metav1.ListOptions{})
 			return err == nil
 		})
@@ -129,7 +130,7 @@ func (c *clustered) conditions(region, name, want, message string) {
 		}
 	}()
 	// A kind that was missing for two minutes is asked for once a minute.
-	eventually(c.T, 90*time.Second, fmt.Sprintf("policy %s of %s says %s: %s", name, region, want, message), func() bool {
+	await.True(c.T, 90*time.Second, fmt.Sprintf("policy %s of %s says %s: %s", name, region, want, message), func() bool {
 		p, err := c.world.Cluster(region).Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop").Get(c.Context(), name, metav1.GetOptions{})
 		if err != nil || len(p.Status.Conditions) == 0 {
 			found = fmt.Sprint(err)
@@ -148,7 +149,7 @@ func (c *clustered) conditions(region, name, want, message string) {
 // it says.
 func (c *clustered) told(region, kind, name, reason string) (message string) {
 	c.Helper()
-	eventually(c.T, patience, fmt.Sprintf("%s %s of %s has an Event %s", kind, name, region, reason), func() bool {
+	await.True(c.T, patience, fmt.Sprintf("%s %s of %s has an Event %s", kind, name, region, reason), func() bool {
 		events, err := c.world.Cluster(region).Clients.Core.CoreV1().Events("shop").List(c.Context(), metav1.ListOptions{
 			FieldSelector: "involvedObject.kind=" + kind + ",involvedObject.name=" + name + ",reason=" + reason,
 		})
@@ -173,7 +174,7 @@ func (c *clustered) saidOf(region, kind, name, reason, words string) {
 func (c *clustered) inForce(order ...string) {
 	c.Helper()
 	for region, all := range c.agents {
-		eventually(c.T, patience, fmt.Sprintf("%s resolves by %v", region, order), func() bool {
+		await.True(c.T, patience, fmt.Sprintf("%s resolves by %v", region, order), func() bool {
 			p, _ := all[0].catalog.Conditions().Policy(catalog.ServiceName{Namespace: "shop", Name: "checkout"})
 			return strings.Join(p.RegionOrder, ",") == strings.Join(order, ",")
 		})
@@ -243,7 +244,7 @@ func TestAResolutionPolicyOfOneClusterHoldsInAllOnRealAPIServers(t *testing.T) {
 	c.conditions(east, "young", stateOlder, "")
 
 	c.must(c.world.Cluster(west).StopAPIServer())
-	eventually(t, patience, "it is noticed that the API server is away", func() bool {
+	await.True(t, patience, "it is noticed that the API server is away", func() bool {
 		_, err := c.agents[west][0].kube.API.State()
 		return err != nil
 	})
@@ -275,7 +276,7 @@ func (c *clustered) drilled(name, want string) *v1alpha1.Drill {
 	c.Helper()
 	var have *v1alpha1.Drill
 	seen := []string{}
-	eventually(c.T, patience, "drill "+name+" says "+want, func() bool {
+	await.True(c.T, patience, "drill "+name+" says "+want, func() bool {
 		var err error
 		if have, err = c.drills().Get(c.Context(), name, metav1.GetOptions{}); err != nil {
 			return false
@@ -305,7 +306,7 @@ func TestADrillOfAClusterOnRealAPIServers(t *testing.T) {
 	c.saidOf("us-west", v1alpha1.KindDrill, "nowhere", v1alpha1.ReasonUnsafe, "Warning the drill cannot start: there is no region mars")
 
 	short := c.drill("short", "eu-central", "4s")
-	eventually(t, patience, "the other region takes the traffic away, too", func() bool {
+	await.True(t, patience, "the other region takes the traffic away, too", func() bool {
 		drills := eu.catalog.Conditions().Drills
 		return len(drills) == 1 && drills[0].ID == "kube-"+string(short.UID) && drills[0].Scope.Service.String() == "shop/checkout"
 	})
@@ -326,13 +327,13 @@ func TestADrillOfAClusterOnRealAPIServers(t *testing.T) {
 	writer := c.writer("us-west")
 	c.must(writer.stop())
 	c.agents["us-west"] = slices.DeleteFunc(c.agents["us-west"], func(a *agent) bool { return a == writer })
-	eventually(t, patience, "another replica writes", func() bool { return c.writer("us-west") != nil })
+	await.True(t, patience, "another replica writes", func() bool { return c.writer("us-west") != nil })
 	time.Sleep(2 * lookTwice) // it compares everything
 	if d, _ := eu.catalog.Drill("kube-" + string(long.UID)); d.State != catalog.DrillRunning {
 		t.Errorf("expected the drill to go on when the writer changes, found %+v", d)
 	}
 	c.must(c.drills().Delete(t.Context(), "long", metav1.DeleteOptions{}))
-	eventually(t, patience, "the drill ends with its object, everywhere", func() bool {
+	await.True(t, patience, "the drill ends with its object, everywhere", func() bool {
 		d, _ := eu.catalog.Drill("kube-" + string(long.UID))
 		return d.Recorded == catalog.DrillEnded && d.Outcome == catalog.OutcomeStopped && strings.Contains(d.Detail, "Drill us-west-1/shop/long was deleted")
 	})

@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/spiffe/bundle"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
@@ -31,7 +32,7 @@ import (
 
 func signing(t *testing.T, all ...*agent) {
 	t.Helper()
-	eventually(t, patience, "all know that all sign", func() bool {
+	await.True(t, patience, "all know that all sign", func() bool {
 		for _, a := range all {
 			for _, b := range all {
 				if !a.catalog.Signs(b.info.Replica.Region) {
@@ -64,7 +65,10 @@ func (a *agent) writes(t *testing.T, key catalog.ObjectKey, spec string, others 
 	version := got(state.Value[catalog.ObjectVersion](got(a.region.Propose(deadline(t, patience), a.region.Meta(),
 		&state.PutObject{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == ""}))(t)))(t)
 	for _, b := range others {
-		eventually(t, patience, b.info.Replica.Region+" adopts "+key.String(), func() bool { o := b.holds(key); return o != nil && o.Version == version })
+		await.True(t, patience, b.info.Replica.Region+" adopts "+key.String(), func() bool {
+			o := b.holds(key)
+			return o != nil && o.Version == version
+		})
 	}
 }
 
@@ -124,7 +128,10 @@ func (a *agent) invitesInVain(t *testing.T, region string) {
 func (a *agent) trusts(t *testing.T, regions ...string) {
 	t.Helper()
 	got(a.operatorServer().SetRegionTrust(deadline(t, patience), &pb.SetRegionTrustRequest{Regions: regions, Force: true}))(t)
-	eventually(t, patience, "the list is in force", func() bool { trust, _ := a.catalog.RegionTrust(a.info.Replica.Region); return !trust.All })
+	await.True(t, patience, "the list is in force", func() bool {
+		trust, _ := a.catalog.RegionTrust(a.info.Replica.Region)
+		return !trust.All
+	})
 }
 
 func refusedWith(t *testing.T, err error, words string) {
@@ -144,7 +151,9 @@ func TestAnIntruder(t *testing.T) {
 
 	t.Run("is-admin-where-trusted", func(t *testing.T) {
 		south.writes(t, operatorKey("eve"), adminRole, west)
-		works(t, "its own operator, and another's", func() error { return errors.Join(south.callsAs(t, "eve", west), south.callsAs(t, "ada", west)) })
+		await.Until(t, 2*patience, "its own operator, and another's", func() error {
+			return errors.Join(south.callsAs(t, "eve", west), south.callsAs(t, "ada", west))
+		})
 	})
 	t.Run("joins-where-trusted", func(t *testing.T) {
 		if err := south.admitsWithoutToken(t, west, "x"); err != nil {
@@ -175,7 +184,7 @@ func TestAnIntruder(t *testing.T) {
 	t.Run("is-admin-nowhere-else", func(t *testing.T) {
 		refusedWith(t, south.callsAs(t, "ada", west), "does not trust region south")
 		refusedWith(t, east.callsAs(t, "eve", west), "has no role")
-		eventually(t, patience, "what was adopted before is dropped", func() bool { return west.holds(operatorKey("eve")) == nil })
+		await.True(t, patience, "what was adopted before is dropped", func() bool { return west.holds(operatorKey("eve")) == nil })
 		south.forges(t, west, inTheNameOf("south", operatorKey("ada"), ""), inTheNameOf("east", operatorKey("mallory"), adminRole))
 		if err := east.callsAs(t, "ada", west); err != nil {
 			t.Error(err)
@@ -230,7 +239,7 @@ func TestAnIntruderRemovesNoRegionByItself(t *testing.T) {
 		return err
 	}
 	// A region that is slow to start counts as silent until its heartbeats arrive.
-	eventually(t, patience, "west has heartbeats from both", func() bool {
+	await.True(t, patience, "west has heartbeats from both", func() bool {
 		silent, _ := west.gossip.Reach()
 		return len(silent) == 2 && !silent["east"] && !silent["south"]
 	})
@@ -243,7 +252,7 @@ func TestAnIntruderRemovesNoRegionByItself(t *testing.T) {
 	if west.region.Record("east").Removed {
 		t.Fatal("east is removed")
 	}
-	works(t, "a removal that both have confirmed", func() error { return remove(west) })
+	await.Until(t, 2*patience, "a removal that both have confirmed", func() error { return remove(west) })
 }
 
 func TestSilentRegionsAreRemovedAndPassedOver(t *testing.T) {
@@ -257,11 +266,11 @@ func TestSilentRegionsAreRemovedAndPassedOver(t *testing.T) {
 		return err
 	}
 	_, _ = south.stop(), north.stop()
-	works(t, "two of three that agree by themselves", func() error { return remove(east, "north", false) })
+	await.Until(t, 2*patience, "two of three that agree by themselves", func() error { return remove(east, "north", false) })
 	_ = east.stop()
-	eventually(t, patience, "both are silent", func() bool { return west.silent("east") && west.silent("south") })
+	await.True(t, patience, "both are silent", func() bool { return west.silent("east") && west.silent("south") })
 	refusedWith(t, remove(west, "south", false), "east cannot be reached")
-	works(t, "a removal without the silent one", func() error { return remove(west, "south", true) })
+	await.Until(t, 2*patience, "a removal without the silent one", func() error { return remove(west, "south", true) })
 }
 
 func TestASignatureOutlivesItsCAUntilATaint(t *testing.T) {
@@ -296,25 +305,28 @@ func TestASignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	west.writes(t, policyKey("behind"), `{}`, east)
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
 	settled(t, west, east)
-	eventually(t, patience, "the thief's policy is gone, and that of east is signed anew", func() bool {
+	await.True(t, patience, "the thief's policy is gone, and that of east is signed anew", func() bool {
 		if west.catalog.Object(policyKey("genuine")) == nil {
 			t.Fatal("the policy of east was out of force meanwhile")
 		}
 		return !counts(first) && west.holds(forged.ObjectKey) == nil && east.holds(forged.ObjectKey) == nil && counts(west.holds(policyKey("genuine")))
 	})
 
-	eventually(t, patience, "west holds all signatures of east", func() bool {
+	await.True(t, patience, "west holds all signatures of east", func() bool {
 		var adopt []catalog.Object
 		copies := west.members.ObjectsOf("east")
 		west.region.Read(func(s *state.State) { adopt, _ = s.Adoptable(copies, nil, time.Now()) })
 		return len(adopt) == 0
 	})
 	_ = east.stop()
-	works(t, "the removal", func() error { _, err := west.authority.Remove(t.Context(), "east", "tester", "test", true); return err })
+	await.Until(t, 2*patience, "the removal", func() error {
+		_, err := west.authority.Remove(t.Context(), "east", "tester", "test", true)
+		return err
+	})
 	south := west.admit(t, "south", "a", "")
-	eventually(t, patience, "a region that never met east has its policy", func() bool { return south.holds(policyKey("genuine")) != nil })
+	await.True(t, patience, "a region that never met east has its policy", func() bool { return south.holds(policyKey("genuine")) != nil })
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
-	eventually(t, patience, "the taint of a removed region drops it", func() bool {
+	await.True(t, patience, "the taint of a removed region drops it", func() bool {
 		return west.holds(policyKey("genuine")) == nil && south.holds(policyKey("genuine")) == nil && south.catalog.Object(policyKey("genuine")) == nil
 	})
 }
@@ -333,7 +345,9 @@ func TestARestoredRegionGetsBackWhatItWroteAndWhomItTrusts(t *testing.T) {
 	p := place(t, "east", "z")
 	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
 	east = start(t, p, "")
-	eventually(t, patience, "it signs in its new epoch", func() bool { return west.catalog.Version("east").Epoch == 2 && west.catalog.Signs("east") })
+	await.True(t, patience, "it signs in its new epoch", func() bool {
+		return west.catalog.Version("east").Epoch == 2 && west.catalog.Signs("east")
+	})
 	if east.holds(policyKey("later")) == nil || east.catalog.Trusts("west") {
 		t.Errorf("expected the later policy, and that west is not trusted; found %v", east.holds(policyKey("later")))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/objects"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func intentionsOf(a *agent) kubecluster.Intents {
@@ -40,15 +41,15 @@ func TestThePoliciesOfAClusterThatIsNoMoreAreDeleted(t *testing.T) {
 			}
 		}
 	}
-	eventually(t, patience, "the other kinds are known", func() bool { return a.catalog.Object(others[len(others)-1]) != nil })
-	eventually(t, patience, "both are known, and one is of no cluster of the region", func() bool {
+	await.True(t, patience, "the other kinds are known", func() bool { return a.catalog.Object(others[len(others)-1]) != nil })
+	await.True(t, patience, "both are known, and one is of no cluster of the region", func() bool {
 		s := a.catalog.ClusterPolicies()
 		return len(s) == 2 && s[0].PolicyOrigin == gone && s[0].Standing == catalog.StandsForeign && s[1].Standing == catalog.StandsInForce
 	})
 	if err := (&objects.Reconciler{Members: a.members, Region: a.region, Log: a.log}).RetirePolicies(ctx); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, patience, "only that one is deleted", func() bool {
+	await.True(t, patience, "only that one is deleted", func() bool {
 		s := a.catalog.ClusterPolicies()
 		wrong := func(key catalog.ObjectKey) bool {
 			o := a.catalog.Object(key)

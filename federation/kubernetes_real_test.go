@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 	kubeimports "github.com/federator/federator/kube/imports"
 )
 
@@ -19,7 +20,7 @@ func TestTheWriterOfAClusterLeavesThatToAnotherOnceItIsRemovedFromItsRegionOnARe
 	c := cluster(t, 3, "us-west")
 	removed := c.writer("us-west")
 	var other *agent
-	eventually(t, patience, "another replica than the writer leads the region", func() bool {
+	await.True(t, patience, "another replica than the writer leads the region", func() bool {
 		if removed.region.IsLeader() {
 			_ = removed.region.TransferLeadership() // there may be nobody to take it yet
 		}
@@ -39,7 +40,7 @@ func TestTheWriterOfAClusterLeavesThatToAnotherOnceItIsRemovedFromItsRegionOnARe
 			t.Log(found)
 		}
 	}()
-	eventually(t, time.Minute, "another replica writes and holds the Lease, and the removed one knows", func() bool {
+	await.True(t, time.Minute, "another replica writes and holds the Lease, and the removed one knows", func() bool {
 		lease, err := c.world.Cluster("us-west").Clients.Core.CoordinationV1().Leases(kubecluster.DefaultNamespace).Get(t.Context(), kubeimports.LeaseName, metav1.GetOptions{})
 		if err != nil {
 			found = err.Error()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	kubeimports "github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/intents"
@@ -85,10 +86,10 @@ func TestAReplicaStartsAndServesWhileItsAPIServerIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, Config{Services: services, Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, nobody)}})
-	eventually(t, patience, "the service of the file beside it is there", func() bool {
+	await.True(t, patience, "the service of the file beside it is there", func() bool {
 		return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "web"}) != nil
 	})
-	eventually(t, patience, "the cluster's record says what is missing, and since when", func() bool {
+	await.True(t, patience, "the cluster's record says what is missing, and since when", func() bool {
 		var said bool
 		a.catalog.Records("west", catalog.RecordCluster, func(r *catalog.Record) bool {
 			said = strings.Contains(r.Cluster.SourceError, nobody) && !r.Cluster.StaleSince.IsZero()
@@ -120,15 +121,17 @@ func TestImportsDoNotWaitForALeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, cfg)
-	eventually(t, patience, "the region is founded", func() bool { return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0 })
+	await.True(t, patience, "the region is founded", func() bool { return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0 })
 	others := []*agent{a.admit(t, "west", "west-1", ""), a.admit(t, "west", "west-2", "")}
-	eventually(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
 	id := a.kube.Foundation()
 	for _, one := range append(others, a) {
 		_ = one.stop()
 	}
 	a = startWith(t, p, cfg)
-	eventually(t, patience, "the catalog is there, and of which federation it is", func() bool { return a.ready.Loaded() && a.kube.Foundation() != "" })
+	await.True(t, patience, "the catalog is there, and of which federation it is", func() bool {
+		return a.ready.Loaded() && a.kube.Foundation() != ""
+	})
 	if _, led := a.region.Leader(); led || a.kube.Foundation() != id || id == "" {
 		t.Errorf("expected %q without a leader, found %q, and %v", id, a.kube.Foundation(), led)
 	}

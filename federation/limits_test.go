@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/limits"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
@@ -53,7 +54,9 @@ func TestAFederationBeyondItsLimitsRefusesOnlyGrowth(t *testing.T) {
 		})
 	}
 	mustWrite(t, west, stored)
-	eventually(t, patience, "the catalog has every policy", func() bool { return len(west.catalog.Conditions().Policies) == len(stored.Objects) })
+	await.True(t, patience, "the catalog has every policy", func() bool {
+		return len(west.catalog.Conditions().Policies) == len(stored.Objects)
+	})
 	if !reportsLimit(t, west, "regions of the federation") || !reportsLimit(t, west, "routes and policies of the federation") {
 		t.Error("check does not report both limits")
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -20,7 +21,7 @@ func TestAVoterThatLostItsLogComesBackAsANewMember(t *testing.T) {
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
 	b, c := a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")
-	eventually(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
 	for i, lose := range []func(log string) error{
 		func(log string) error { return os.Truncate(log, 0) },
 		func(log string) error { return os.RemoveAll(filepath.Dir(log)) },
@@ -32,7 +33,7 @@ func TestAVoterThatLostItsLogComesBackAsANewMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		back := start(t, p, "")
-		eventually(t, longest, "it votes under another id, and the old one is gone", func() bool {
+		await.True(t, longest, "it votes under another id, and the old one is gone", func() bool {
 			ids := []string{}
 			for _, s := range a.region.Servers() {
 				if s.Voter {
@@ -44,7 +45,7 @@ func TestAVoterThatLostItsLogComesBackAsANewMember(t *testing.T) {
 		if now := back.info.Replica; now.Name != old.Name || now.DiskID == old.DiskID {
 			t.Errorf("expected the same name and another disk, found %s, before %s", now.RaftID(), old.RaftID())
 		}
-		eventually(t, patience, "it has the state, and nothing is left to do", func() bool {
+		await.True(t, patience, "it has the state, and nothing is left to do", func() bool {
 			_, err := os.Stat(back.dir.RejoinMark())
 			return errors.Is(err, os.ErrNotExist) && back.region.Self() != nil
 		})
@@ -80,7 +81,7 @@ func TestAFirstStartOnAFullDiskIsTriedAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 			a := start(t, p, "")
-			eventually(t, patience, "the region is founded", func() bool { return a.region.Self() != nil })
+			await.True(t, patience, "the region is founded", func() bool { return a.region.Self() != nil })
 		})
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 )
@@ -94,20 +95,23 @@ func TestAReplicaThatComesBackAtAnotherAddressIsFoundThere(t *testing.T) {
 	ready := func() bool { ready, _ := c.readiness(); return ready }
 
 	c.start(having("127.0.0.3/32"))
-	eventually(t, longest, "three voters", func() bool { return voters(a) == 3 })
-	eventually(t, patience, "c is ready", ready)
-	eventually(t, patience, "c has noted where it is", func() bool { _, err := os.Stat(datadir.Dir(p.DataDir).HomesFile()); return err == nil })
+	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, patience, "c is ready", ready)
+	await.True(t, patience, "c has noted where it is", func() bool {
+		_, err := os.Stat(datadir.Dir(p.DataDir).HomesFile())
+		return err == nil
+	})
 	c.stop()
 
 	// It comes back at .33, and nobody reaches it there yet.
 	c.config.Listen.Peer, c.config.Listen.Gossip = elsewhere("127.0.0.34", peer), elsewhere("127.0.0.34", gossip)
 	c.start(having("127.0.0.33/32", "127.0.0.34/32"))
-	eventually(t, patience, "c says that it is looked for elsewhere", func() bool {
+	await.True(t, patience, "c says that it is looked for elsewhere", func() bool {
 		ready, waits := c.readiness()
 		return !ready && strings.Contains(waits, "to reach it at 127.0.0.33:") && strings.Contains(waits, "looks for it at 127.0.0.3,")
 	})
 	for _, sibling := range []*agent{a, b} {
-		eventually(t, patience, "the check of "+sibling.info.Replica.Name+" finds it", func() bool {
+		await.True(t, patience, "the check of "+sibling.info.Replica.Name+" finds it", func() bool {
 			found, err := sibling.operatorServer().Check(t.Context(), &pb.CheckRequest{})
 			return err == nil && slices.ContainsFunc(found.GetProblems(), func(p *pb.Problem) bool {
 				return p.GetCode() == "address-unreached" && p.GetSubject() == "replica c"
@@ -118,11 +122,11 @@ func TestAReplicaThatComesBackAtAnotherAddressIsFoundThere(t *testing.T) {
 
 	c.config.Listen.Peer, c.config.Listen.Gossip = elsewhere("127.0.0.33", peer), elsewhere("127.0.0.33", gossip)
 	c.start(having("127.0.0.33/32"))
-	eventually(t, longest, "the region knows where c is now", func() bool {
+	await.True(t, longest, "the region knows where c is now", func() bool {
 		record := recordOf(b, "c")
 		return record != nil && record.PeerAddress == elsewhere("127.0.0.33", peer) && record.GossipAddress == elsewhere("127.0.0.33", gossip)
 	})
-	eventually(t, longest, "c is ready again", ready)
+	await.True(t, longest, "c is ready again", ready)
 }
 
 // A cloned machine has the replica of the first one, at another address. If it took the
@@ -145,17 +149,20 @@ func TestACopyOfAReplicaThatRunsDoesNotTakeItsPlace(t *testing.T) {
 		return w
 	}
 	b := wander(p.DataDir, "127.0.0.5")
-	eventually(t, patience, "b is ready", func() bool { ready, _ := b.readiness(); return ready })
-	eventually(t, patience, "b has noted where it is", func() bool { _, err := os.Stat(datadir.Dir(p.DataDir).HomesFile()); return err == nil })
+	await.True(t, patience, "b is ready", func() bool { ready, _ := b.readiness(); return ready })
+	await.True(t, patience, "b has noted where it is", func() bool {
+		_, err := os.Stat(datadir.Dir(p.DataDir).HomesFile())
+		return err == nil
+	})
 	b.stop()
 	copied := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(copied, os.DirFS(p.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	b = wander(p.DataDir, "127.0.0.5")
-	eventually(t, patience, "b is back", func() bool { ready, _ := b.readiness(); return ready })
+	await.True(t, patience, "b is back", func() bool { ready, _ := b.readiness(); return ready })
 	clone := wander(copied, "127.0.0.35")
-	eventually(t, patience, "the copy says what it is", func() bool {
+	await.True(t, patience, "the copy says what it is", func() bool {
 		ready, waits := clone.readiness()
 		return !ready && strings.Contains(waits, "another machine runs the same replica at 127.0.0.5")
 	})
@@ -205,9 +212,9 @@ func TestAReplicaThatIsKnownByANameListensAgainWhenItsMachineMoves(t *testing.T)
 			t.Errorf("the replica ended with %v", err)
 		}
 	}()
-	eventually(t, patience, "it runs", func() bool { return starts() == 1 })
+	await.True(t, patience, "it runs", func() bool { return starts() == 1 })
 	before := looks.Load()
-	eventually(t, patience, "it has looked where it is", func() bool { return looks.Load() >= before+6 })
+	await.True(t, patience, "it has looked where it is", func() bool { return looks.Load() >= before+6 })
 	moved.Store(true)
-	eventually(t, patience, "it starts again", func() bool { return starts() == 2 })
+	await.True(t, patience, "it starts again", func() bool { return starts() == 2 })
 }

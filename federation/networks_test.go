@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
@@ -45,7 +46,7 @@ func TestASecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "west", "a", writeServices(t, "127.0.0.11"))
-	eventually(t, patience, "west publishes its service", func() bool { return len(backends(west, "shop/checkout")) == 1 })
+	await.True(t, patience, "west publishes its service", func() bool { return len(backends(west, "shop/checkout")) == 1 })
 	if slot, about := firstSlot(west, "west"), west.region.About(); slot != 0 || about.Protocol >= state.NetworkProtocol {
 		t.Fatalf("a federation with one network has the slot %d and protocol %d", slot, about.Protocol)
 	}
@@ -56,12 +57,14 @@ func TestASecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 		t.Errorf("expected to be told how to add a gateway to the first network, found %q", warnings)
 	}
 	east := start(t, p, writeServices(t, "127.0.0.11"))
-	eventually(t, patience, "each region has the other's slots", func() bool { return firstSlot(east, "west") == 1 && firstSlot(west, "east") == 1 })
+	await.True(t, patience, "each region has the other's slots", func() bool {
+		return firstSlot(east, "west") == 1 && firstSlot(west, "east") == 1
+	})
 	if protocol := west.region.About().Protocol; protocol != state.NetworkProtocol {
 		t.Errorf("the first region has protocol %d in force, expected %d", protocol, state.NetworkProtocol)
 	}
 
-	eventually(t, patience, "east has its keys", func() bool { _, err := east.keystore.Export(); return err == nil })
+	await.True(t, patience, "east has its keys", func() bool { _, err := east.keystore.Export(); return err == nil })
 	key := got(identity.NewSealKey())(t)
 	backup := got(os.ReadFile(east.backup(t, key.Recipient())))(t)
 	for name, issuer := range map[string]*agent{"b": east, "c": west} {
@@ -81,7 +84,7 @@ func TestASecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	p = place(t, "east", "z")
 	got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: key.Secret()}))(t)
 	start(t, p, writeServices(t, "127.0.0.11"))
-	eventually(t, patience, "west has the restored region", func() bool { return west.catalog.Version("east").Epoch == 2 })
+	await.True(t, patience, "west has the restored region", func() bool { return west.catalog.Version("east").Epoch == 2 })
 	if network := west.catalog.Conditions().Topology.NetworkOf("east"); network != "gcp" || firstSlot(west, "east") != 1 {
 		t.Errorf("the restored region is in network %s with slot %d, expected gcp and 1", network, firstSlot(west, "east"))
 	}
@@ -92,7 +95,7 @@ func TestANewRegionMustNameItsNetworkIfThereIsNoDefault(t *testing.T) {
 	p := placeIn(t, "aws", "west", "a")
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := start(t, p, "")
-	eventually(t, patience, "the region is founded", func() bool { return west.keystore.Keyring().Version > 0 })
+	await.True(t, patience, "the region is founded", func() bool { return west.keystore.Keyring().Version > 0 })
 	tok := west.invite(t)
 	if _, err := tryJoin(t, tok, place(t, "east", "a")); !errors.Is(err, enroll.ErrInvalid) || !strings.Contains(err.Error(), "--network with an existing network (aws)") {
 		t.Errorf("expected the flag and the networks to be named, found %v", err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 )
@@ -17,7 +18,7 @@ func TestOnlyTheLeaderSaysThatAReplicaIsNotOnRecord(t *testing.T) {
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
 	replicas := []*agent{a, a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")}
-	eventually(t, longest, "three voters with the authority", func() bool {
+	await.True(t, longest, "three voters with the authority", func() bool {
 		for _, r := range replicas {
 			if _, ok := r.keystore.Signer(); !ok || voters(r) != 3 {
 				return false
@@ -34,7 +35,7 @@ func TestOnlyTheLeaderSaysThatAReplicaIsNotOnRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range replicas {
-		eventually(t, patience, "a word of "+r.info.Replica.Name, func() bool {
+		await.True(t, patience, "a word of "+r.info.Replica.Name, func() bool {
 			leads := r.region.IsLeader()
 			_, err := r.certs.SignEnrolled(csr)
 			if leads != r.region.IsLeader() {
@@ -53,9 +54,9 @@ func TestAStandbyLetsAReplicaIn(t *testing.T) {
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
 	b := a.admit(t, "us-west", "b", "")
-	eventually(t, patience, "b has the gossip keys", func() bool { return b.keystore.Keyring().Version > 0 })
+	await.True(t, patience, "b has the gossip keys", func() bool { return b.keystore.Keyring().Version > 0 })
 	c := b.admit(t, "us-west", "c", "")
-	eventually(t, longest, "all know each other", func() bool {
+	await.True(t, longest, "all know each other", func() bool {
 		return len(a.members.Siblings()) == 2 && len(b.members.Siblings()) == 2 && len(c.members.Siblings()) == 2
 	})
 }

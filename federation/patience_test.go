@@ -5,30 +5,14 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // patience is for what takes milliseconds or seconds, on a machine that may stand
 // still meanwhile. What waits for it fails a test that waits in vain; it is no claim
 // of how long something takes.
 const patience = time.Minute
-
-// eventually waits for a condition, or ends the test.
-func eventually(t *testing.T, within time.Duration, what string, ok func() bool) {
-	t.Helper()
-	if !soon(within, ok) {
-		t.Fatalf("not within %s: %s", within, what)
-	}
-}
-
-// soon waits for a condition, and reports whether it came true.
-func soon(within time.Duration, ok func() bool) bool {
-	for deadline := time.Now().Add(within); !ok(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			return false
-		}
-	}
-	return true
-}
 
 // inTime tries what has to happen within a time, such as a drill's, before that has
 // passed. On a machine that stands still for so long it can come too late: then try
@@ -59,7 +43,7 @@ func voters(a *agent) (count int) {
 // leading waits for a leader among the agents, and returns which one it is.
 func leading(t *testing.T, all []*agent) (at int) {
 	t.Helper()
-	eventually(t, patience, "somebody leads", func() bool {
+	await.True(t, patience, "somebody leads", func() bool {
 		at = slices.IndexFunc(all, func(a *agent) bool { return a.region.IsLeader() })
 		return at >= 0
 	})
@@ -71,7 +55,7 @@ func leading(t *testing.T, all []*agent) (at int) {
 func handOver(t *testing.T, all []*agent) {
 	t.Helper()
 	first := leading(t, all)
-	eventually(t, patience, "another replica leads", func() bool {
+	await.True(t, patience, "another replica leads", func() bool {
 		now := leading(t, all)
 		if now == first {
 			_ = all[first].region.TransferLeadership()

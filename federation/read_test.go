@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -46,7 +47,7 @@ func TestAReadAfterCatchingUpHoldsAllThatWasAcknowledgedOnAnyReplica(t *testing.
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
 	all := []*agent{a, a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")}
-	eventually(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	leaders := readWhileTheLeaderChanges(ctx, t, all)

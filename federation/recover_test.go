@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -19,7 +20,7 @@ func TestARecoveredOnlyRegionKeepsItsObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	west := start(t, p, "")
-	eventually(t, patience, "founded", func() bool { return west.keystore.Keyring().Version > 0 })
+	await.True(t, patience, "founded", func() bool { return west.keystore.Keyring().Version > 0 })
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: "default"}
@@ -32,7 +33,7 @@ func TestARecoveredOnlyRegionKeepsItsObjects(t *testing.T) {
 	}
 	west = start(t, p, "")
 	var about state.About
-	eventually(t, patience, "the new epoch, and the objects are no longer suspect", func() bool {
+	await.True(t, patience, "the new epoch, and the objects are no longer suspect", func() bool {
 		west.region.Read(func(s *state.State) { about = s.About() })
 		return about.Epoch > 1 && !about.NeedsEpoch && !about.ObjectsSuspect
 	})
@@ -49,14 +50,14 @@ func TestARestoredAuthorityPublishesATrustListThatOthersTake(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
-	eventually(t, patience, "eu trusts", func() bool { return eu.importsKnown() })
+	await.True(t, patience, "eu trusts", func() bool { return eu.importsKnown() })
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
 	}
 	path := west.backup(t, key.Recipient())
 	west.admit(t, "asia-east", "a", "") // after the backup
-	eventually(t, patience, "eu trusts asia-east", func() bool { return len(eu.verifier.List().Intermediates) == 3 })
+	await.True(t, patience, "eu trusts asia-east", func() bool { return len(eu.verifier.List().Intermediates) == 3 })
 	before := eu.verifier.List()
 	_ = west.stop()
 	b, err := os.ReadFile(path)
@@ -70,7 +71,7 @@ func TestARestoredAuthorityPublishesATrustListThatOthersTake(t *testing.T) {
 	}
 	again := start(t, p, "")
 	var about state.About
-	eventually(t, patience, "a new epoch", func() bool {
+	await.True(t, patience, "a new epoch", func() bool {
 		again.region.Read(func(s *state.State) { about = s.About() })
 		return about.Epoch > 1 && !about.NeedsEpoch
 	})
@@ -80,11 +81,11 @@ func TestARestoredAuthorityPublishesATrustListThatOthersTake(t *testing.T) {
 		list, _ = identity.ReadList(signed)
 		return list
 	}
-	eventually(t, patience, "its list is not older than what the others hold, who would refuse what it signs next", func() bool {
+	await.True(t, patience, "its list is not older than what the others hold, who would refuse what it signs next", func() bool {
 		return published().Sequence >= before.Sequence
 	})
 	again.join(t, place(t, "mars", "a"))
-	eventually(t, patience, "eu takes the list with one more region", func() bool {
+	await.True(t, patience, "eu takes the list with one more region", func() bool {
 		list := eu.verifier.List()
 		return len(list.Intermediates) == 4 && list.Sequence > before.Sequence
 	})

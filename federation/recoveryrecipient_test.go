@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestATrustDomainIsFoundedForARecoveryKeyThatIsKeptElsewhere(t *testing.T) {
@@ -54,7 +55,7 @@ func TestATrustDomainIsFoundedForARecoveryKeyThatIsKeptElsewhere(t *testing.T) {
 	})
 
 	a := start(t, p, "") // and its root can be used
-	eventually(t, patience, "the founder to hold the root", func() bool { return a.authority.HoldsRoot() && len(a.region.Secrets()) > 0 })
+	await.True(t, patience, "the founder to hold the root", func() bool { return a.authority.HoldsRoot() && len(a.region.Secrets()) > 0 })
 	a.region.Read(func(s *state.State) {
 		found, ok := s.Secret(keystore.SecretRoot)
 		if !ok {

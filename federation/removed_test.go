@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // A replica that was removed must not decide for its region any more.
@@ -42,11 +43,11 @@ func TestAReplicaThatWasRemovedOrHasHaltedMayNotWriteForItsCluster(t *testing.T)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
-	eventually(t, patience, "both may write", func() bool { return west.region.MayWrite() && b.region.MayWrite() })
+	await.True(t, patience, "both may write", func() bool { return west.region.MayWrite() && b.region.MayWrite() })
 	if _, err := west.region.Propose(deadline(t, patience), west.region.Meta(), &state.RemoveReplica{Name: "b"}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, patience, "the removed replica may not write", func() bool { return !b.region.MayWrite() })
+	await.True(t, patience, "the removed replica may not write", func() bool { return !b.region.MayWrite() })
 	if !west.region.MayWrite() {
 		t.Error("the other replica is a member: expected that it may write")
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
@@ -199,7 +200,7 @@ func initialise(t *testing.T, region, name, services string) *agent {
 		t.Fatal(err)
 	}
 	a := start(t, p, services)
-	eventually(t, patience, "the first replica leads and has founded its region", func() bool {
+	await.True(t, patience, "the first replica leads and has founded its region", func() bool {
 		return a.catalog.Version(region) != (catalog.Version{}) && a.keystore.Keyring().Version > 0
 	})
 	return a
@@ -222,15 +223,15 @@ func TestReplicasOfTwoRegionsJoinAgreeAndKnowOfEachOthersServices(t *testing.T) 
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	westB := west.admit(t, "us-west", "b", writeServices(t, "127.0.0.11"))
 	westC := west.admit(t, "us-west", "c", writeServices(t, "127.0.0.11"))
-	eventually(t, longest, "three voters", func() bool { return voters(west) == 3 })
+	await.True(t, longest, "three voters", func() bool { return voters(west) == 3 })
 	eu := westB.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	for _, a := range []*agent{west, westB, westC, eu} {
-		eventually(t, patience, a.info.Replica.Region+"/"+a.info.Replica.Name+" knows both regions' endpoints", func() bool {
+		await.True(t, patience, a.info.Replica.Region+"/"+a.info.Replica.Name+" knows both regions' endpoints", func() bool {
 			s := a.catalog.Service(checkout)
 			return s != nil && len(s.Backends) == 2
 		})
 	}
-	eventually(t, patience, "nobody is silent", func() bool {
+	await.True(t, patience, "nobody is silent", func() bool {
 		silent, _ := eu.gossip.Reach()
 		is, known := silent["us-west"]
 		return known && !is
@@ -274,7 +275,7 @@ func TestARegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	eventually(t, patience, "us-west knows eu-central's endpoints", func() bool { return len(backends(west, "shop/checkout")) == 2 })
+	await.True(t, patience, "us-west knows eu-central's endpoints", func() bool { return len(backends(west, "shop/checkout")) == 2 })
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
@@ -301,11 +302,11 @@ func TestARegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 		t.Errorf("told that %q run after all of them were stopped", got)
 	}
 	restored := start(t, p, writeServices(t, "127.0.0.22"))
-	eventually(t, patience, "us-west takes the restored region's new epoch", func() bool {
+	await.True(t, patience, "us-west takes the restored region's new epoch", func() bool {
 		return west.catalog.Version("eu-central").Epoch == 2 && len(backends(west, "shop/checkout")) == 2
 	})
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	eventually(t, patience, "the endpoints of the new machine's services file", func() bool {
+	await.True(t, patience, "the endpoints of the new machine's services file", func() bool {
 		s := west.catalog.Service(checkout)
 		return s != nil && len(s.Backends) == 2 && s.Backends[0].Set.Endpoints[0].Address.String() == "127.0.0.22"
 	})
@@ -322,13 +323,13 @@ func TestARecoveredReplicaCarriesItsRegionOnAlone(t *testing.T) {
 	p := place(t, "eu-central", "a")
 	west.join(t, p)
 	eu := start(t, p, writeServices(t, "127.0.0.21"))
-	eventually(t, patience, "us-west knows eu-central's endpoints", func() bool { return len(backends(west, "shop/checkout")) == 2 })
+	await.True(t, patience, "us-west knows eu-central's endpoints", func() bool { return len(backends(west, "shop/checkout")) == 2 })
 	_ = eu.stop()
 	if _, err := RecoverRegion(p.DataDir); err != nil {
 		t.Fatal(err)
 	}
 	start(t, p, writeServices(t, "127.0.0.21"))
-	eventually(t, patience, "us-west takes the recovered region's new epoch", func() bool {
+	await.True(t, patience, "us-west takes the recovered region's new epoch", func() bool {
 		return west.catalog.Version("eu-central").Epoch == 2 && len(backends(west, "shop/checkout")) == 2
 	})
 }
@@ -338,12 +339,12 @@ func TestARemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	eventually(t, patience, "both know both", func() bool {
+	await.True(t, patience, "both know both", func() bool {
 		return len(backends(west, "shop/checkout")) == 2 && len(backends(eu, "shop/checkout")) == 2
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	eventually(t, patience, "gossip hears eu-central", func() bool {
+	await.True(t, patience, "gossip hears eu-central", func() bool {
 		silent, _ := west.gossip.Reach()
 		is, known := silent["eu-central"]
 		return known && !is
@@ -354,8 +355,8 @@ func TestARemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
 	if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, patience, "us-west forgets eu-central", func() bool { return len(backends(west, "shop/checkout")) == 1 })
-	eventually(t, patience, "eu-central learns that it was removed and serves its own clients only", func() bool {
+	await.True(t, patience, "us-west forgets eu-central", func() bool { return len(backends(west, "shop/checkout")) == 1 })
+	await.True(t, patience, "eu-central learns that it was removed and serves its own clients only", func() bool {
 		got := backends(eu, "shop/checkout")
 		return eu.certs.IsRevoked() && len(got) == 1 && got[0] == "eu-central"
 	})
@@ -366,7 +367,7 @@ func TestTheGossipKeyIsRotatedEverywhere(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
-	eventually(t, patience, "they know each other", func() bool { return west.importsKnown() && eu.importsKnown() })
+	await.True(t, patience, "they know each other", func() bool { return west.importsKnown() && eu.importsKnown() })
 	old := west.keystore.Ring.List()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -374,12 +375,12 @@ func TestTheGossipKeyIsRotatedEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, a := range []*agent{west, eu} {
-		eventually(t, patience, a.info.Replica.Region+" holds only the new key", func() bool {
+		await.True(t, patience, a.info.Replica.Region+" holds only the new key", func() bool {
 			now := a.keystore.Ring.List()
 			return len(now) == 1 && now[0] != old[0]
 		})
 	}
-	eventually(t, patience, "the regions have not lost sight of each other", func() bool {
+	await.True(t, patience, "the regions have not lost sight of each other", func() bool {
 		silent, _ := eu.gossip.Reach()
 		return !silent["us-west"]
 	})
@@ -391,13 +392,13 @@ func TestARecoveryStandsInTheAuditTrail(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := start(t, p, "")
-	eventually(t, patience, "the region is founded", func() bool { return a.keystore.Keyring().Version > 0 })
+	await.True(t, patience, "the region is founded", func() bool { return a.keystore.Keyring().Version > 0 })
 	_ = a.stop()
 	if _, err := RecoverRegion(p.DataDir); err != nil {
 		t.Fatal(err)
 	}
 	a = start(t, p, "")
-	eventually(t, patience, "the trail says who recovered it", func() bool {
+	await.True(t, patience, "the trail says who recovered it", func() bool {
 		found := false
 		a.region.Read(func(s *state.State) {
 			for _, e := range s.Audit(0) {

@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
 )
 
 var restartedSet = catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}}
@@ -17,7 +18,7 @@ var restartedSet = catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceNam
 func snapshotted(t *testing.T) *agent {
 	t.Helper()
 	a := initialise(t, "west", "a", writeServices(t, "10.0.0.1"))
-	eventually(t, patience, "the service is published", func() bool { return a.catalog.Set("west", restartedSet) != nil })
+	await.True(t, patience, "the service is published", func() bool { return a.catalog.Set("west", restartedSet) != nil })
 	if err := a.region.Snapshot(); err != nil {
 		t.Fatal(err)
 	}

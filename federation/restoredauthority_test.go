@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -18,7 +19,7 @@ func TestARestoredAuthorityForgetsNothingThatTheOthersKnow(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
-	eventually(t, patience, "eu trusts", func() bool { return eu.importsKnown() })
+	await.True(t, patience, "eu trusts", func() bool { return eu.importsKnown() })
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +33,7 @@ func TestARestoredAuthorityForgetsNothingThatTheOthersKnow(t *testing.T) {
 	if err := west.authority.RevokeKey(deadline(t, patience), "eu-central", stolen, "test", west.region.Meta()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, patience, "eu knows both", func() bool {
+	await.True(t, patience, "eu knows both", func() bool {
 		return len(eu.verifier.List().Revoked) == 1 && len(eu.members.Registry()) == 3
 	})
 	for epoch := uint64(2); epoch <= 3; epoch++ { // twice from the same backup
@@ -43,11 +44,11 @@ func TestARestoredAuthorityForgetsNothingThatTheOthersKnow(t *testing.T) {
 			t.Fatal(err)
 		}
 		west = start(t, p, "")
-		eventually(t, patience, "eu takes the new epoch", func() bool { return eu.catalog.Version("us-west").Epoch == epoch })
+		await.True(t, patience, "eu takes the new epoch", func() bool { return eu.catalog.Version("us-west").Epoch == epoch })
 		if asia := west.region.Record("asia-east"); asia == nil || asia.Removed || !slices.Contains(asia.Clusters, "asia-east-1") {
 			t.Errorf("asia-east is not entered again: %+v", asia)
 		}
-		eventually(t, patience, "the list in force is that of the others, or newer", func() bool {
+		await.True(t, patience, "the list in force is that of the others, or newer", func() bool {
 			var signed []byte
 			west.region.Read(func(s *state.State) { signed, _ = s.Trust() })
 			list, err := identity.ReadList(signed)
@@ -70,7 +71,7 @@ func TestARestoredAuthorityAdmitsARegionThatOnlyItsCertificateProves(t *testing.
 		t.Fatal(err)
 	}
 	eu := west.admit(t, "eu-central", "a", "")
-	eventually(t, patience, "eu knows west", func() bool { return eu.importsKnown() })
+	await.True(t, patience, "eu knows west", func() bool { return eu.importsKnown() })
 	_ = west.stop()
 	p := place(t, "us-west", "a")
 	p.PeerAddress, p.GossipAddress = west.info.Replica.PeerAddress, west.info.Replica.GossipAddress
@@ -78,7 +79,7 @@ func TestARestoredAuthorityAdmitsARegionThatOnlyItsCertificateProves(t *testing.
 		t.Fatal(err)
 	}
 	west = start(t, p, "")
-	eventually(t, patience, "west has the data of eu", func() bool { return west.catalog.Version("eu-central").Epoch == 1 })
+	await.True(t, patience, "west has the data of eu", func() bool { return west.catalog.Version("eu-central").Epoch == 1 })
 	if record := west.region.Record("eu-central"); record == nil || !slices.Equal(record.Clusters, []string{"eu-central-1"}) {
 		t.Fatalf("expected eu-central with its cluster in the registry, found %+v", record)
 	}
@@ -94,7 +95,7 @@ func TestARestoredAuthorityAdmitsARegionThatOnlyItsCertificateProves(t *testing.
 			t.Fatal(err)
 		}
 	}
-	eventually(t, patience, "the registry follows the region", func() bool {
+	await.True(t, patience, "the registry follows the region", func() bool {
 		record := west.region.Record("eu-central")
 		return record.Epoch == 3 && slices.Equal(record.Clusters, []string{"eu-central-1"})
 	})

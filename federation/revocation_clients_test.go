@@ -18,6 +18,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
@@ -44,7 +45,7 @@ func dialOnce(t *testing.T, source *identity.Source, to *agent, firstCall func(*
 	config := identity.TLS{Source: source, Verifier: to.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(to.info.TrustDomain))
 	conn := got(grpc.NewClient("passthrough:///"+to.info.Replica.PeerAddress, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithContextDialer(dial)))(t)
 	t.Cleanup(func() { _ = conn.Close() })
-	works(t, "the first call", func() error { return firstCall(conn) })
+	await.Until(t, 2*patience, "the first call", func() error { return firstCall(conn) })
 	connected.Store(true)
 }
 
@@ -53,7 +54,7 @@ func createOperator(t *testing.T, by pb.OperatorClient, name string) *identity.S
 	t.Helper()
 	source := got(identity.NewSource())(t)
 	csr := got(source.Request(identity.OperatorID("test.example", name), nil, nil))(t)
-	works(t, "creating operator "+name, func() error {
+	await.Until(t, 2*patience, "creating operator "+name, func() error {
 		answer, err := by.CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: name, Role: "admin", Csr: csr, Follows: true})
 		if err != nil {
 			return err
@@ -80,12 +81,14 @@ func (c *operatorClient) call(t *testing.T) error {
 
 func (c *operatorClient) isDenied(t *testing.T, reason string) {
 	t.Helper()
-	works(t, "a denial", func() error { return containsAll(fmt.Sprint(c.call(t)), codes.PermissionDenied.String(), reason) })
+	await.Until(t, 2*patience, "a denial", func() error {
+		return containsAll(fmt.Sprint(c.call(t)), codes.PermissionDenied.String(), reason)
+	})
 }
 
 func (c *operatorClient) isCutOff(t *testing.T) {
 	t.Helper()
-	eventually(t, patience, "the operator's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
+	await.True(t, patience, "the operator's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
 }
 
 // replicaClient has a replica's certificate, and an open replication stream.
@@ -132,12 +135,12 @@ func (c *replicaClient) streamEnds(t *testing.T) error {
 func (c *replicaClient) isCutOff(t *testing.T) {
 	t.Helper()
 	_ = c.streamEnds(t)
-	eventually(t, patience, "the replica's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
+	await.True(t, patience, "the replica's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
 }
 
 func newJoinToken(t *testing.T, by pb.OperatorClient) (join token.Token) {
 	t.Helper()
-	works(t, "creating a join token", func() error {
+	await.Until(t, 2*patience, "creating a join token", func() error {
 		answer, err := by.CreateToken(t.Context(), &pb.CreateTokenRequest{})
 		if err == nil {
 			join, err = token.Parse(answer.GetToken())
@@ -150,7 +153,10 @@ func newJoinToken(t *testing.T, by pb.OperatorClient) (join token.Token) {
 func joinWith(t *testing.T, join token.Token, region, name string) Place {
 	t.Helper()
 	p := place(t, region, name)
-	works(t, "the join of "+name, func() error { _, err := Join(t.Context(), JoinOptions{Place: p, Token: join}); return err })
+	await.Until(t, 2*patience, "the join of "+name, func() error {
+		_, err := Join(t.Context(), JoinOptions{Place: p, Token: join})
+		return err
+	})
 	return p
 }
 
@@ -197,7 +203,7 @@ func machineFails(t *testing.T, at *agent, attempt enroll.MachineAttempt) {
 // suggests waits until check reports a problem whose remedy has some words.
 func (a *agent) suggests(t *testing.T, code, words string) {
 	t.Helper()
-	works(t, "check to report "+code, func() error {
+	await.Until(t, 2*patience, "check to report "+code, func() error {
 		found := got(a.operatorServer().Check(t.Context(), &pb.CheckRequest{}))(t).GetProblems()
 		for _, p := range found {
 			if p.GetCode() == code && strings.Contains(p.GetAction(), words) {

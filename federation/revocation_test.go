@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
@@ -38,7 +39,7 @@ func TestARemovalEndsAccessOnOpenConnections(t *testing.T) {
 		if err := errors.Join(ada.call(t), renewed.call(t)); err != nil {
 			t.Fatalf("a renewal must leave the earlier certificate valid: %v", err)
 		}
-		works(t, "the deletion", func() error {
+		await.Until(t, 2*patience, "the deletion", func() error {
 			_, err := east.local(t).DeleteOperator(t.Context(), &pb.DeleteOperatorRequest{Name: "ada"})
 			return err
 		})
@@ -75,7 +76,10 @@ func TestARemovalEndsAccessOnOpenConnections(t *testing.T) {
 	})
 	t.Run("region", func(t *testing.T) {
 		bob, replica := connectOperator(t, createOperator(t, east.local(t), "bob"), west), connectReplica(t, east.keys.Source, west)
-		works(t, "the removal", func() error { _, err := west.authority.Remove(t.Context(), "east", "tester", "test", true); return err })
+		await.Until(t, 2*patience, "the removal", func() error {
+			_, err := west.authority.Remove(t.Context(), "east", "tester", "test", true)
+			return err
+		})
 		replica.isCutOff(t)
 		bob.isCutOff(t)
 	})
@@ -95,7 +99,7 @@ func TestATaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	bobsMachine, carolsMachine := redeemMachine(t, bob, east), redeemMachine(t, carol, east)
 	standby := enrolAndStart(t, newJoinToken(t, bob), "west", "x")
 	atStandby := connectReplica(t, standby.keys.Source, east)
-	eventually(t, patience, "the standby knows who admitted it", func() bool { return len(standby.provenance.OfCaller(t.Context())) == 2 })
+	await.True(t, patience, "the standby knows who admitted it", func() bool { return len(standby.provenance.OfCaller(t.Context())) == 2 })
 	// This region never starts, so the taint waits for it.
 	enrol(t, newJoinToken(t, standby.local(t)), "south", "a")
 	stolen, _ := west.keystore.Signer()
@@ -108,13 +112,13 @@ func TestATaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	got(carol.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/ci"}}))(t)
 	got(ada.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/bob"}}))(t) // which gains nothing
 	taint := &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", DryRun: true}
-	works(t, "a plan that names the credentials and the risk", func() error {
+	await.Until(t, 2*patience, "a plan that names the credentials and the risk", func() error {
 		return containsAll(strings.Join(west.changeCA(t, taint).GetPlan(), "\n"), "still trust the stolen CA", "--region west --without south",
 			"revoked: machine/"+bobsMachine.TokenID+", operator/bob, replica/south/a", "replica/west/x.")
 	})
 	taint.DryRun = false
 	west.changeCA(t, taint)
-	eventually(t, patience, "east knows of the taint", func() bool { return len(east.certs.Plan().Thefts) > 0 })
+	await.True(t, patience, "east knows of the taint", func() bool { return len(east.certs.Plan().Thefts) > 0 })
 
 	t.Run("while it waits", func(t *testing.T) {
 		east.suggests(t, "taint-waits", "in the authority region west: federator ca rotate intermediate --region west --without south")
@@ -134,20 +138,20 @@ func TestATaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 		}
 		machineFails(t, east, bobsMachine)
 		atStandby.isCutOff(t)
-		eventually(t, patience, "the standby is removed", func() bool { return !west.region.Registered("x") })
+		await.True(t, patience, "the standby is removed", func() bool { return !west.region.Registered("x") })
 		east.audited(t, "operator/bob revoke-tainted")
-		eventually(t, patience, "bob is deleted", func() bool { return !east.provenance.Exists(provenance.Operator("bob")) })
+		await.True(t, patience, "bob is deleted", func() bool { return !east.provenance.Exists(provenance.Operator("bob")) })
 		connectOperator(t, createOperator(t, east.local(t), "bob"), east)
 		bob.isDenied(t, "was deleted and created again")
 		east.suggests(t, "tainted-replica", "federator ca keep replica/south/a")
 		got(west.local(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"replica/south/a"}}))(t)
-		eventually(t, patience, "the kept replica is no problem", func() bool { return len(east.provenance.Findings().Replicas) == 0 })
+		await.True(t, patience, "the kept replica is no problem", func() bool { return len(east.provenance.Findings().Replicas) == 0 })
 	})
 	t.Run("once it is revoked", func(t *testing.T) {
 		west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "intermediate", Region: "west", Without: []string{"south"}})
 		atEast.isCutOff(t)
 		ada.isCutOff(t)
-		eventually(t, patience, "the root is replaced too", func() bool { return byBundle(t, east, forged.Chain()) != nil })
+		await.True(t, patience, "the root is replaced too", func() bool { return byBundle(t, east, forged.Chain()) != nil })
 		_, err := east.workloads.MachineSVID(t.Context(), carolsMachine)
 		if err := errors.Join(err, carol.call(t), ci.call(t)); err != nil {
 			t.Errorf("expected untainted and kept credentials to work, found %v", err)
@@ -188,7 +192,7 @@ func TestARevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
 	tracker.Plan = func() *rotation.Plan { return plan }
 
 	revoker := provenance.Revoker{Tracker: &tracker, Log: slog.New(slog.DiscardHandler)}
-	eventually(t, patience, "bob is tainted", func() bool {
+	await.True(t, patience, "bob is tainted", func() bool {
 		return west.region.IsCurrent() && strings.Contains(fmt.Sprint(tracker.Describe(plan)), "operator/bob")
 	})
 
@@ -196,7 +200,7 @@ func TestARevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	t.Logf("the interrupted run: %v", revoker.Reconcile(ended))
-	works(t, "the deletion of bob", func() error {
+	await.Until(t, 2*patience, "the deletion of bob", func() error {
 		err := revoker.Reconcile(t.Context())
 		if tracker.Exists(provenance.Operator("bob")) {
 			return errors.Join(errors.New("bob exists"), err)
@@ -218,14 +222,14 @@ func TestATaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
 	signing(t, west, east)
 	ada := connectOperator(t, createOperator(t, east.local(t), "ada"), west)
 	voter := enrolAndStart(t, newJoinToken(t, ada), "west", "x")
-	eventually(t, longest, "three voters", func() bool { return voters(west) == 3 && voter.keystore.HoldsCA() })
+	await.True(t, longest, "three voters", func() bool { return voters(west) == 3 && voter.keystore.HoldsCA() })
 	ca, _ := voter.keystore.Signer()
 	open := connectReplica(t, voter.keys.Source, east)
 
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
 	open.isCutOff(t)
 	for _, a := range []*agent{west, b, east} {
-		eventually(t, 2*patience, "the CA that the voter held is revoked", func() bool {
+		await.True(t, 2*patience, "the CA that the voter held is revoked", func() bool {
 			return slices.ContainsFunc(a.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == ca.KeyID() })
 		})
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
@@ -46,18 +47,9 @@ func (a *agent) restarted(t *testing.T) *agent {
 	return start(t, Place{DataDir: string(a.dir)}, "")
 }
 
-// works repeats what may fail while a region elects or catches up.
-func works(t *testing.T, what string, try func() error) {
-	t.Helper()
-	var err error
-	if !soon(2*patience, func() bool { err = try(); return err == nil }) {
-		t.Fatalf("%s: %v", what, err)
-	}
-}
-
 func (a *agent) changeCA(t *testing.T, c *pb.ChangeCARequest) (answer *pb.ChangeCAResponse) {
 	t.Helper()
-	works(t, c.GetAction(), func() (err error) {
+	await.Until(t, 2*patience, c.GetAction(), func() (err error) {
 		answer, err = a.rotator.Change(t.Context(), c, "tester", "test")
 		return err
 	})
@@ -82,7 +74,7 @@ func (a *agent) root() identity.KeyID { return a.certs.Plan().Root.Active().ID }
 
 func (a *agent) waitsFor(t *testing.T, words string) {
 	t.Helper()
-	works(t, "check to say "+words, func() error {
+	await.Until(t, 2*patience, "check to say "+words, func() error {
 		found := got(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
 		if !slices.ContainsFunc(found, func(p *pb.Problem) bool { return strings.Contains(p.GetFound(), words) }) {
 			return fmt.Errorf("found %v", found)
@@ -94,7 +86,7 @@ func (a *agent) waitsFor(t *testing.T, words string) {
 // settled waits until no rotation of the root or of the agents' CAs is under way, and they speak.
 func settled(t *testing.T, all ...*agent) {
 	t.Helper()
-	works(t, "the rotations to end", func() error {
+	await.Until(t, 2*patience, "the rotations to end", func() error {
 		for _, a := range all {
 			plan := a.certs.Plan()
 			own := plan.Region(a.info.Replica.Region)
@@ -122,7 +114,7 @@ func speak(all ...*agent) error {
 func (a *agent) svid(t *testing.T, account string) (answer *pb.SignSVIDResponse) {
 	t.Helper()
 	csr := got(identity.NewRequest(got(identity.NewKey())(t), identity.WorkloadID(a.info.TrustDomain, "shop", account), nil, nil))(t)
-	works(t, "an SVID", func() (err error) {
+	await.Until(t, 2*patience, "an SVID", func() (err error) {
 		answer, err = a.operatorServer().SignSVID(t.Context(), &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(time.Hour)})
 		return err
 	})
@@ -140,13 +132,16 @@ func byBundle(t *testing.T, a *agent, chain [][]byte) error {
 
 func (a *agent) audited(t *testing.T, words string) {
 	t.Helper()
-	var trail string
-	found := soon(patience, func() bool {
+	err := await.Poll(t.Context(), patience, func() error {
+		var trail string
 		a.region.Read(func(s *state.State) { trail = fmt.Sprint(s.Audit(0)) })
-		return strings.Contains(trail, words)
+		if !strings.Contains(trail, words) {
+			return fmt.Errorf("expected %q in the audit trail, found %s", words, trail)
+		}
+		return nil
 	})
-	if !found {
-		t.Fatalf("expected %q in the audit trail, found %s\n%s", words, trail, a.logged(t))
+	if err != nil {
+		t.Fatalf("%v\n%s", err, a.logged(t))
 	}
 }
 
@@ -181,7 +176,10 @@ func TestWhoMissedRotationsIsNamedAndCatchesUp(t *testing.T) {
 	}
 	settled(t, west.restarted(t), standby.restarted(t), east) // with other keys than their cards have
 	p := place(t, "south", "a")
-	works(t, "a join by the pin of the first root", func() error { _, err := Join(t.Context(), JoinOptions{Place: p, Token: oldToken}); return err })
+	await.Until(t, 2*patience, "a join by the pin of the first root", func() error {
+		_, err := Join(t.Context(), JoinOptions{Place: p, Token: oldToken})
+		return err
+	})
 }
 
 func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
@@ -191,26 +189,26 @@ func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
 	east := west.admit(t, "east", "a", "")
 	settled(t, west, east)
 	b, stolen := east.admit(t, "east", "b", ""), east.admit(t, "east", "c", "")
-	eventually(t, longest, "three voters", func() bool { return voters(east) == 3 && stolen.keystore.HoldsCA() })
+	await.True(t, longest, "three voters", func() bool { return voters(east) == 3 && stolen.keystore.HoldsCA() })
 	former := identity.CertKeyID(stolen.keys.Source.Leaf())
 	east.rotate(t, "leaf")
 	settled(t, west, east, b, stolen)
 	// The workloads get their certificates once the next root is published, so that it need not wait.
 	west.changeCA(t, &pb.ChangeCARequest{Action: "pause"})
 	west.rotate(t, "root")
-	eventually(t, patience, "the next root", func() bool { return len(east.verifier.Roots()) == 3 })
+	await.True(t, patience, "the next root", func() bool { return len(east.verifier.Roots()) == 3 })
 	untouched, hit := west.svid(t, "checkout").GetChain(), east.svid(t, "cart").GetChain()
 	first, ring, open := west.root(), west.keystore.Ring.List(), west.invite(t)
 	ca, _ := stolen.keystore.Signer()
 	forged := got(ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: got(identity.NewKey())(t).Public()}, time.Now()))(t)
 	_ = stolen.stop()
 
-	works(t, "leave", func() error {
+	await.Until(t, 2*patience, "leave", func() error {
 		_, err := east.operatorServer().Leave(t.Context(), &pb.LeaveRequest{Name: "c", Compromised: true, Force: true})
 		return err
 	})
 	for _, a := range []*agent{west, east, b} {
-		eventually(t, 2*patience, "the stolen CA and gossip key are worthless", func() bool {
+		await.True(t, 2*patience, "the stolen CA and gossip key are worthless", func() bool {
 			_, err := a.verifier.VerifyTrust(forged)
 			return err != nil && byBundle(t, a, forged) != nil && !slices.Contains(a.keystore.Ring.List(), ring[0])
 		})
@@ -218,7 +216,7 @@ func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
 			t.Errorf("expected the workload of west to count, that of east not, and east to stay a member; found %v", err)
 		}
 	}
-	works(t, "the replicas speak", func() error { return speak(west, east, b) })
+	await.Until(t, 2*patience, "the replicas speak", func() error { return speak(west, east, b) })
 	if !slices.ContainsFunc(west.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == former }) {
 		t.Error("the key that it had before is not revoked")
 	}
@@ -262,7 +260,9 @@ func TestAStolenRootSignsNothingAfterItsTaint(t *testing.T) {
 	}
 	west.useSpare(t, &pb.ChangeCARequest{Action: "taint", Level: "root"}, recovery)
 	for _, a := range []*agent{west, east} {
-		eventually(t, patience, "it has left the bundle", func() bool { return !slices.Contains(identity.KeyIDs(a.verifier.Bundle()), stolen.KeyID()) })
+		await.True(t, patience, "it has left the bundle", func() bool {
+			return !slices.Contains(identity.KeyIDs(a.verifier.Bundle()), stolen.KeyID())
+		})
 		list := a.verifier.List()
 		list.Sequence += 1 << 40
 		lineage := got(stolen.SignLineage(identity.Lineage{Version: 1 << 40}))(t)
@@ -281,7 +281,7 @@ func TestAnotherRegionTakesOverAndTheOldAuthorityObeys(t *testing.T) {
 	west, recovery := founded(t, time.Now())
 	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", writeServices(t, "127.0.0.31"))
 	settled(t, west, east, south)
-	works(t, "a refusal while the authority answers", func() error {
+	await.Until(t, 2*patience, "a refusal while the authority answers", func() error {
 		_, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "takeover", DryRun: true}, "", "")
 		if !strings.Contains(fmt.Sprint(err), "still answers") || len(backends(east, "shop/checkout")) == 0 {
 			return fmt.Errorf("found %v", err)
@@ -292,7 +292,7 @@ func TestAnotherRegionTakesOverAndTheOldAuthorityObeys(t *testing.T) {
 	spare := west.certs.Plan().Spare.Active().ID
 	_ = west.stop()
 	east.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
-	eventually(t, patience, "south follows", func() bool {
+	await.True(t, patience, "south follows", func() bool {
 		if len(backends(east, "shop/checkout"))+len(backends(south, "shop/checkout")) != 2 {
 			t.Fatal("a service was gone meanwhile")
 		}
@@ -302,7 +302,7 @@ func TestAnotherRegionTakesOverAndTheOldAuthorityObeys(t *testing.T) {
 
 	west = west.restarted(t)
 	settled(t, east, south.restarted(t), north, west)
-	eventually(t, patience, "west is an ordinary region, and there is a new spare", func() bool {
+	await.True(t, patience, "west is an ordinary region, and there is a new spare", func() bool {
 		_, holds := west.keystore.Root()
 		return !holds && !west.region.About().Authority && len(west.members.Regions()) == 4 && east.certs.Plan().Spare.Active() != nil
 	})
@@ -322,13 +322,13 @@ func TestABackupThatIsOlderThanItsCAIsRestored(t *testing.T) {
 			west.rotate(t, "intermediate")
 			west.rotate(t, "gossip")
 			settled(t, all...)
-			eventually(t, patience, "another gossip key", func() bool { return other.keystore.Keyring().Version == 4 })
+			await.True(t, patience, "another gossip key", func() bool { return other.keystore.Keyring().Version == 4 })
 			_ = all[lost].stop()
 
 			p := place(t, region, "z")
 			got(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))(t)
 			all[lost] = start(t, p, "")
-			eventually(t, 2*patience, "it is heard again", func() bool {
+			await.True(t, 2*patience, "it is heard again", func() bool {
 				return other.catalog.Version(region).Epoch == 2 && slices.Equal(all[0].keystore.Ring.List(), all[1].keystore.Ring.List())
 			})
 			settled(t, all...)
@@ -354,7 +354,7 @@ func TestAnAuthorityFromBeforeItsRootTakesOverAgain(t *testing.T) {
 	west = start(t, p, "")
 	west.waitsFor(t, "an older one, or none")
 	west.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
-	eventually(t, 2*patience, "it knows the region that came after the backup", func() bool { return west.region.Record("south") != nil })
+	await.True(t, 2*patience, "it knows the region that came after the backup", func() bool { return west.region.Record("south") != nil })
 	settled(t, west, east, south)
 }
 

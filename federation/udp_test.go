@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"
 )
@@ -26,7 +27,7 @@ func TestReplicasWhoseUDPIsFilteredJoinServeAndSayWhatIsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, behindFilter(t))
-	eventually(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+	await.True(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 
 	all := []*agent{a}
 	for _, name := range []string{"us-west b", "us-west c", "eu-central a"} {
@@ -44,12 +45,14 @@ func TestReplicasWhoseUDPIsFilteredJoinServeAndSayWhatIsClosed(t *testing.T) {
 			t.Errorf("expected join to find that UDP arrives here, found %q", result.Warnings)
 		}
 		one := startWith(t, p, behindFilter(t))
-		eventually(t, longest, region+"/"+name+" is ready", func() bool { return len(one.ready.WaitingFor()) == 0 })
+		await.True(t, longest, region+"/"+name+" is ready", func() bool { return len(one.ready.WaitingFor()) == 0 })
 		all = append(all, one)
 	}
-	eventually(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
 	eu := all[3]
-	eventually(t, patience, "the regions measure how far they are apart", func() bool { return a.gossip.RTT("eu-central") > 0 && eu.gossip.RTT("us-west") > 0 })
+	await.True(t, patience, "the regions measure how far they are apart", func() bool {
+		return a.gossip.RTT("eu-central") > 0 && eu.gossip.RTT("us-west") > 0
+	})
 	for _, one := range all {
 		who := one.info.Replica.Region + "/" + one.info.Replica.Name
 		var said []string
@@ -68,7 +71,7 @@ func TestReplicasWhoseUDPIsFilteredJoinServeAndSayWhatIsClosed(t *testing.T) {
 			}
 			return err == nil && ways == 2 && losses == 0
 		}
-		eventually(t, patience, "the check of "+who+" names UDP, both ways, and takes nothing for lost", ok)
+		await.True(t, patience, "the check of "+who+" names UDP, both ways, and takes nothing for lost", ok)
 		t.Log(who, said)
 	}
 }
@@ -81,7 +84,7 @@ func TestAJoinerWithANameIsTried(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := startWith(t, p, behindFilter(t))
-	eventually(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+	await.True(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 	b := place(t, "us-west", "b")
 	b.PeerAddress, b.GossipAddress = "localhost"+everywhere(t, b.PeerAddress), "localhost"+everywhere(t, b.GossipAddress)
 	result, err := Join(t.Context(), JoinOptions{Place: b, Token: a.invite(t), Try: true})

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/federation/internal/admission"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
@@ -119,7 +120,7 @@ func (a *agent) admitInto(t *testing.T, cluster, name string) *agent {
 	p.Cluster = cluster
 	a.join(t, p)
 	b := start(t, p, "")
-	eventually(t, patience, "the region knows the replica and the replica the region", func() bool {
+	await.True(t, patience, "the region knows the replica and the replica the region", func() bool {
 		return a.region.Registered(name) && b.region.Registered(name) && len(b.members.Siblings()) > 0 && b.admission.VotersIn(a.info.Replica.Cluster) != nil
 	})
 	return b

@@ -16,6 +16,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
 	"github.com/federator/federator/internal/test/suite"
 )
@@ -59,9 +60,8 @@ func connect(t *testing.T, s *server, ask ...func(*Cluster)) *linked {
 // until waits until the informer holds exactly these slices, "NAME ADDRESS...".
 func (l *linked) until(want ...string) {
 	l.t.Helper()
-	var got []string
-	for range 3000 {
-		got = got[:0]
+	await.Until(l.t, 30*time.Second, "the informer", func() error {
+		var got []string
 		for _, object := range l.slices.GetStore().List() {
 			s := object.(*discoveryv1.EndpointSlice)
 			line := s.Name
@@ -71,12 +71,11 @@ func (l *linked) until(want ...string) {
 			got = append(got, line)
 		}
 		slices.Sort(got)
-		if slices.Equal(got, want) {
-			return
+		if !slices.Equal(got, want) {
+			return fmt.Errorf("it holds %q, expected %q", got, want)
 		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	l.t.Fatalf("the informer holds %q, expected %q", got, want)
+		return nil
+	})
 }
 
 // untilState waits for a state of the link.
@@ -228,19 +227,12 @@ func TestWhatExportsDoNotDependOnMayBeForbidden(t *testing.T) {
 	l := connect(t, s)
 	s.put("a", "10.0.0.1")
 	l.until("a 10.0.0.1")
-	for start := time.Now(); ; {
+	await.True(t, 30*time.Second, "the informer to be refused", func() bool {
 		l.monitor.listWatch.mu.Lock()
+		defer l.monitor.listWatch.mu.Unlock()
 		line := l.monitor.listWatch.resources[s.forbidden]
-		met := line != nil && line.fault != nil && line.fault.forbidden
-		l.monitor.listWatch.mu.Unlock()
-		if met {
-			break
-		}
-		if time.Since(start) > 30*time.Second {
-			t.Fatal("expected the informer to be refused")
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+		return line != nil && line.fault != nil && line.fault.forbidden
+	})
 	l.judged()
 	l.untilState("that all is well", well)
 	for kind, c := range map[string]struct {
@@ -274,12 +266,7 @@ func TestFederatorsOwnKindsMayBeMissingAndAreTakenUpByThemselves(t *testing.T) {
 		_, err := l.Lacking("resolutionpolicies")
 		return err
 	}
-	for start := time.Now(); lacking() == nil; {
-		if time.Since(start) > 30*time.Second {
-			t.Fatal("expected it to be said that the kind is missing")
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	await.True(t, 30*time.Second, "the report that the kind is missing", func() bool { return lacking() != nil })
 	if err := lacking(); !errors.Is(err, ErrNotInstalled) || !strings.Contains(err.Error(), "does not serve resolutionpolicies; install the CRDs of federator.dev/v1alpha1") {
 		t.Errorf("expected the remedy, found %v", err)
 	}

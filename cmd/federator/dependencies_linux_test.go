@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -149,7 +150,9 @@ func (f dependencyFault) run(s *sandbox) {
 	s.awaitReady()
 	s.awaitAnswer(endpointA, endpointB)
 	if f.expect == keepsHealth { // there must be a health to keep
-		s.await("both endpoints have passed checks", func() bool { return s.metric("federator_probe_results_total", `"ok"`) >= 8 })
+		await.True(s, sandboxPatience, "both endpoints have passed checks", func() bool {
+			return s.metric("federator_probe_results_total", `"ok"`) >= 8
+		})
 	}
 	if f.when == atStart {
 		s.stop()
@@ -159,7 +162,7 @@ func (f dependencyFault) run(s *sandbox) {
 		s.start()
 	}
 	f.checkDuring(s)
-	s.await("the log contains "+f.logs, func() bool { return strings.Contains(s.stderr.text(), f.logs) })
+	await.True(s, sandboxPatience, "the log contains "+f.logs, func() bool { return strings.Contains(s.stderr.text(), f.logs) })
 	repair()
 	if f.expect == exits {
 		s.start()
@@ -167,7 +170,7 @@ func (f dependencyFault) run(s *sandbox) {
 	s.checkRecovery()
 	s.stop()
 	if !s.stderr.closed {
-		s.await("the last line of the log", func() bool {
+		await.True(s, sandboxPatience, "the last line of the log", func() bool {
 			return strings.Count(s.stderr.text(), "replica stops") == strings.Count(s.stderr.text(), "replica starts")
 		})
 	}
@@ -183,9 +186,13 @@ func (f dependencyFault) checkDuring(s *sandbox) {
 		s.awaitAnswer(endpointA, endpointB)
 	case checksOnly:
 		s.failing.Store(true)
-		s.await("a health check finds the failing endpoint", func() bool { return strings.Contains(s.stderr.text(), "health=unhealthy") })
+		await.True(s, sandboxPatience, "a health check finds the failing endpoint", func() bool {
+			return strings.Contains(s.stderr.text(), "health=unhealthy")
+		})
 	case keepsHealth:
-		s.await("many checks have failed", func() bool { return s.metric("federator_probe_results_total", `"local_error"`, `"failed"`) >= 20 })
+		await.True(s, sandboxPatience, "many checks have failed", func() bool {
+			return s.metric("federator_probe_results_total", `"local_error"`, `"failed"`) >= 20
+		})
 		if strings.Contains(s.stderr.text(), "health=unhealthy") {
 			s.Fatal("a healthy endpoint was marked unhealthy")
 		}
@@ -193,7 +200,7 @@ func (f dependencyFault) checkDuring(s *sandbox) {
 			s.awaitAnswer(endpointA, endpointB)
 		}
 	case waits:
-		s.await("the agent waits for the disk", func() bool { return s.disk.held.Load() > 0 })
+		await.True(s, sandboxPatience, "the agent waits for the disk", func() bool { return s.disk.held.Load() > 0 })
 	case exits:
 		if err := s.wait(); err == nil {
 			s.Fatal("the agent exited with status 0")

@@ -13,6 +13,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // injector starts a fault in a sandbox, and returns the function that ends it.
@@ -40,7 +42,7 @@ func blockOpen(name string) injector {
 	return func(s *sandbox) func() {
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
 		s.must(err)
-		s.await("the lease is granted", func() bool {
+		await.True(s, sandboxPatience, "the lease is granted", func() bool {
 			_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
 			if err != nil && err != unix.EAGAIN {
 				s.Skip("this file system has no leases:", err)
@@ -64,7 +66,7 @@ func withoutNotifySocket(s *sandbox) func() {
 	s.must(s.notify.Close())
 	s.must(os.Remove("notify"))
 	return func() {
-		s.await("the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == 200 })
+		await.True(s, sandboxPatience, "the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == 200 })
 		s.listenForNotifications()
 		s.readNotifications()
 	}
@@ -92,7 +94,9 @@ func withoutDescriptors(s *sandbox) func() {
 	s.must(unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: before.Max}, nil))
 	s.writeServices(endpointA, endpointC)
 	return func() {
-		s.await("the services file cannot be read", func() bool { return strings.Contains(s.stderr.text(), "open services.yaml") })
+		await.True(s, sandboxPatience, "the services file cannot be read", func() bool {
+			return strings.Contains(s.stderr.text(), "open services.yaml")
+		})
 		s.must(unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, &before, nil))
 		s.awaitAnswer(endpointA, endpointC)
 	}
@@ -105,7 +109,7 @@ func withoutSourcePorts(s *sandbox) func() {
 		s.Skip("the range of source ports cannot be set:", err)
 	}
 	return func() {
-		s.await("check reports the local errors", func() bool {
+		await.True(s, sandboxPatience, "check reports the local errors", func() bool {
 			out, _, _ := runCLI(s.T, "", "check", "--socket", "run/s")
 			return strings.Contains(out, "health-checks-blocked")
 		})
@@ -129,7 +133,10 @@ const outage = 10 * time.Second
 func withoutAddress(s *sandbox) func() {
 	s.ip("address del " + ownAddress + "/24 dev eth0")
 	return func() {
-		s.await("the agent says that its address is gone", func() bool { _, text := s.get("/readyz"); return strings.Contains(text, ownAddress) })
+		await.True(s, sandboxPatience, "the agent says that its address is gone", func() bool {
+			_, text := s.get("/readyz")
+			return strings.Contains(text, ownAddress)
+		})
 		for end := time.Now().Add(outage); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 			if answer(otherAddress) != nil {
 				s.Fatal("DNS has moved to the other interface")
@@ -144,7 +151,7 @@ func withAnotherAddress(s *sandbox) func() {
 	const temporary = "192.168.7.7"
 	s.ip("address del "+ownAddress+"/24 dev eth0", "address add "+temporary+"/24 dev eth0")
 	return func() {
-		s.await("the replica has moved", func() bool {
+		await.True(s, sandboxPatience, "the replica has moved", func() bool {
 			card, _ := os.ReadFile("data/replica.json")
 			return answer(temporary) != nil && strings.Contains(string(card), temporary)
 		})
@@ -222,9 +229,11 @@ func withPeer(signal syscall.Signal) injector {
 		peer.Stderr = peerLog.writer
 		silent := func() float64 { return s.metric("federator_gossip_region_silent", "eu-central") }
 		s.must(peer.Start())
-		s.await("the other region answers", func() bool { return s.metric("federator_gossip_rtt_seconds", "eu-central") > 0 && silent() == 0 })
+		await.True(s, sandboxPatience, "the other region answers", func() bool {
+			return s.metric("federator_gossip_rtt_seconds", "eu-central") > 0 && silent() == 0
+		})
 		s.must(peer.Process.Signal(signal))
-		s.await("the other region is silent", func() bool { return silent() == 1 })
+		await.True(s, sandboxPatience, "the other region is silent", func() bool { return silent() == 1 })
 		return func() {
 			if signal == syscall.SIGKILL {
 				_ = peer.Wait()
@@ -233,7 +242,7 @@ func withPeer(signal syscall.Signal) injector {
 				s.must(peer.Start())
 			}
 			s.must(peer.Process.Signal(syscall.SIGCONT))
-			s.await("the other region is back", func() bool { return silent() == 0 })
+			await.True(s, sandboxPatience, "the other region is back", func() bool { return silent() == 0 })
 		}
 	}
 }
@@ -281,7 +290,7 @@ func syncs(mode int32) injector {
 		}
 		s.disk.mode.Store(mode)
 		return func() {
-			s.await("the agent has used the disk", func() bool { return s.disk.held.Load() > 0 })
+			await.True(s, sandboxPatience, "the agent has used the disk", func() bool { return s.disk.held.Load() > 0 })
 			s.disk.mode.Store(normalSyncs)
 		}
 	}

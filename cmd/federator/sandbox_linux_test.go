@@ -21,6 +21,7 @@ import (
 	mdns "github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -118,15 +119,6 @@ func (s *sandbox) must(err error) {
 	s.Helper()
 	if err != nil {
 		s.Fatal(err)
-	}
-}
-
-func (s *sandbox) await(what string, done func() bool) {
-	s.Helper()
-	for deadline := time.Now().Add(sandboxPatience); !done(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.Fatal("timed out waiting until", what)
-		}
 	}
 }
 
@@ -232,8 +224,8 @@ func (s *sandbox) metric(name string, values ...string) (sum float64) {
 
 func (s *sandbox) awaitReady() {
 	s.Helper()
-	s.await("the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == http.StatusOK })
-	s.await("systemd is told READY=1", s.notified.Load)
+	await.True(s, sandboxPatience, "the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == http.StatusOK })
+	await.True(s, sandboxPatience, "systemd is told READY=1", s.notified.Load)
 }
 
 // answer returns the addresses of the service at a DNS server; none if it does not answer.
@@ -254,7 +246,7 @@ func answer(server string) (addresses []string) {
 
 func (s *sandbox) awaitAnswer(want ...string) {
 	s.Helper()
-	s.await(fmt.Sprint("DNS answers ", want), func() bool { return slices.Equal(answer(ownAddress), want) })
+	await.True(s, sandboxPatience, fmt.Sprint("DNS answers ", want), func() bool { return slices.Equal(answer(ownAddress), want) })
 }
 
 // checkRecovery proves that health checks, the services file, Raft, the socket and renewal work.
@@ -264,7 +256,7 @@ func (s *sandbox) checkRecovery() {
 	s.writeServices(endpointA, endpointB, endpointC)
 	s.awaitAnswer(endpointA, endpointB, endpointC)
 	s.awaitReady()
-	s.await("the region has "+s.record+" on record", func() bool {
+	await.True(s, sandboxPatience, "the region has "+s.record+" on record", func() bool {
 		out, _, _ := runCLI(s.T, "", "members", "--socket", "run/s")
 		return strings.Contains(out, s.record+":7443")
 	})
@@ -273,7 +265,9 @@ func (s *sandbox) checkRecovery() {
 		validFor = time.Minute // only a certificate that is issued from now on lasts so long
 	}
 	until := time.Now().Add(validFor).Unix()
-	s.await("the certificate is renewed", func() bool { return s.metric("federator_identity_svid_not_after_seconds", "") > float64(until) })
+	await.True(s, sandboxPatience, "the certificate is renewed", func() bool {
+		return s.metric("federator_identity_svid_not_after_seconds", "") > float64(until)
+	})
 }
 
 func (s *sandbox) listenForNotifications() {
@@ -359,7 +353,7 @@ func (p *outputPipe) fill(s *sandbox) (repair func()) {
 	fd, err := unix.Open(fmt.Sprint("/proc/self/fd/", p.writer.Fd()), unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	s.must(err)
 	defer unix.Close(fd)
-	s.await("the pipe is full", func() bool {
+	await.True(s, sandboxPatience, "the pipe is full", func() bool {
 		parked := p.parked.Load()
 		for err = nil; err == nil; {
 			_, err = unix.Write(fd, []byte{0})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"net"
@@ -24,7 +25,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/spiffe/bundle"
-	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/peering/token"
 )
@@ -164,14 +165,16 @@ func (c *svidCase) succeeds(args ...string) bool {
 
 // ask repeats a command until it succeeds: on a busy machine the region may lose its leader.
 func (c *svidCase) ask(args ...string) string {
-	for deadline := time.Now().Add(svidPatience); ; wait.For(c.Context(), 200*time.Millisecond) {
+	var answer string
+	await.Until(c, svidPatience, "federator "+args[0], func() error {
 		out, errOut, code := runCLI(c.T, "", append(args, "--socket", c.region.socket)...)
-		if code == exitOK {
-			return out
-		} else if time.Now().After(deadline) {
-			c.Fatal(errOut)
+		if code != exitOK {
+			return errors.New(errOut)
 		}
-	}
+		answer = out
+		return nil
+	})
+	return answer
 }
 
 // command prepares a command line. Its result is empty while the command has produced nothing, and
@@ -328,13 +331,15 @@ func (p *svidProcess) ends(within time.Duration) bool {
 // until waits for a condition, and fails if the process exits first.
 func (p *svidProcess) until(what string, done func() bool) {
 	p.Helper()
-	for deadline := time.Now().Add(svidPatience); !done(); {
+	await.True(p, svidPatience, what, func() bool {
+		if done() {
+			return true
+		}
 		if p.ends(100 * time.Millisecond) {
 			p.Fatalf("waiting for %s: the command ended with %v", what, p.cmd.ProcessState)
-		} else if time.Now().After(deadline) {
-			p.Fatalf("waited in vain for %s", what)
 		}
-	}
+		return false
+	})
 }
 
 func (p *svidProcess) stop() {

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	k8stesting "k8s.io/client-go/testing"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/kube/pod"
 )
 
@@ -86,7 +87,7 @@ func TestThatTheTrustDomainIsFoundedIsNotedWithoutARestart(t *testing.T) {
 		t.Fatal("expected the pod to try to note it")
 	}
 	refused.over.Store(true)
-	c.until(60*time.Second, "it to be noted", func() error {
+	await.Until(c, 60*time.Second, "it to be noted", func() error {
 		note, err := maps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
 		if err == nil && note.Annotations[pod.FoundedAnnotation] == "" {
 			err = fmt.Errorf("found the annotations %v", note.Annotations)

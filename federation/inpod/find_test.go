@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/federation/inpod"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
@@ -23,7 +24,7 @@ import (
 // waitsFor waits until the pod is not ready, and says that it waits for this.
 func (r *running) waitsFor(what string) {
 	r.Helper()
-	r.until(60*time.Second, r.name+" to say that it waits for "+what, func() error {
+	await.Until(r, 60*time.Second, r.name+" to say that it waits for "+what, func() error {
 		status, waiting, err := r.probe("/readyz")
 		if err == nil && (status != http.StatusServiceUnavailable || !strings.Contains(strings.Join(waiting, "; "), what)) {
 			err = fmt.Errorf("status %d, waiting for %q", status, waiting)
@@ -52,7 +53,7 @@ func TestAPodOnTheDiskOfAReplicaThatHasLeftWaitsForItsLoadBalancer(t *testing.T)
 		o.Expose = pod.ByLoadBalancer
 		o.Config.Listen.Peer, o.Config.Listen.Gossip = balancer+":7443", another+":7946" // what the balancers hand on
 	})
-	c.until(60*time.Second, "the disk to be emptied", func() error {
+	await.Until(c, 60*time.Second, "the disk to be emptied", func() error {
 		_, err := os.Stat(filepath.Join(second.disk, "left"))
 		if err == nil {
 			return fmt.Errorf("it is marked as left")
@@ -107,7 +108,7 @@ func TestAMemberIsReachedAtItsLoadBalancersOnceTheyHaveAnAddress(t *testing.T) {
 	again.ready() // it does not wait for that
 	at := func(address string) {
 		t.Helper()
-		c.until(60*time.Second, "the region to know that gossip is at "+address, func() error {
+		await.Until(c, 60*time.Second, "the region to know that gossip is at "+address, func() error {
 			return again.ask(func(ctx context.Context, client pb.OperatorClient) error {
 				answer, err := client.Members(ctx, &pb.MembersRequest{})
 				if err == nil && (len(answer.GetMembers()) != 1 || answer.GetMembers()[0].GetReplica().GetGossipAddress() != address+":7946" || answer.GetMembers()[0].GetReplica().GetPeerAddress() != c.block+"200:7443") {

@@ -28,6 +28,7 @@ import (
 
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/inpod"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/internal/test/suite"
@@ -148,18 +149,6 @@ func (r *running) end() {
 	}
 }
 
-// until waits for a condition.
-func (c *cluster) until(within time.Duration, what string, try func() error) {
-	c.Helper()
-	deadline := time.Now().Add(within)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			c.Fatalf("waiting %v for %s: %v", within, what, err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
 // probe asks as the kubelet does.
 func (r *running) probe(path string) (status int, waitingFor []string, err error) {
 	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -177,7 +166,7 @@ func (r *running) probe(path string) (status int, waitingFor []string, err error
 
 func (r *running) ready() {
 	r.Helper()
-	r.until(60*time.Second, r.name+" to be ready", func() error {
+	await.Until(r, 60*time.Second, r.name+" to be ready", func() error {
 		status, waiting, err := r.probe("/readyz")
 		if err == nil && status != http.StatusOK {
 			err = fmt.Errorf("status %d, waiting for %q", status, waiting)
@@ -201,7 +190,7 @@ func (r *running) ask(question func(context.Context, pb.OperatorClient) error) e
 // remedy is what check says to do about a problem.
 func (r *running) remedy(code string) (do string) {
 	r.Helper()
-	r.until(20*time.Second, "check to find "+code, func() error {
+	await.Until(r, 20*time.Second, "check to find "+code, func() error {
 		return r.ask(func(ctx context.Context, client pb.OperatorClient) error {
 			answer, err := client.Check(ctx, &pb.CheckRequest{})
 			for _, p := range answer.GetProblems() {
@@ -238,7 +227,7 @@ func (r *running) members() (map[string]string, error) {
 // sees waits until a pod sees exactly these members, at their addresses.
 func (r *running) sees(pods ...*running) {
 	r.Helper()
-	r.until(90*time.Second, r.name+" to see them", func() error {
+	await.Until(r, 90*time.Second, r.name+" to see them", func() error {
 		found, err := r.members()
 		if err == nil && len(found) != len(pods) {
 			err = fmt.Errorf("found %v", found)
@@ -256,7 +245,7 @@ func (r *running) sees(pods ...*running) {
 // two, and cannot lose either of those.
 func (r *running) allVote() {
 	r.Helper()
-	r.until(90*time.Second, r.name+" to see all members vote", func() error {
+	await.Until(r, 90*time.Second, r.name+" to see all members vote", func() error {
 		return r.ask(func(ctx context.Context, client pb.OperatorClient) error {
 			answer, err := client.Members(ctx, &pb.MembersRequest{})
 			for _, m := range answer.GetMembers() {
@@ -272,7 +261,7 @@ func (r *running) allVote() {
 // tidy waits until nothing that was needed to join is left.
 func (c *cluster) tidy() {
 	c.Helper()
-	c.until(60*time.Second, "nothing to be left of the joins", func() error {
+	await.Until(c, 60*time.Second, "nothing to be left of the joins", func() error {
 		secrets, err := c.core.CoreV1().Secrets(space).List(c.Context(), metav1.ListOptions{})
 		maps, also := c.core.CoreV1().ConfigMaps(space).List(c.Context(), metav1.ListOptions{LabelSelector: pod.WaitingLabel})
 		if err := errors.Join(err, also); err != nil {
@@ -307,7 +296,7 @@ func TestPodsBecomeAndCeaseToBeMembersAsTheStatefulSetIsScaled(t *testing.T) {
 	c := newCluster(t, 3)
 	pods := []*running{c.start(0, "disk-0"), c.start(1, "disk-1"), c.start(2, "disk-2")}
 	for _, p := range pods {
-		c.until(10*time.Second, p.name+" to say what it waits for", func() error {
+		await.Until(c, 10*time.Second, p.name+" to say what it waits for", func() error {
 			status, waiting, err := p.probe("/readyz")
 			if err == nil && (status != http.StatusServiceUnavailable || len(waiting) != 1 || !strings.Contains(waiting[0], "Secret federator-join-"+p.name)) {
 				err = fmt.Errorf("status %d, waiting for %q", status, waiting)
@@ -371,7 +360,7 @@ func TestALostDiskOfTheFirstPodFoundsNoSecondTrustDomain(t *testing.T) {
 	}
 	first.end()
 	again := c.start(0, "disk-0-new")
-	c.until(20*time.Second, "the pod to wait for a token", func() error {
+	await.Until(c, 20*time.Second, "the pod to wait for a token", func() error {
 		status, waiting, err := again.probe("/readyz")
 		if err == nil && (status == http.StatusOK || !slices.ContainsFunc(waiting, func(s string) bool { return strings.Contains(s, "federator-join-federator-0") })) {
 			err = fmt.Errorf("status %d, waiting for %q", status, waiting)
@@ -399,7 +388,7 @@ func TestAPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 		return false, nil, nil
 	})
 	first := c.start(0, "disk-0")
-	c.until(10*time.Second, "the pod to answer", func() error {
+	await.Until(c, 10*time.Second, "the pod to answer", func() error {
 		status, waiting, err := first.probe("/readyz")
 		if err == nil && (status != http.StatusServiceUnavailable || len(waiting) != 1) {
 			t.Errorf("expected it not to be ready, and to say why; found status %d, waiting for %q", status, waiting)

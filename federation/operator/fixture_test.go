@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
 	"github.com/federator/federator/peering/replication"
 	"github.com/federator/federator/peering/rpc"
@@ -123,17 +124,7 @@ func (w *world) openNode(self catalog.Replica) {
 	})
 	w.must(err)
 	w.t.Cleanup(func() { w.must(w.node.Shutdown()) })
-	changed, stop := w.node.LeaderCh()
-	defer stop()
-	deadline := time.After(10 * time.Second)
-	for !w.node.IsLeader() {
-		select {
-		case <-changed:
-		case <-time.After(10 * time.Millisecond):
-		case <-deadline:
-			w.t.Fatal("no leader")
-		}
-	}
+	await.True(w.t, 10*time.Second, "a leader", w.node.IsLeader)
 }
 
 func (w *world) intermediate(root *identity.Root) *identity.Intermediate {

@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/localcatalog"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/internal/xds/plaintext"
@@ -204,11 +205,7 @@ func TestCallsFromAPodAreExplained(t *testing.T) {
 			DryRun:   &sidecar.EgressRules{Policies: []string{"tls-only"}, Allow: []sidecar.EgressException{narrower}},
 		}},
 	})
-	for deadline := time.Now().Add(time.Minute); cluster.Conditions().MTLS["shop/vault"] == nil; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the cluster has not learned the policy")
-		}
-	}
+	await.True(t, time.Minute, "the cluster to learn the policy", func() bool { return cluster.Conditions().MTLS["shop/vault"] != nil })
 
 	explain := func(pod, to, method string) (*routespb.ExplainCallResponse, error) {
 		return w.server.RoutesServer().ExplainCall(w.as(), &routespb.ExplainCallRequest{Pod: "shop/" + pod, Destination: to, Method: method})
@@ -264,14 +261,9 @@ func TestACallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	cluster.SetService(localcatalog.Service{
 		Name: shopService("derived"), Imports: "cart", Addresses: vips, Ports: []localcatalog.Port{{Name: "http", Number: 80}},
 	})
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if cluster.Destination(netip.AddrPortFrom(vips[0], 80), "shop").Kind == sidecar.FederatedService {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the cluster has not learned the clusterset IP")
-		}
-	}
+	await.True(t, time.Minute, "the cluster to learn the clusterset IP", func() bool {
+		return cluster.Destination(netip.AddrPortFrom(vips[0], 80), "shop").Kind == sidecar.FederatedService
+	})
 	wantsText(t, w.server.stricterBackends(shopService("cart"), &catalog.MTLS{}), "port 80 of shop/cart-v2 is strict too")
 	for path, want := range map[string]string{"/new": "clusterset rule 1 yes", "/": "clusterset rule 2 no"} {
 		request := &routespb.ExplainCallRequest{Pod: "shop/web-0", Destination: "cart.shop.svc.clusterset.local:80", Path: path}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestAcknowledgedWritesSurviveRestarts(t *testing.T) {
@@ -72,7 +73,7 @@ func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	r.stop(lag)
 	n = r.start(lag, false) // from its own snapshot now
 	var index uint64
-	r.until("a barrier", func() (ok bool) {
+	await.True(r.t, patience, "a barrier", func() (ok bool) {
 		if l := r.leader(); l != nil {
 			var err error
 			index, err = l.Barrier(context.Background())
@@ -83,7 +84,7 @@ func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	if err := n.WaitApplied(context.Background(), index); err != nil || index == 0 {
 		t.Fatalf("index %d: %v", index, err)
 	}
-	r.until("the same as the leader has", func() bool { // who leads may have changed, too
+	await.True(r.t, patience, "the same as the leader has", func() bool { // who leads may have changed, too
 		_, l := r.mustLead()
 		got, want := mirrorOf(n.Own()), mirrorOf(l.Own())
 		return got.version == want.version && len(got.records) == len(want.records)
@@ -110,7 +111,7 @@ func TestAFollowerNamesTheLeader(t *testing.T) {
 	named := 0
 	for _, name := range r.running() {
 		n := r.nodes[name]
-		r.until("the leader is named, by all others", func() bool {
+		await.True(r.t, patience, "the leader is named, by all others", func() bool {
 			if n.IsLeader() {
 				return true // it may take the lead at any time
 			}
@@ -136,7 +137,7 @@ func TestAFollowerNamesTheLeader(t *testing.T) {
 	if named == 0 {
 		t.Fatal("each of the three led when it was asked: this proves nothing")
 	}
-	r.until("a barrier on the leader", func() bool {
+	await.True(r.t, patience, "a barrier on the leader", func() bool {
 		l := r.leader()
 		if l == nil {
 			return false
@@ -156,10 +157,13 @@ func TestARemovedReplicaLeavesTheVoters(t *testing.T) {
 	r.three()
 	r.start("d", false)
 	r.do(&AdmitReplica{replica("d", "west-d")})
-	r.until("d is a standby", func() bool { l := r.leader(); return l != nil && len(l.Servers()) == 4 && r.voters(l) == 3 })
+	await.True(r.t, patience, "d is a standby", func() bool {
+		l := r.leader()
+		return l != nil && len(l.Servers()) == 4 && r.voters(l) == 3
+	})
 	lead, _ := r.mustLead()
 	r.do(&RemoveReplica{Name: lead}) // the leader itself: it hands over first
-	r.until("the leader is gone and the standby votes", func() bool {
+	await.True(r.t, patience, "the leader is gone and the standby votes", func() bool {
 		l := r.leader()
 		return l != nil && l.opts.RaftID != lead+".d"+lead && len(l.Servers()) == 3 && r.voters(l) == 3
 	})
@@ -174,7 +178,7 @@ func TestAReplicaThatCannotUnsealDoesNotVote(t *testing.T) {
 		r.start(name, false)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
-	r.until("three voters", func() bool { return r.voters(r.nodes["a"]) == 3 })
+	await.True(r.t, patience, "three voters", func() bool { return r.voters(r.nodes["a"]) == 3 })
 	a := newVoterLoop(r.nodes["a"], VoterHooks{Alive: r.alive, Prove: func(context.Context, catalog.Replica) error { return errors.New("no key") }})
 	if err := a.act(context.Background(), Plan{Action: ActPromote, ID: "b.db"}, replica("b", "west-b"), 0); err == nil {
 		t.Fatal("promoted without proof")

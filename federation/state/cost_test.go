@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // putServices writes count services of ten endpoints, as a services file does.
@@ -184,7 +185,7 @@ func TestAFewLargeEntriesCauseASnapshot(t *testing.T) {
 			t.Fatal("no snapshot is due")
 		}
 	}
-	r.until("a snapshot", func() bool { return n.Stats().Snapshot > 0 })
+	await.True(r.t, patience, "a snapshot", func() bool { return n.Stats().Snapshot > 0 })
 	r.stop("a")
 	if got := services(r.start("a", false)); got != 500 {
 		t.Errorf("the snapshot has %d services", got)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/smalldisk"
 )
 
@@ -110,7 +111,7 @@ func TestAFollowerThatRefusedWhatWasOnItsWayCatchesUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.reopen()
-	r.until("c to refuse entries", func() bool { return len(c.diskErrors.list()) > 0 })
+	await.True(r.t, patience, "c to refuse entries", func() bool { return len(c.diskErrors.list()) > 0 })
 	if err := smalldisk.Free(dir); err != nil {
 		t.Fatal(err)
 	}

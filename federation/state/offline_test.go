@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	bolt "go.etcd.io/bbolt"
 
 	"github.com/federator/federator/federation/catalog"
-
-	bolt "go.etcd.io/bbolt"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // solo starts a founded region of one replica with some state and a snapshot.
@@ -48,7 +48,7 @@ func TestARegionThatLostItsQuorumIsRecovered(t *testing.T) {
 		t.Fatalf("%+v %v", about, err)
 	}
 	b := r.start("b", false)
-	r.until("b leads alone", b.IsLeader)
+	await.True(r.t, patience, "b leads alone", b.IsLeader)
 	if _, ok := b.Export(); ok {
 		t.Fatal("it publishes without a new epoch")
 	}
@@ -140,7 +140,7 @@ func TestABackupRestoresARegionOnANewMachine(t *testing.T) {
 	r.stop("a")
 	r.dirs["n"] = dir
 	n := r.start("n", false)
-	r.until("it leads", n.IsLeader)
+	await.True(r.t, patience, "it leads", n.IsLeader)
 	n.Read(func(s *State) {
 		about := s.About()
 		if len(s.Sets()) != 2 || len(s.Replicas()) != 1 || len(s.Tokens()) != 0 || len(s.Objects()) != 0 || !about.ObjectsSuspect || !about.NeedsEpoch {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestWhatRaftsErrorsSayOfACommand(t *testing.T) {
@@ -55,7 +57,7 @@ func TestACommandThatALeaderStoppedWithMayTakeEffect(t *testing.T) {
 	})
 	r.three()
 	c := r.nodes["c"]
-	r.until("c to lead", func() bool {
+	await.True(r.t, patience, "c to lead", func() bool {
 		if _, l := r.mustLead(); l != c { // what fails is tried again
 			_ = l.raft.LeadershipTransferToServer(raft.ServerID(c.opts.RaftID), raft.ServerAddress(c.opts.RaftID)).Error()
 		}
@@ -68,7 +70,7 @@ func TestACommandThatALeaderStoppedWithMayTakeEffect(t *testing.T) {
 		_, err := c.Propose(t.Context(), Meta{}, putSet("west-1", "file", "s0", "e1"))
 		answer <- err
 	}()
-	r.until("the command is in the log", func() bool { return hasCommandAfter(c, end) })
+	await.True(r.t, patience, "the command is in the log", func() bool { return hasCommandAfter(c, end) })
 	r.stop("c")
 	if err := <-answer; !errors.Is(err, ErrUncertain) {
 		t.Errorf("expected that the outcome is open, found %q: %v", CodeOf(err), err)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // gate holds back what one replica receives, and then what it sends, and lets all
@@ -145,7 +147,7 @@ func askPaused(t *testing.T) (why string) {
 	defer g.reopen()
 	r.three()
 	old := r.nodes["c"]
-	r.until("c to lead", func() bool {
+	await.True(r.t, patience, "c to lead", func() bool {
 		if _, l := r.mustLead(); l != old { // what fails is tried again
 			_ = l.raft.LeadershipTransferToServer(raft.ServerID(old.opts.RaftID), raft.ServerAddress(old.opts.RaftID)).Error()
 		}
@@ -156,7 +158,7 @@ func askPaused(t *testing.T) (why string) {
 		return fmt.Sprintf("c does not lead any more: %d, %v", index, err)
 	}
 	g.holdReads()
-	r.until("answers of both followers that wait to be read", func() bool { return g.waiting() >= 2 })
+	await.True(r.t, patience, "answers of both followers that wait to be read", func() bool { return g.waiting() >= 2 })
 	g.holdSends()
 	written, took := r.writeOver([]string{"a", "b"}, old)
 	if !took {
@@ -175,13 +177,13 @@ func askPaused(t *testing.T) (why string) {
 	// The old answers are read only when the question has been put: when its entry is
 	// in the log, or after a while if it makes none.
 	asked := time.Now().Add(5 * time.Second)
-	r.until("the question to be put", func() bool { return old.raft.LastIndex() > last || time.Now().After(asked) })
+	await.True(r.t, patience, "the question to be put", func() bool { return old.raft.LastIndex() > last || time.Now().After(asked) })
 	led := old.IsLeader()
 	g.reopen()
 	if index := <-confirmed; index != 0 && index < written.Index {
 		t.Errorf("the old leader confirmed a read at index %d, when %d was acknowledged", index, written.Index)
 	}
-	r.until("the old leader to follow", func() bool { return !old.IsLeader() })
+	await.True(r.t, patience, "the old leader to follow", func() bool { return !old.IsLeader() })
 	if err := old.WaitApplied(t.Context(), written.Index); err != nil {
 		t.Error(err)
 	}
@@ -194,7 +196,7 @@ func askPaused(t *testing.T) (why string) {
 // writeOver waits until one of the named replicas takes a write, unless old ceases
 // to lead before.
 func (r *testRegion) writeOver(names []string, old *Node) (written Result, took bool) {
-	r.until("another leader that takes writes", func() bool {
+	await.True(r.t, patience, "another leader that takes writes", func() bool {
 		for _, name := range names {
 			ctx, cancel := context.WithTimeout(r.t.Context(), patience)
 			result, err := r.nodes[name].Propose(ctx, Meta{}, putSet("west-1", "file", "newer", "e1"))

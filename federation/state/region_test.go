@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // stream is Raft over plain loopback TCP.
@@ -153,7 +155,7 @@ func (r *testRegion) three() {
 		r.start(name, false)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
-	r.until("three voters, who all know", func() bool {
+	await.True(r.t, patience, "three voters, who all know", func() bool {
 		for _, name := range []string{"a", "b", "c"} {
 			if r.voters(r.nodes[name]) != 3 {
 				return false
@@ -188,7 +190,7 @@ func (r *testRegion) leader() *Node {
 // at any time, on a machine that stands still for as long as a heartbeat may take.
 func (r *testRegion) mustLead() (name string, leader *Node) {
 	r.t.Helper()
-	r.until("somebody to lead", func() bool {
+	await.True(r.t, patience, "somebody to lead", func() bool {
 		leader = r.leader()
 		return leader != nil
 	})
@@ -199,16 +201,6 @@ func (r *testRegion) mustLead() (name string, leader *Node) {
 // patience is for what takes milliseconds or seconds, on a machine that may stand
 // still meanwhile.
 const patience = time.Minute
-
-// until waits for a condition.
-func (r *testRegion) until(what string, ok func() bool) {
-	r.t.Helper()
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			r.t.Fatalf("never: %s", what)
-		}
-	}
-}
 
 // do proposes as a forwarder does: to whoever leads, with one id, until it is
 // accepted.
@@ -223,7 +215,7 @@ func (r *testRegion) do(cmd Command) Result {
 		r.t.Fatal(err)
 	}
 	var result Result
-	r.until(fmt.Sprintf("%T accepted", cmd), func() bool {
+	await.True(r.t, patience, fmt.Sprintf("%T accepted", cmd), func() bool {
 		l := r.leader()
 		if l == nil {
 			return false
@@ -247,7 +239,7 @@ func (r *testRegion) write(i int) { r.do(putSet("west-1", "file", fmt.Sprint("s"
 // holds waits until the replica has exactly the services up to i.
 func (r *testRegion) holds(n *Node, i int) {
 	r.t.Helper()
-	r.until(fmt.Sprintf("%d services", i), func() bool { return services(n) == i })
+	await.True(r.t, patience, fmt.Sprintf("%d services", i), func() bool { return services(n) == i })
 }
 
 // services is how many of them the replica has.

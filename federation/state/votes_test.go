@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/suite"
 )
 
 // plug is what connects one replica to all others; it can be pulled.
@@ -96,7 +98,7 @@ func (r *testRegion) standbys() {
 		r.start(name, false)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
-	r.until("all know each other", func() bool {
+	await.True(r.t, patience, "all know each other", func() bool {
 		for _, name := range r.running() {
 			if len(r.nodes[name].Servers()) != 3 {
 				return false
@@ -119,14 +121,14 @@ func TestAReplicaIsNotPromotedWhileItLacksTheLastPromotion(t *testing.T) {
 	r.standbys()
 	c.pull()
 	fit.Store(true)
-	r.until("b votes and knows", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
+	await.True(r.t, patience, "b votes and knows", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
 	seen := looks.Load()
-	r.until("three more looks at c", func() bool { return looks.Load() >= seen+3 })
+	await.True(r.t, patience, "three more looks at c", func() bool { return looks.Load() >= seen+3 })
 	if r.voters(r.nodes["a"]) != 2 {
 		t.Fatalf("c was promoted before it knew that b votes: %+v", r.nodes["a"].Servers())
 	}
 	c.putBack()
-	r.until("c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
+	await.True(r.t, patience, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	r.stop("a")
 	r.write(0)
 }
@@ -147,7 +149,7 @@ func TestTwoOfThreeElectALeaderThoughOneMissedAPromotion(t *testing.T) {
 	}
 	r.standbys()
 	fit.Store(true)
-	r.until("c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
+	await.True(r.t, patience, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	if r.voters(r.nodes["b"]) != 2 {
 		t.Fatal("b knows that c votes: this proves nothing")
 	}
@@ -185,7 +187,7 @@ func TestALeaderIsElectedThoughAVoterThatLostItsLogMissedItsPromotion(t *testing
 	lost.Store(true)
 	r.start("c", false)
 	r.do(&AdmitReplica{again})
-	r.until("c votes again, as far as a knows", func() bool {
+	await.True(r.t, patience, "c votes again, as far as a knows", func() bool {
 		return slices.ContainsFunc(r.nodes["a"].Servers(), func(s Server) bool { return s.ID == again.RaftID() && s.Voter })
 	})
 	r.stop("a")
@@ -247,7 +249,7 @@ func TestTheIndexOfTheConfigurationIsKnown(t *testing.T) {
 	r.three()
 	exact := func(when string) {
 		t.Helper()
-		r.until("a change from the index that is known "+when, func() bool {
+		await.True(r.t, patience, "a change from the index that is known "+when, func() bool {
 			_, l := r.mustLead()
 			self, index := raft.ServerID(l.opts.RaftID), l.machine.configuration()
 			if index < 2 {

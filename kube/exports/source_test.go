@@ -20,6 +20,7 @@ import (
 	mcsfake "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/fake"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/source"
@@ -85,15 +86,9 @@ func (p *plumbed) until(t *testing.T, what string, is func(source.Update) bool) 
 // a list and the watch after it, as no API server does.
 func (p *plumbed) watched(t *testing.T) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; {
-		if slices.ContainsFunc(p.custom.Actions(), func(a clienttesting.Action) bool { return a.Matches("watch", "serviceexports") }) {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("nobody watches the exports")
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
+	await.True(t, time.Minute, "a watch of the exports", func() bool {
+		return slices.ContainsFunc(p.custom.Actions(), func(a clienttesting.Action) bool { return a.Matches("watch", "serviceexports") })
+	})
 }
 
 // receive waits for a change of the verdicts.

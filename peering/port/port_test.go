@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
 	"github.com/federator/federator/peering/internal/peertest"
 	"github.com/federator/federator/peering/port"
@@ -232,7 +233,7 @@ func TestASilentClientIsDroppedAndItsPlaceFreed(t *testing.T) {
 		t.Errorf("expected the silent client to be dropped, found %v", err)
 	}
 	other := d.Replica("us-west", "b", time.Now()).Dialer()
-	eventually(t, "the silent client's place is free", func() bool {
+	await.True(t, patience, "the silent client's place is free", func() bool {
 		c, err := other.Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica)
 		if err != nil {
 			return false
@@ -285,17 +286,6 @@ func TestAKnownReplicaGetsInWhileStrangersHoldAllHandshakes(t *testing.T) {
 	call()
 }
 
-// eventually waits for a condition, for as long as only a broken test needs.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !ok(); {
-		if time.Now().After(deadline) {
-			t.Fatal("it never happened that " + what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
 func TestGarbageNeverReachesAListener(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(nil)
@@ -338,7 +328,7 @@ func TestOneAddressCannotHoldManyEnrolments(t *testing.T) {
 		t.Fatal("the third: expected a refusal")
 	}
 	_ = first.Close()
-	eventually(t, "a closed enrolment gives its place back", func() bool {
+	await.True(t, patience, "a closed enrolment gives its place back", func() bool {
 		_, err := dial()
 		return err == nil
 	})

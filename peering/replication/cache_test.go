@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func openTestCache(t interface {
@@ -264,7 +265,7 @@ func TestTheCacheWritesByItselfWhileItRuns(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- c.Run(ctx) }()
 	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}})
-	eventually(t, "the change is on disk", func() bool {
+	await.True(t, time.Minute, "the change is on disk", func() bool {
 		all, err := readAll(c.db)
 		return err == nil && len(all) == 1
 	})

@@ -2,11 +2,13 @@ package replication
 
 import (
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // older makes the cached eu what a build would have written that knows no properties:
@@ -58,7 +60,7 @@ func TestWhatAnOlderBuildTookOverWithoutSomeFieldsIsFetchedAgain(t *testing.T) {
 			path := cachePath(t)
 			us := n.start("us", "us-0", options{epoch: 1, cache: path})
 			us.found(1)
-			eventually(t, "synced", func() bool { return us.holds(eu) && us.properties("eu") != nil })
+			await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) && us.properties("eu") != nil })
 			us.stop()
 			older(t, path, eu.Version("eu"), note)
 
@@ -71,21 +73,25 @@ func TestWhatAnOlderBuildTookOverWithoutSomeFieldsIsFetchedAgain(t *testing.T) {
 			n.cut("us-1", "eu-0", true)
 			late := n.start("us", "us-1", options{epoch: 1})
 			late.found(1)
-			eventually(t, "a sibling has it, too", func() bool { return late.Version("eu") == eu.Version("eu") && late.Partial("eu") })
+			await.True(t, time.Minute, "a sibling has it, too", func() bool {
+				return late.Version("eu") == eu.Version("eu") && late.Partial("eu")
+			})
 			n.cut("us-0", "eu-0", false)
-			eventually(t, "all of it", func() bool { return us.holds(eu) && us.properties("eu").Equal(said().Set.Properties) })
+			await.True(t, time.Minute, "all of it", func() bool { return us.holds(eu) && us.properties("eu").Equal(said().Set.Properties) })
 			n.cut("us-1", "eu-0", false)
-			eventually(t, "all of it there", func() bool { return late.holds(eu) && late.properties("eu").Equal(said().Set.Properties) })
+			await.True(t, time.Minute, "all of it there", func() bool {
+				return late.holds(eu) && late.properties("eu").Equal(said().Set.Properties)
+			})
 			late.stop()
 			eu.publish(set("api", 2))
-			eventually(t, "a change", func() bool { return us.holds(eu) })
+			await.True(t, time.Minute, "a change", func() bool { return us.holds(eu) })
 			us.stop()
 
 			us = n.start("us", "us-0", options{epoch: 1, cache: path})
 			if us.Version("eu") != eu.Version("eu") || us.properties("eu") == nil {
 				t.Fatalf("expected it to be there after the next start, found version %v and %v", us.Version("eu"), us.properties("eu"))
 			}
-			eventually(t, "synced again", func() bool { return us.holds(eu) })
+			await.True(t, time.Minute, "synced again", func() bool { return us.holds(eu) })
 			if got := us.metric("received_snapshots_total", "eu"); got != 0 {
 				t.Fatalf("%v snapshots, although nothing was missing", got)
 			}
@@ -98,19 +104,19 @@ func TestASiblingOfAnOlderBuildRelaysNothing(t *testing.T) {
 	eu := n.region("eu", 1, said())[0]
 	old := n.start("us", "us-old", options{epoch: 1, protocol: 3})
 	old.found(1)
-	eventually(t, "the older one is synced", func() bool { return old.holds(eu) })
+	await.True(t, time.Minute, "the older one is synced", func() bool { return old.holds(eu) })
 	n.cut("us-new", "eu-0", true)
 	current := n.start("us", "us-new", options{epoch: 1, protocol: 4})
 	current.found(1)
 	for range 3 {
 		before := current.dials.Load()
-		eventually(t, "it looks for somebody to ask", func() bool { return current.dials.Load() > before })
+		await.True(t, time.Minute, "it looks for somebody to ask", func() bool { return current.dials.Load() > before })
 	}
 	if v := current.Version("eu"); v != (catalog.Version{}) {
 		t.Fatalf("expected nothing of the older sibling, found version %v", v)
 	}
 	n.cut("us-new", "eu-0", false)
-	eventually(t, "the region itself answers", func() bool { return current.holds(eu) && current.properties("eu") != nil })
+	await.True(t, time.Minute, "the region itself answers", func() bool { return current.holds(eu) && current.properties("eu") != nil })
 	if got := old.metric("served_snapshots_total", "eu"); got != 0 {
 		t.Fatalf("the older sibling served %v snapshots", got)
 	}

@@ -129,15 +129,3 @@ func set(name string, n int) catalog.Record {
 		}},
 	}}
 }
-
-// eventually waits for a condition, for as long as only a broken test needs.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !cond() {
-		if time.Now().After(deadline) {
-			t.Fatalf("never happened: %s", what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -20,16 +21,16 @@ func TestARegionIsImportedAndFollowed(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
-	eventually(t, "the snapshot is here", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "the snapshot is here", func() bool { return us.holds(eu) })
 	eu.publish(set("web", 2), set("api", 2))
-	eventually(t, "the change is here", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "the change is here", func() bool { return us.holds(eu) })
 	want, _ := eu.catalog.Snapshot("eu")
 	got, _ := us.catalog.Snapshot("eu")
 	if !reflect.DeepEqual(byKey(got), byKey(want)) {
 		t.Fatalf("got %+v\nwant %+v", got, want)
 	}
 	var s LinkStatus
-	eventually(t, "the link was heard from just now", func() bool { s = us.link("eu"); return s.Synced })
+	await.True(t, time.Minute, "the link was heard from just now", func() bool { s = us.link("eu"); return s.Synced })
 	if s.Upstream != "eu-0" || !s.Direct || s.Error != "" || s.Version.Seq != 2 || s.Lag() != 0 || s.RemovedEpoch != 0 {
 		t.Fatalf("status %+v", s)
 	}
@@ -56,7 +57,7 @@ func TestAReconnectResumesWithDeltasAndAfterTooLongWithASnapshot(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
-	eventually(t, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
 	// A snapshot is counted just after it has been applied or sent, so tests wait for the counter.
 	snapshots := func() float64 { return us.metric("received_snapshots_total", "eu") }
 	for _, c := range []struct {
@@ -64,13 +65,15 @@ func TestAReconnectResumesWithDeltasAndAfterTooLongWithASnapshot(t *testing.T) {
 		want    float64
 	}{{3, 1}, {feedDeltas + 1, 2}} {
 		n.cut("us-0", "eu-0", true)
-		eventually(t, "not synced", func() bool { return !us.importer.Synced("eu") && us.link("eu").Error != "" })
+		await.True(t, time.Minute, "not synced", func() bool { return !us.importer.Synced("eu") && us.link("eu").Error != "" })
 		for i := range c.changes {
 			eu.publish(set("web", i))
 		}
 		n.cut("us-0", "eu-0", false)
-		eventually(t, "synced again", func() bool { return us.holds(eu) })
-		eventually(t, fmt.Sprintf("%v snapshots after %d changes", c.want, c.changes), func() bool { return snapshots() == c.want })
+		await.True(t, time.Minute, "synced again", func() bool { return us.holds(eu) })
+		await.True(t, time.Minute, fmt.Sprintf("%v snapshots after %d changes", c.want, c.changes), func() bool {
+			return snapshots() == c.want
+		})
 	}
 }
 
@@ -78,11 +81,11 @@ func TestWhenAnUpstreamIsLostAnotherReplicaOfTheRegionIsAsked(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 3, set("web", 1))
 	us := n.region("us", 1)[0]
-	eventually(t, "synced", func() bool { return us.holds(eu[0]) })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu[0]) })
 	for range 3 {
 		lost := us.link("eu").Upstream
 		n.cut("us-0", lost, true)
-		eventually(t, "another upstream", func() bool {
+		await.True(t, time.Minute, "another upstream", func() bool {
 			s := us.link("eu")
 			return s.Synced && s.Upstream != lost && s.Direct
 		})
@@ -95,10 +98,10 @@ func TestASilentUpstreamIsLeft(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 2, set("web", 1))
 	us := n.region("us", 1)[0]
-	eventually(t, "synced", func() bool { return us.holds(eu[0]) })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu[0]) })
 	silent := us.link("eu").Upstream
 	n.freeze("us-0", silent)
-	eventually(t, "another upstream", func() bool { s := us.link("eu"); return s.Synced && s.Upstream != silent })
+	await.True(t, time.Minute, "another upstream", func() bool { s := us.link("eu"); return s.Synced && s.Upstream != silent })
 }
 
 func TestASiblingRelaysWhileTheRegionCannotBeReachedAndIsLeftAfter(t *testing.T) {
@@ -106,22 +109,22 @@ func TestASiblingRelaysWhileTheRegionCannotBeReachedAndIsLeftAfter(t *testing.T)
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 2)
-	eventually(t, "synced", func() bool { return us[0].holds(eu) && us[1].holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us[0].holds(eu) && us[1].holds(eu) })
 	n.cut("us-0", "eu-0", true)
 	relayed := func() bool { s := us[0].link("eu"); return s.Synced && !s.Direct && s.Upstream == "us-1" }
-	eventually(t, "the sibling relays", relayed)
+	await.True(t, time.Minute, "the sibling relays", relayed)
 	eu.publish(set("web", 2))
-	eventually(t, "a change came through the sibling", func() bool { return us[0].holds(eu) && relayed() })
+	await.True(t, time.Minute, "a change came through the sibling", func() bool { return us[0].holds(eu) && relayed() })
 	if time.Since(us[0].importer.Evidence("eu")) > 5*time.Second {
 		t.Fatal("no evidence through the sibling")
 	}
 	n.cut("us-1", "eu-0", true)
-	eventually(t, "a relay that heard nothing does not count as synced", func() bool {
+	await.True(t, time.Minute, "a relay that heard nothing does not count as synced", func() bool {
 		return !us[0].importer.Synced("eu") && !us[1].importer.Synced("eu")
 	})
 	n.cut("us-0", "eu-0", false)
 	n.cut("us-1", "eu-0", false)
-	eventually(t, "direct again", func() bool {
+	await.True(t, time.Minute, "direct again", func() bool {
 		s := us[0].link("eu")
 		return s.Synced && s.Direct && us[0].holds(eu)
 	})
@@ -131,13 +134,13 @@ func TestAReplicaThatStartsEmptyFillsFromASiblingAndThenGoesDirect(t *testing.T)
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
-	eventually(t, "the first is synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "the first is synced", func() bool { return us.holds(eu) })
 	served := func(r *replica) float64 { return r.metric("served_snapshots_total", "eu") }
-	eventually(t, "the region has served one snapshot", func() bool { return served(eu) == 1 })
+	await.True(t, time.Minute, "the region has served one snapshot", func() bool { return served(eu) == 1 })
 	late := n.start("us", "us-late", options{epoch: 1})
 	late.found(1)
-	eventually(t, "direct", func() bool { return late.holds(eu) && late.link("eu").Direct })
-	eventually(t, "the first replica has relayed one snapshot", func() bool { return served(us) == 1 })
+	await.True(t, time.Minute, "direct", func() bool { return late.holds(eu) && late.link("eu").Direct })
+	await.True(t, time.Minute, "the first replica has relayed one snapshot", func() bool { return served(us) == 1 })
 	if served(eu) != 1 {
 		t.Fatalf("the region served %v snapshots, want none for the second replica", served(eu))
 	}
@@ -147,21 +150,21 @@ func TestARegionThatWasRestoredIsTakenOverWithItsNewEpoch(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 2, set("web", 1))
 	us := n.region("us", 1)[0]
-	eventually(t, "synced", func() bool { return us.holds(eu[0]) })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu[0]) })
 	for range 5 {
 		eu[0].publish(set("web", 2))
 		eu[1].publish(set("web", 2))
 	}
-	eventually(t, "synced", func() bool { return us.holds(eu[0]) })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu[0]) })
 	upstream := us.link("eu").Upstream
 	for _, r := range eu {
 		if r.self.Name == upstream {
 			r.found(2, set("api", 1)) // the other one is not restored yet
 		}
 	}
-	eventually(t, "the new epoch", func() bool { return us.Version("eu") == catalog.Version{Epoch: 2, Seq: 1} })
+	await.True(t, time.Minute, "the new epoch", func() bool { return us.Version("eu") == catalog.Version{Epoch: 2, Seq: 1} })
 	n.cut("us-0", upstream, true)
-	eventually(t, "the replica of the old epoch is refused", func() bool {
+	await.True(t, time.Minute, "the replica of the old epoch is refused", func() bool {
 		return strings.Contains(us.link("eu").Error, "epoch 1, but its region is at epoch 2")
 	})
 	if us.Version("eu").Epoch != 2 {
@@ -177,15 +180,17 @@ func TestARemovedRegionIsTold(t *testing.T) {
 	}})
 	eu.found(1, set("web", 1))
 	us := n.region("us", 1)[0]
-	eventually(t, "both synced", func() bool { return us.holds(eu) && eu.holds(us) })
+	await.True(t, time.Minute, "both synced", func() bool { return us.holds(eu) && eu.holds(us) })
 	removed.Store(true)
-	eventually(t, "the removed region knows", func() bool {
+	await.True(t, time.Minute, "the removed region knows", func() bool {
 		s := us.link("eu")
 		return s.RemovedEpoch == 1 && strings.Contains(s.Error, "removed")
 	})
 	n.cut("eu-0", "us-0", true)
 	n.cut("eu-0", "us-0", false)
-	eventually(t, "nothing is imported from it", func() bool { return strings.Contains(eu.link("us").Error, "must join again") })
+	await.True(t, time.Minute, "nothing is imported from it", func() bool {
+		return strings.Contains(eu.link("us").Error, "must join again")
+	})
 }
 
 func TestARegionThatRestartsCutOffAnswersFromItsCache(t *testing.T) {
@@ -194,9 +199,9 @@ func TestARegionThatRestartsCutOffAnswersFromItsCache(t *testing.T) {
 	path := cachePath(t)
 	us := n.start("us", "us-0", options{epoch: 1, cache: path})
 	us.found(1)
-	eventually(t, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
 	eu.publish(set("web", 2))
-	eventually(t, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
 	before, _ := us.catalog.Snapshot("eu")
 	us.stop()
 	n.cut("us-0", "eu-0", true)
@@ -207,13 +212,15 @@ func TestARegionThatRestartsCutOffAnswersFromItsCache(t *testing.T) {
 	}
 	n.cut("us-new", "eu-0", true)
 	empty := n.start("us", "us-new", options{epoch: 1})
-	eventually(t, "a replica added meanwhile has it from its sibling", func() bool { return empty.Version("eu") == before.Version })
+	await.True(t, time.Minute, "a replica added meanwhile has it from its sibling", func() bool {
+		return empty.Version("eu") == before.Version
+	})
 	if empty.importer.Synced("eu") || us.importer.Synced("eu") {
 		t.Fatal("counts as synced although nobody heard from the region")
 	}
 	n.cut("us-0", "eu-0", false)
 	eu.publish(set("web", 3))
-	eventually(t, "synced again", func() bool { return us.holds(eu) && empty.Version("eu") == eu.Version("eu") })
+	await.True(t, time.Minute, "synced again", func() bool { return us.holds(eu) && empty.Version("eu") == eu.Version("eu") })
 	if got := us.metric("received_snapshots_total", "eu"); got != 0 {
 		t.Fatalf("%v snapshots, although the cache was recent", got)
 	}
@@ -236,7 +243,7 @@ func TestASlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 	slow := &slowSink{held: make(chan struct{})}
 	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { slow.Sink = t; return slow }})
 	us.found(1)
-	eventually(t, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
 	// The stream buffers as many deltas as its flow-control window allows, and that varies.
 	published := 0
 	unsent := func() int { return published - int(eu.metric("served_deltas_total", "eu")) }
@@ -251,8 +258,8 @@ func TestASlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 		eu.publish(big...)
 	}
 	close(slow.held)
-	eventually(t, "synced", func() bool { return us.holds(eu) })
-	eventually(t, "a second snapshot", func() bool { return us.metric("received_snapshots_total", "eu") >= 2 })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "a second snapshot", func() bool { return us.metric("received_snapshots_total", "eu") >= 2 })
 	if got := us.metric("received_deltas_total", "eu"); int(got) > published-feedDeltas {
 		t.Fatalf("%v of %d deltas came although a snapshot would do", got, published)
 	}
@@ -276,10 +283,10 @@ func TestAGapIsHealedByACompleteSnapshot(t *testing.T) {
 	eu := n.region("eu", 1, set("web", 1))[0]
 	sink := &forgetfulSink{}
 	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { sink.Sink = t; return sink }})
-	eventually(t, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
 	sink.lose.Store(true)
 	eu.publish(set("web", 2))
-	eventually(t, "synced without another change", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced without another change", func() bool { return us.holds(eu) })
 	if got := us.metric("resyncs_total", "eu"); got != 1 {
 		t.Fatalf("%v resyncs, want 1", got)
 	}
@@ -292,10 +299,10 @@ func TestRegionsComeAndGoWithTheDirectory(t *testing.T) {
 		t.Fatal("links to nobody")
 	}
 	eu := n.region("eu", 1, set("web", 1))[0]
-	eventually(t, "a new region is imported", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "a new region is imported", func() bool { return us.holds(eu) })
 	eu.stop()
 	n.signal()
-	eventually(t, "its link is gone", func() bool { return len(us.importer.Status()) == 0 })
+	await.True(t, time.Minute, "its link is gone", func() bool { return len(us.importer.Status()) == 0 })
 	if us.importer.Synced("eu") || !us.importer.Evidence("eu").IsZero() {
 		t.Fatal("still synced")
 	}
@@ -309,7 +316,7 @@ func TestWhoMayAskForWhat(t *testing.T) {
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 2)
 	asia := n.region("asia", 1)[0]
-	eventually(t, "synced", func() bool { return us[0].holds(eu) && asia.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us[0].holds(eu) && asia.holds(eu) })
 	for name, c := range map[string]struct {
 		from, to *replica
 		region   string

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
@@ -116,12 +117,12 @@ func TestAnAlarmFailsADrillAfterThreeFailuresInARow(t *testing.T) {
 	d.every = time.Millisecond
 	alarms := map[string][]catalog.Alarm{"d": {{Name: "health", URL: s.URL}}}
 	d.watch(t.Context(), alarms)
-	eventually(t, "it was asked often", func() bool { return asked.Load() > 30 })
+	await.True(t, patience, "it was asked often", func() bool { return asked.Load() > 30 })
 	if why := d.failing("d"); why != "" {
 		t.Fatalf("single failures ended it: %s", why)
 	}
 	dead.Store(true)
-	eventually(t, "the alarm fails", func() bool {
+	await.True(t, patience, "the alarm fails", func() bool {
 		d.watch(t.Context(), alarms)
 		return strings.Contains(d.failing("d"), "alarm health: expected a status from 200 to 299, found 503")
 	})
@@ -133,12 +134,3 @@ func TestAnAlarmFailsADrillAfterThreeFailuresInARow(t *testing.T) {
 
 // patience is for what takes milliseconds, on a machine that may stand still meanwhile.
 const patience = time.Minute
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("never: " + what)
-		}
-	}
-}

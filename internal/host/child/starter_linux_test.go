@@ -2,6 +2,7 @@ package child
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
 )
 
@@ -54,14 +56,11 @@ func TestChildrenDieWithAParentThatIsKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = parent.Wait()
-	for deadline := time.Now().Add(30 * time.Second); ; {
+	await.Until(t, 30*time.Second, "the child to end", func() error {
 		state, err := os.ReadFile("/proc/" + strconv.Itoa(child) + "/stat")
 		if err != nil || bytes.Contains(state, []byte(") Z ")) {
-			return
+			return nil
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("child %d outlived its parent: %s", child, state)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+		return fmt.Errorf("child %d outlived its parent: %s", child, state)
+	})
 }

@@ -3,6 +3,7 @@
 package cpuwait_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
@@ -13,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/federator/federator/internal/host/cpuwait"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -63,12 +65,12 @@ func TestAGroupWhoseProcessesHaveNoCPUWaits(t *testing.T) {
 	r := cpuwait.Keep(func() map[int]string { return groups })
 	defer r.End()
 	began := time.Now()
-	for r.Longest(began, time.Now(), "busy") < time.Second {
-		if time.Since(began) > 20*time.Second {
-			t.Fatalf("expected to see processes wait, found %v", r.Longest(began, time.Now(), "busy"))
+	await.Until(t, 20*time.Second, "processes to wait for a second", func() error {
+		if longest := r.Longest(began, time.Now(), "busy"); longest < time.Second {
+			return fmt.Errorf("the longest wait is %v", longest)
 		}
-		time.Sleep(20 * time.Millisecond)
-	}
+		return nil
+	})
 	now := time.Now()
 	busy, idling := r.Longest(began, now, "busy"), r.Longest(began, now, "idle")
 	if busy <= idling || busy > now.Sub(began) {

@@ -16,6 +16,8 @@ import (
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestEachMessageHasAllOfTheCallerAndNothingElse(t *testing.T) {
@@ -95,9 +97,5 @@ func TestStrangersShareFewConnections(t *testing.T) {
 		}
 	}
 	ok(t, open[0].Close())
-	for deadline := time.Now().Add(time.Minute); !accepted(); {
-		if time.Now().After(deadline) {
-			t.Fatal("a connection that was closed still counts")
-		}
-	}
+	await.True(t, time.Minute, "the closed connection to free its place", accepted)
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/source/file"
 )
 
@@ -147,15 +148,8 @@ func TestADemoEndpointTurnsItsHealth(t *testing.T) {
 	}
 	turn := func(path string) {
 		t.Helper()
-		for deadline := time.Now().Add(60 * time.Second); ; { // each has 10 seconds
-			err := post(t.Context(), "http://"+address+path)
-			if err == nil {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatal(err)
-			}
-		}
+		// Each request has 10 seconds.
+		await.Until(t, time.Minute, path, func() error { return post(t.Context(), "http://"+address+path) })
 	}
 	if _, body := get("/"); !strings.Contains(body, "shop/a@west/a") {
 		t.Errorf("/ says %q", body)

@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
 )
 
@@ -85,13 +86,7 @@ func (a *agent) openRaft(self catalog.Replica) {
 	})
 	must(a.t, err)
 	a.t.Cleanup(func() { must(a.t, a.node.Shutdown()) })
-	for deadline := time.After(time.Minute); !a.node.IsLeader(); {
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-deadline:
-			a.t.Fatal("no leader was elected")
-		}
-	}
+	await.True(a.t, time.Minute, "a leader", a.node.IsLeader)
 }
 
 func (a *agent) serve(server *grpc.Server) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/meshpb"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
 )
 
@@ -178,11 +179,7 @@ func TestKnownNamesOutliveTheReplicasAndFollowThem(t *testing.T) {
 
 	p.replica.change(func() { p.replica.down, p.replica.services["shop/web"] = false, "127.160.0.2" })
 	p.age()
-	for deadline := time.Now().Add(time.Minute); p.ask("udp", web, dns.TypeA) != "NOERROR 127.160.0.2"; {
-		if time.Now().After(deadline) {
-			t.Fatal("the address is not refreshed")
-		}
-	}
+	await.True(t, time.Minute, "the new address", func() bool { return p.ask("udp", web, dns.TypeA) == "NOERROR 127.160.0.2" })
 }
 
 func TestQueriesMoveOnFromServersThatFail(t *testing.T) {
