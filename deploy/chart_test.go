@@ -20,23 +20,17 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/test/installed"
 )
 
 const recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 
-// helmProgram returns FEDERATOR_HELM, or else the Helm of make helm, or else the one in PATH.
+// helmProgram returns the path of Helm, or skips the test.
 func helmProgram(t *testing.T) string {
 	t.Helper()
-	if path := os.Getenv("FEDERATOR_HELM"); path != "" {
-		return path
-	}
-	cache, _ := os.UserCacheDir()
-	if found, _ := filepath.Glob(filepath.Join(cache, "federator", "helm-*", "bin", "helm")); len(found) > 0 {
-		return found[len(found)-1]
-	}
-	path, err := exec.LookPath("helm")
-	if err != nil {
-		t.Skip("Helm is not installed: run make helm")
+	path := installed.Helm()
+	if path == "" {
+		t.Skip(`Helm is not installed: run "make tools"`)
 	}
 	return path
 }

@@ -13,16 +13,9 @@ import (
 	"time"
 )
 
-// asAgent has this test program be an agent of that data directory.
-const asAgent = "FEDERATOR_TEST_AGENT"
-
 // When journald restarts, nobody reads the log of a service any more. systemd does not start
 // one again that has ended by SIGPIPE.
 func TestAnAgentOutlivesTheReaderOfItsLog(t *testing.T) {
-	if dir := os.Getenv(asAgent); dir != "" {
-		os.Args = []string{"federator", "agent", "--data-dir", dir, "--http", "off"}
-		main()
-	}
 	dir := filepath.Join(t.TempDir(), "data")
 	if _, errOut, code := runCLI(t, "", initArgs(dir, filepath.Join(t.TempDir(), "key"), "--peer-address", vacant(t), "--gossip-address", vacant(t))...); code != exitOK {
 		t.Fatal(errOut)
@@ -38,8 +31,7 @@ func TestAnAgentOutlivesTheReaderOfItsLog(t *testing.T) {
 	defer log.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	agent := exec.CommandContext(ctx, program, "-test.run=^"+t.Name()+"$")
-	agent.Env = append(os.Environ(), asAgent+"="+dir)
+	agent := exec.CommandContext(ctx, program, asProgram, "agent", "--data-dir", dir, "--http", "off")
 	agent.Stderr = writer
 	err = agent.Start()
 	_ = writer.Close()

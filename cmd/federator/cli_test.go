@@ -16,7 +16,16 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-func TestMain(m *testing.M) { leaks.Main(m) }
+// asProgram, as the first argument, makes the test program act as federator with the other arguments.
+const asProgram = "as-federator"
+
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == asProgram {
+		os.Args = append([]string{"federator"}, os.Args[2:]...)
+		main()
+	}
+	leaks.Main(m)
+}
 
 // runCLI runs a command line and returns what it printed and its exit code.
 func runCLI(t *testing.T, stdin string, args ...string) (out, errOut string, code int) {

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"os"
+	"flag"
 	"os/exec"
 	"slices"
 	"strings"
@@ -96,13 +96,12 @@ func (f dependencyFault) name() string {
 	return strings.ReplaceAll(f.dependency+" "+f.fault+" "+f.when, " ", "_")
 }
 
-// The environment of this test.
-const (
-	faultVariable   = "FEDERATOR_TEST_FAULT"   // set by the test: the row that this process runs
-	programVariable = "FEDERATOR_TEST_PROGRAM" // another build to test, such as a release
+var (
+	faultRow     = flag.String("fault", "", "the `row` of dependencyFaults that this process runs; the test sets it")
+	agentProgram = flag.String("agent", "", "the absolute `path` of another build to test with faults, such as a release")
 )
 
-// quickRows are the rows that always run. The suite e2e-dependencies runs all, and each then waits for a renewal.
+// quickRows are the rows that always run. The suite full runs all, and each then waits for a renewal.
 var quickRows = []string{
 	"stderr_blocked_at_start", "stderr_blocked_while_running", "data_directory_blocked_while_running", "services_file_blocked_at_start",
 	"notification_socket_blocked_at_start", "command_socket_missing_at_start", "command_socket_missing_while_running",
@@ -112,12 +111,9 @@ var quickRows = []string{
 
 // Each row runs a real agent in namespaces of its own, which have no route to anything else.
 func TestTheAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
-	if name := os.Getenv(faultVariable); name == asProgram {
-		os.Args = append([]string{"federator"}, os.Args[3:]...)
-		main()
-	} else if name != "" {
+	if *faultRow != "" {
 		for _, f := range dependencyFaults() {
-			if f.name() == name {
+			if f.name() == *faultRow {
 				f.run(newSandbox(t))
 			}
 		}

@@ -35,12 +35,7 @@ const (
 	endpointC    = "10.9.0.13" // is added to the services file after the fault
 )
 
-const (
-	// asProgram, as the value of faultVariable, makes the test program act as federator.
-	asProgram       = "program"
-	dependencyTest  = "-test.run=^TestTheAgentSurvivesFaultsOfItsDependencies$"
-	sandboxPatience = 90 * time.Second
-)
+const sandboxPatience = 90 * time.Second
 
 // runIsolated runs one row in new user, network, mount and PID namespaces. When the row ends, the
 // kernel ends every process that it has started.
@@ -50,8 +45,10 @@ func runIsolated(t *testing.T, name string) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	row := exec.CommandContext(t.Context(), program, dependencyTest, "-test.v", "-test.timeout=8m")
-	row.Env, row.Dir, row.Stdout, row.Stderr = append(os.Environ(), faultVariable+"="+name), t.TempDir(), &out, &out
+	row := exec.CommandContext(t.Context(), program, "-test.run=^TestTheAgentSurvivesFaultsOfItsDependencies$",
+		"-test.v", "-test.timeout=8m", "-fault="+name, "-agent="+*agentProgram)
+	row.Dir = t.TempDir()
+	row.Stdout, row.Stderr = &out, &out
 	row.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  unix.CLONE_NEWUSER | unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
@@ -156,12 +153,12 @@ func (s *sandbox) federator(args ...string) string {
 
 func (s *sandbox) agentCommand(flags ...string) *exec.Cmd {
 	args := append([]string{"agent", "--config", "config.yaml"}, flags...)
-	program := os.Getenv(programVariable)
+	program := *agentProgram
 	if program == "" {
-		program, args = "/proc/self/exe", append([]string{dependencyTest, "--"}, args...)
+		program, args = "/proc/self/exe", append([]string{asProgram}, args...)
 	}
 	agent := exec.Command(program, args...)
-	agent.Env = []string{faultVariable + "=" + asProgram, "GODEBUG=netdns=go", "GORACE=atexit_sleep_ms=0"}
+	agent.Env = []string{"GODEBUG=netdns=go", "GORACE=atexit_sleep_ms=0"}
 	return agent
 }
 

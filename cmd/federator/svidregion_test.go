@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -30,14 +31,14 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// asCommand makes the test program run as federator. Its value is the address of the DNS server.
-const asCommand = "FEDERATOR_TEST_COMMAND"
+// commandResolver makes TestAsCommand run as federator.
+var commandResolver = flag.String("resolver", "", "the `address` of the DNS server of a child process; the test sets it")
 
 const svidPatience = 3 * time.Minute
 
 // TestAsCommand is the entry point of the processes that svidCase starts.
 func TestAsCommand(t *testing.T) {
-	server := os.Getenv(asCommand)
+	server := *commandResolver
 	if server == "" {
 		t.Skip("runs only as a child process")
 	}
@@ -304,8 +305,10 @@ type svidProcess struct {
 func (c *svidCase) start(args ...string) *svidProcess {
 	program, err := os.Executable()
 	c.ok(err)
-	cmd := exec.Command("/bin/sh", append([]string{"-c", `umask 077; exec "$@"`, "sh", program, "-test.run=^TestAsCommand$", "--", "--timeout=3s"}, args...)...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{asCommand + "=" + c.resolver.address}, c.output, c.output
+	test := []string{program, "-test.run=^TestAsCommand$", "-resolver=" + c.resolver.address, "--", "--timeout=3s"}
+	cmd := exec.Command("/bin/sh", slices.Concat([]string{"-c", `umask 077; exec "$@"`, "sh"}, test, args)...)
+	cmd.Env = []string{"GORACE=atexit_sleep_ms=0"}
+	cmd.Stdout, cmd.Stderr = c.output, c.output
 	c.ok(cmd.Start())
 	p := &svidProcess{c, cmd, make(chan struct{})}
 	go func() { _ = cmd.Wait(); close(p.ended) }()

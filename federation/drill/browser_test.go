@@ -6,6 +6,7 @@ package drill
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -279,10 +280,12 @@ func buckets(r Report) (n int) {
 	return n
 }
 
+var screenshots = flag.String("screenshots", "", "the `directory` to which the tests write screenshots")
+
 // keep writes a picture where people can look at it.
 func keep(t *testing.T, name string, png []byte) {
 	t.Helper()
-	dir := os.Getenv("FEDERATOR_SCREENSHOTS")
+	dir := *screenshots
 	if dir == "" {
 		dir = t.TempDir()
 	}

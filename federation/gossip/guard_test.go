@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"io"
 	"log"
 	"net"
@@ -144,16 +145,14 @@ func TestAPacketPassesUnlessItWouldBeInflatedOrHoldsPartsInParts(t *testing.T) {
 // shortVersions makes memberlist index out of range.
 func shortVersions() []byte { return pushPull("", packedNode("\x01")) }
 
-// unguardedVariable has the test below be the process that panics.
-const unguardedVariable = "FEDERATOR_TEST_UNGUARDED"
+var unguarded = flag.Bool("unguarded", false, "be the child process in which memberlist panics; the test sets it")
 
 func TestShortVersionsMakeMemberlistPanicAndTheGuardKeepsThemFromIt(t *testing.T) {
-	if os.Getenv(unguardedVariable) != "" {
+	if *unguarded {
 		sendUnguarded(t)
 		return
 	}
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), unguardedVariable+"=1")
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-unguarded")
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "index out of range") {
 		t.Errorf("expected memberlist to panic without the guard, found %v: if it no longer does, the guard may go\n%s", err, out)
 	}
