@@ -12,14 +12,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 )
 
 // prints waits until a command says something.
 func prints(f *fleet.Fleet, r *fleet.Replica, pattern string, args ...string) {
 	f.Helper()
-	f.Until(3*time.Minute, fmt.Sprintf("%v on %s to say %s", args, r, pattern), func() error {
+	await.Until(f, 3*time.Minute, fmt.Sprintf("%v on %s to say %s", args, r, pattern), func() error {
 		if said := r.CLI(args...); !regexp.MustCompile(pattern).MatchString(said.Out) {
 			return errors.New(said.Out + said.Err)
 		}
@@ -58,7 +60,8 @@ func TestCACommandsPlanAskAndAreAudited(t *testing.T) {
 
 func TestRegionsRecoverFromAStopLongerThanTheirCAsLive(t *testing.T) {
 	const life = 6 * time.Minute
-	f := slowFleet(t)
+	suite.Full.Require(t)
+	f := quickFleet(t)
 	f.Grow(3, "west", "east")
 	west := f.Voters("west")
 	f.Voters("east")
@@ -70,7 +73,9 @@ func TestRegionsRecoverFromAStopLongerThanTheirCAsLive(t *testing.T) {
 	for _, r := range f.Replicas("") {
 		r.Kill()
 	}
-	wait.For(t.Context(), life+time.Second)
+	expired := time.Now().Add(life + time.Second)
+	t.Parallel() // only now, so that all other tests run during the wait
+	wait.For(t.Context(), time.Until(expired))
 	for _, r := range f.Replicas("") {
 		r.Start()
 	}

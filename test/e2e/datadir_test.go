@@ -15,6 +15,7 @@ import (
 )
 
 func TestASecondAgentOnADataDirectoryIsToldWhoHasIt(t *testing.T) {
+	t.Parallel()
 	f := quickFleet(t)
 	west := f.Init("west")
 	f.Run("agent", "--data-dir", west.Dir, "--http", "off").

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/smalldisk"
 )
@@ -47,7 +48,7 @@ func TestAFullDiskIsNamedStopsNoLookupAndLosesNothing(t *testing.T) {
 	if !refused {
 		t.Error("expected a write to be refused while the disk is full")
 	}
-	f.Until(20*time.Second, "check to name the full disk", func() error {
+	await.Until(f, 20*time.Second, "check to name the full disk", func() error {
 		problems, err := west.Problems()
 		if err == nil && problems["disk"] == nil {
 			err = errors.New("check does not list it")
@@ -63,7 +64,7 @@ func TestAFullDiskIsNamedStopsNoLookupAndLosesNothing(t *testing.T) {
 	if err := smalldisk.Free(west.Dir); err != nil {
 		t.Fatal(err)
 	}
-	f.Until(20*time.Second, "writes to succeed again", func() error {
+	await.Until(f, 20*time.Second, "writes to succeed again", func() error {
 		if r := apply(f, west, "shop/last", "west"); r.Code != 0 {
 			return errors.New(r.Err)
 		}
@@ -72,7 +73,7 @@ func TestAFullDiskIsNamedStopsNoLookupAndLosesNothing(t *testing.T) {
 	west.Kill()
 	west.Start()
 	west.Ready()
-	f.Until(10*time.Second, "what was acknowledged", func() error { return policiesAre(west, "shop/first", "shop/last") })
+	await.Until(f, 10*time.Second, "what was acknowledged", func() error { return policiesAre(west, "shop/first", "shop/last") })
 	f.AnswersAll(10*time.Second, f.Replicas(""), checkout, "west", endpoints...)
 }
 

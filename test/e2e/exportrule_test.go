@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 )
@@ -61,7 +62,7 @@ func TestAHijackOfAServiceIsStoppedByAnExportRuleInEveryRegion(t *testing.T) {
 	all := f.Replicas("")
 	west, east := f.Replicas("west")[0], f.Replicas("east")[0]
 	f.AnswersAll(20*time.Second, all, payments, "west", right...)
-	f.Until(30*time.Second, "the hijack to succeed", func() error { return isHijacked(all, wrong) })
+	await.Until(f, 30*time.Second, "the hijack to succeed", func() error { return isHijacked(all, wrong) })
 
 	// The operator looks first, is stopped, and says that it is meant.
 	dry := applyRules(f, west, ownPayments, "--dry-run").OK(t)
@@ -70,12 +71,12 @@ func TestAHijackOfAServiceIsStoppedByAnExportRuleInEveryRegion(t *testing.T) {
 	}
 	applyRules(f, west, ownPayments).Fails(t, 1, "payments/api of cluster east-1", "--force")
 	// Waited for, because health of the first second may still be on its way.
-	f.Until(10*time.Second, "neither to have changed anything", func() error { return isHijacked(all, wrong) })
+	await.Until(f, 10*time.Second, "neither to have changed anything", func() error { return isHijacked(all, wrong) })
 	applyRules(f, west, ownPayments, "--force").OK(t)
 	audited(t, west, "", "force-export-rules", "exportrule/payments", "west-0")
-	f.Until(10*time.Second, "every region to answer with west's", func() error { return isRight(all, right) })
+	await.Until(f, 10*time.Second, "every region to answer with west's", func() error { return isRight(all, right) })
 	for _, r := range all {
-		f.Until(10*time.Second, r.String()+" to say so", func() error { return saysRefused(r, 1) })
+		await.Until(f, 10*time.Second, r.String()+" to say so", func() error { return saysRefused(r, 1) })
 		r.CLI("resolve", payments).OK(t)
 	}
 	east.CLI("export-rule", "check", payments, "--cluster", "east-1").Fails(t, 3)
@@ -91,21 +92,21 @@ func TestAHijackOfAServiceIsStoppedByAnExportRuleInEveryRegion(t *testing.T) {
 	}
 	f.Serve("east", fleet.ServicesFile(payments, wrong[:1]...))
 	for _, r := range all {
-		f.Until(20*time.Second, r.String()+" to know of both", func() error { return saysRefused(r, 2) })
+		await.Until(f, 20*time.Second, r.String()+" to know of both", func() error { return saysRefused(r, 2) })
 	}
 	if err := isRight(all, right); err != nil {
 		t.Error(err)
 	}
 	east.CLI("services", "delete", "payments/other").OK(t) // what is refused can be deleted
 	for _, r := range all {
-		f.Until(10*time.Second, r.String()+" to forget it", func() error { return saysRefused(r, 1) })
+		await.Until(f, 10*time.Second, r.String()+" to forget it", func() error { return saysRefused(r, 1) })
 	}
 
 	// The rule goes, in the other region, and what it refused is back, as it is now.
 	east.CLI("export-rule", "delete", "payments").OK(t)
-	f.Until(40*time.Second, "the export of east to be back", func() error { return isHijacked(all, wrong[:1]) })
+	await.Until(f, 40*time.Second, "the export of east to be back", func() error { return isHijacked(all, wrong[:1]) })
 	for _, r := range all {
-		f.Until(10*time.Second, r.String()+" to say so", func() error { return saysRefused(r, 0) })
+		await.Until(f, 10*time.Second, r.String()+" to say so", func() error { return saysRefused(r, 0) })
 	}
 }
 
@@ -137,15 +138,15 @@ func TestAReplicaThatWasAwayAnswersByTheRulesItMissed(t *testing.T) {
 	f.Grow(1, "west", "east")
 	all := f.Replicas("")
 	west, east := f.Replicas("west")[0], f.Replicas("east")[0]
-	f.Until(30*time.Second, "the hijack to succeed", func() error { return isHijacked(all, wrong) })
+	await.Until(f, 30*time.Second, "the hijack to succeed", func() error { return isHijacked(all, wrong) })
 	east.Stop()
 	applyRules(f, west, ownPayments, "--force").OK(t)
 	east.Start()
 	east.Ready()
-	f.Until(30*time.Second, "every region to answer with west's", func() error { return isRight(all, right) })
-	f.Until(20*time.Second, "the rule to be in east's own Raft, too", func() error { return keepsRule(f, east, "payments") })
+	await.Until(f, 30*time.Second, "every region to answer with west's", func() error { return isRight(all, right) })
+	await.Until(f, 20*time.Second, "the rule to be in east's own Raft, too", func() error { return keepsRule(f, east, "payments") })
 	west.Stop() // it stands without west
-	f.Until(20*time.Second, "east to keep to the rule", func() error {
+	await.Until(f, 20*time.Second, "east to keep to the rule", func() error {
 		found, err := east.Lookup(fleet.ServiceName(payments))
 		if err == nil && slices.Contains(found, wrong[0].Address) {
 			err = fmt.Errorf("found %v", found)
@@ -155,7 +156,7 @@ func TestAReplicaThatWasAwayAnswersByTheRulesItMissed(t *testing.T) {
 	east.Stop()
 	east.Start()
 	east.Ready()
-	f.Until(20*time.Second, "east to keep to the rule after a restart", func() error { return saysRefused(east, 1) })
+	await.Until(f, 20*time.Second, "east to keep to the rule after a restart", func() error { return saysRefused(east, 1) })
 }
 
 // keepsRule is nil if the backup of a replica's region has an export rule: so the rule

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -64,7 +65,7 @@ func healthOwner(f *fleet.Fleet) *fleet.Replica {
 	f.Helper()
 	all := f.Replicas("west")
 	var owner *fleet.Replica
-	f.Until(10*time.Second, "a health owner", func() error {
+	await.Until(f, 10*time.Second, "a health owner", func() error {
 		s, err := all[0].Status()
 		if err != nil {
 			return err

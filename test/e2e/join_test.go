@@ -10,12 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
 )
 
 func TestReplicasJoinByTokensOfAnyRegion(t *testing.T) {
+	t.Parallel()
 	f := quickFleet(t)
 	west := f.Init("west")
 	east := f.Join(west, "east", "east-0")
@@ -33,7 +35,7 @@ func TestReplicasJoinByTokensOfAnyRegion(t *testing.T) {
 
 	f.Join(east, "south", "south-0")
 	for _, r := range f.Replicas("") {
-		f.Until(10*time.Second, r.String()+" to know every member", func() error {
+		await.Until(f, 10*time.Second, r.String()+" to know every member", func() error {
 			return membersAre(r, "east/east-0", "south/south-0", "west/west-0", "west/west-1", "west/west-2")
 		})
 	}
@@ -65,13 +67,15 @@ func TestEveryBadTokenHasItsOwnErrorAndChangesNothing(t *testing.T) {
 	f := newFleet(t)
 	west := f.Init("west")
 	f.Join(west, "east", "east-0")
-	f.Until(10*time.Second, "west to know east", func() error { return membersAre(west, "east/east-0", "west/west-0") })
+	await.Until(f, 10*time.Second, "west to know east", func() error { return membersAre(west, "east/east-0", "west/west-0") })
 	stranger := fleet.New(t, f.Binary()).Init("west")
 
 	good := west.Token()
 	used := west.Token()
 	f.Place("west", "west-1").Join(used).OK(t)
-	f.Until(10*time.Second, "west to know west-1", func() error { return membersAre(west, "east/east-0", "west/west-0", "west/west-1") })
+	await.Until(f, 10*time.Second, "west to know west-1", func() error {
+		return membersAre(west, "east/east-0", "west/west-0", "west/west-1")
+	})
 	silent := f.Address() + ":7443"
 	pinned := strings.TrimSpace(west.CLI("token", "create", "--region", "west", "--cluster", "west-2").OK(t).Out)
 
@@ -162,7 +166,9 @@ func TestAJoinThatWasKilledCanBeTriedAgain(t *testing.T) {
 		r.Start()
 		r.Ready()
 	}
-	f.Until(10*time.Second, "the members to be known", func() error { return membersAre(west, "east/east-1", "west/west-0", "west/west-1") })
+	await.Until(f, 10*time.Second, "the members to be known", func() error {
+		return membersAre(west, "east/east-1", "west/west-0", "west/west-1")
+	})
 }
 
 func TestOfTwoSimultaneousFoundersOneFoundsAndTheOtherIsToldOrJoins(t *testing.T) {
@@ -198,7 +204,7 @@ func TestOfTwoSimultaneousFoundersOneFoundsAndTheOtherIsToldOrJoins(t *testing.T
 	}
 	for i, r := range founders {
 		if results[i].Code != 0 {
-			f.Until(15*time.Second, "the second founder to join by the same token", func() error {
+			await.Until(f, 15*time.Second, "the second founder to join by the same token", func() error {
 				if again := r.Join(tokens[i]); again.Code != 0 {
 					return fmt.Errorf("join: %s", again.Err)
 				}
@@ -208,7 +214,9 @@ func TestOfTwoSimultaneousFoundersOneFoundsAndTheOtherIsToldOrJoins(t *testing.T
 			r.Ready()
 		}
 	}
-	f.Until(10*time.Second, "both to be members", func() error { return membersAre(west, "east/east-0", "east/east-1", "west/west-0") })
+	await.Until(f, 10*time.Second, "both to be members", func() error {
+		return membersAre(west, "east/east-0", "east/east-1", "west/west-0")
+	})
 	s, err := founders[0].Status()
 	if err != nil || s.GetRaft().GetLeader() == "" {
 		t.Errorf("expected one Raft with a leader, found %v, %v", s.GetRaft(), err)
@@ -241,7 +249,7 @@ func TestATokenIsGoodForOneOfManyWhoTryAtOnce(t *testing.T) {
 		t.Errorf("expected one of %d to join, found %d", len(results), joined)
 	}
 	// What is asked may follow, and hear of the last use a moment later.
-	f.Until(10*time.Second, "three tokens that were used by somebody", func() error {
+	await.Until(f, 10*time.Second, "three tokens that were used by somebody", func() error {
 		var list pb.ListTokensResponse
 		if err := issuer[1].Ask(&list, "token", "list"); err != nil {
 			return err

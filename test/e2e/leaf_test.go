@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -32,7 +33,7 @@ func shorten(f *fleet.Fleet) {
 	}
 	for _, r := range all {
 		r.Ready()
-		f.Until(20*time.Second, r.String()+" to have a short certificate", func() error {
+		await.Until(f, 20*time.Second, r.String()+" to have a short certificate", func() error {
 			s, err := r.Status()
 			if left := time.Until(s.GetCertificate().GetNotAfter().AsTime()); err == nil && left > leafLifetime {
 				err = fmt.Errorf("its certificate is good for %v", left)
@@ -84,7 +85,7 @@ func TestALeafRenewsAtHalfLifeWithoutADroppedStreamAndAnExpiredOneComesBack(t *t
 	}
 	for _, r := range asleep {
 		r.Ready()
-		f.Until(20*time.Second, r.String()+" to hold a certificate again", func() error {
+		await.Until(f, 20*time.Second, r.String()+" to hold a certificate again", func() error {
 			s, err := r.Status()
 			if err == nil && !s.GetCertificate().GetNotAfter().AsTime().After(time.Now()) {
 				err = fmt.Errorf("found %v", s.GetCertificate())
@@ -117,11 +118,11 @@ func TestARegionThatSleptPastItsCertificatesComesBack(t *testing.T) {
 		r.Ready()
 	}
 	f.AnswersAll(20*time.Second, all, checkout, "west", endpoints...)
-	f.Until(20*time.Second, "writes", func() error {
+	await.Until(f, 20*time.Second, "writes", func() error {
 		if r := apply(f, all[1], "default", "west"); r.Code != 0 {
 			return fmt.Errorf("%s", r.Err)
 		}
 		return nil
 	})
-	f.Until(20*time.Second, "the other region to follow", func() error { return policiesAre(all[3], "default") })
+	await.Until(f, 20*time.Second, "the other region to follow", func() error { return policiesAre(all[3], "default") })
 }

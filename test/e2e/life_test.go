@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -30,9 +31,11 @@ func TestAReplicaThatLeavesIsGoneForGoodAndItsRegionGoesOn(t *testing.T) {
 		t.Errorf("expected the agent to end and say that it left, found %d, %q, %v", code, said, err)
 	}
 	for _, r := range rest {
-		f.Until(10*time.Second, r.String()+" to forget the one that left", func() error { return membersAre(r, rest[0].String(), rest[1].String()) })
+		await.Until(f, 10*time.Second, r.String()+" to forget the one that left", func() error {
+			return membersAre(r, rest[0].String(), rest[1].String())
+		})
 	}
-	f.Until(10*time.Second, "a write to succeed", func() error {
+	await.Until(f, 10*time.Second, "a write to succeed", func() error {
 		if r := apply(f, rest[0], "default", "west"); r.Code != 0 {
 			return errors.New(r.Err)
 		}
@@ -48,14 +51,16 @@ func TestAReplicaThatLeavesIsGoneForGoodAndItsRegionGoesOn(t *testing.T) {
 	f.AnswersAll(10*time.Second, []*fleet.Replica{again}, checkout, "west", endpoints...)
 
 	again.Kill() // a dead one is taken out by another, as soon as the third does not seem dead, too
-	f.Until(20*time.Second, "the dead one to be taken out", func() error {
+	await.Until(f, 20*time.Second, "the dead one to be taken out", func() error {
 		r := rest[0].CLI("leave", again.Name)
 		if gone := strings.Contains(r.Err, "does not exist"); r.Code != 0 && !gone { // of a try whose answer was lost
 			return errors.New(r.Err)
 		}
 		return nil
 	})
-	f.Until(10*time.Second, "the dead one to be forgotten", func() error { return membersAre(rest[1], rest[0].String(), rest[1].String()) })
+	await.Until(f, 10*time.Second, "the dead one to be forgotten", func() error {
+		return membersAre(rest[1], rest[0].String(), rest[1].String())
+	})
 	rest[0].CLI("leave", "nobody").Fails(t, 1, "nobody")
 }
 
@@ -69,14 +74,14 @@ func TestARemovedRegionThatComesBackIsToldToRejoinAndServesItsOwn(t *testing.T) 
 	}
 	east.CLI("region", "remove", "south").Fails(t, 1, "still answer", "--force")
 	south.Stop()
-	f.Until(20*time.Second, "south to be removed", func() error {
+	await.Until(f, 20*time.Second, "south to be removed", func() error {
 		if r := east.CLI("region", "remove", "south"); r.Code != 0 {
 			return errors.New(r.Err)
 		}
 		return nil
 	})
 	for _, r := range rest {
-		f.Until(10*time.Second, r.String()+" to forget south", func() error {
+		await.Until(f, 10*time.Second, r.String()+" to forget south", func() error {
 			if err := membersAre(r, "east/east-0", "west/west-0"); err != nil {
 				return err
 			}
@@ -85,7 +90,7 @@ func TestARemovedRegionThatComesBackIsToldToRejoinAndServesItsOwn(t *testing.T) 
 	}
 
 	south.Start()
-	f.Until(15*time.Second, "south to be told that it is removed", func() error {
+	await.Until(f, 15*time.Second, "south to be told that it is removed", func() error {
 		problems, err := south.Problems()
 		if p := problems["region-removed"]; err == nil && (p == nil || p.GetAction() == "") {
 			err = fmt.Errorf("found %v", problems)
@@ -103,7 +108,7 @@ func TestARemovedRegionThatComesBackIsToldToRejoinAndServesItsOwn(t *testing.T) 
 	fresh := f.Join(east, "south", "south-0") // anew, with an empty directory
 	f.AnswersAll(15*time.Second, []*fleet.Replica{west, east, fresh}, checkout, "south", endpoints["south"]...)
 	for _, r := range []*fleet.Replica{west, east} {
-		f.Until(10*time.Second, r.String()+" to see a new epoch", func() error { return newer(r, "south", before.GetEpoch()) })
+		await.Until(f, 10*time.Second, r.String()+" to see a new epoch", func() error { return newer(r, "south", before.GetEpoch()) })
 	}
 }
 
@@ -121,7 +126,7 @@ func TestARegionRecoversFromOneReplicaOfThree(t *testing.T) {
 	f.Voters("east")
 	f.AnswersAll(10*time.Second, f.Replicas(""), checkout, "east", endpoints["east"]...)
 	apply(f, east, "shop/mine", "east").OK(t)
-	f.Until(5*time.Second, "west to have the policy", func() error { return policiesAre(west, "shop/mine") })
+	await.Until(f, 5*time.Second, "west to have the policy", func() error { return policiesAre(west, "shop/mine") })
 	before, err := west.RegionStatus("east")
 	if err != nil {
 		t.Fatal(err)
@@ -133,17 +138,17 @@ func TestARegionRecoversFromOneReplicaOfThree(t *testing.T) {
 	f.Run("region", "recover", "--data-dir", east.Dir).OK(t)
 	east.Start()
 	east.Ready()
-	f.Until(20*time.Second, "west to follow the new epoch", func() error { return newer(west, "east", before.GetEpoch()) })
+	await.Until(f, 20*time.Second, "west to follow the new epoch", func() error { return newer(west, "east", before.GetEpoch()) })
 	f.AnswersAll(10*time.Second, []*fleet.Replica{west, east}, checkout, "east", endpoints["east"]...)
 	f.AnswersAll(10*time.Second, []*fleet.Replica{east}, checkout, "west", endpoints["west"]...)
 	for _, r := range []*fleet.Replica{west, east} {
-		f.Until(10*time.Second, r.String()+" to have the policy", func() error { return policiesAre(r, "shop/mine") })
+		await.Until(f, 10*time.Second, r.String()+" to have the policy", func() error { return policiesAre(r, "shop/mine") })
 	}
 	f.Serve("east", fleet.ServicesFile(checkout, endpoints["east"][:1]...)) // and changes go on
 	f.AnswersAll(10*time.Second, []*fleet.Replica{west, east}, checkout, "east", endpoints["east"][0])
 	f.Join(east, "east", "east-3")
 	endpoints["east"][0].Fail()
-	f.Until(10*time.Second, "west to be without its failed endpoint", func() error {
+	await.Until(f, 10*time.Second, "west to be without its failed endpoint", func() error {
 		return west.Answers(fleet.ServiceName(checkout), fleet.Addresses(endpoints["west"])...)
 	})
 }

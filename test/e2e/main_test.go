@@ -3,8 +3,6 @@
 package e2e
 
 import (
-	"fmt"
-	"os"
 	"runtime"
 	"testing"
 
@@ -14,28 +12,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	os.Exit(run(m))
-}
-
-// run builds the binary once and tells the tests where it is.
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "federator-e2e-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	binary, err := fleet.Binary("../..", dir)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	if err := os.Setenv(fleet.BinaryVariable, binary); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
 	parallel.Limit(2*runtime.GOMAXPROCS(0) + 1)
-	return m.Run()
+	fleet.Main(m)
 }
 
 // newFleet returns a fleet of the binary under test, whose test runs beside the
@@ -49,14 +27,14 @@ func newFleet(t *testing.T) *fleet.Fleet {
 	return quickFleet(t)
 }
 
-// quickFleet is newFleet for the tests that run with -short, too.
+// quickFleet is newFleet for the tests that run with -short, too. It does not call t.Parallel.
 func quickFleet(t *testing.T) *fleet.Fleet {
 	t.Helper()
-	return fleet.New(t, os.Getenv(fleet.BinaryVariable))
+	return fleet.New(t, fleet.Program(t))
 }
 
-// slowFleet is newFleet for the tests that wait for a minute or more, which the
-// suite e2e-slow selects.
+// slowFleet is newFleet for the tests that wait for a minute or more, which CI
+// leaves to the release check.
 func slowFleet(t *testing.T) *fleet.Fleet {
 	t.Helper()
 	suite.Full.Require(t)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -22,13 +23,13 @@ func TestMaintenanceOutlastsPanicModeAndARestart(t *testing.T) {
 	west, east := all[0], all[1]
 	answers := func(what string, addresses ...string) {
 		t.Helper()
-		f.Until(30*time.Second, what, func() error {
+		await.Until(f, 30*time.Second, what, func() error {
 			return errors.Join(west.Answers(fleet.ServiceName(payments), addresses...), east.Answers(fleet.ServiceName(payments), addresses...))
 		})
 	}
 	prints := func(r *fleet.Replica, want string, command ...string) {
 		t.Helper()
-		f.Until(30*time.Second, strings.Join(command, " "), func() error {
+		await.Until(f, 30*time.Second, strings.Join(command, " "), func() error {
 			if found := strings.Join(strings.Fields(r.CLI(command...).Out), " "); !strings.Contains(found, want) {
 				return fmt.Errorf("expected %q, found %s", want, found)
 			}
@@ -61,7 +62,7 @@ func TestMaintenanceOutlastsPanicModeAndARestart(t *testing.T) {
 	answers("the machine to return", out, other)
 
 	west.CLI("maintenance", "start", other, "--service", payments, "--reason", "heap dump", "--for", "1s").OK(t)
-	f.Until(time.Minute, "the expired entry to be deleted", func() error {
+	await.Until(f, time.Minute, "the expired entry to be deleted", func() error {
 		if list := west.CLI("maintenance", "list").OK(t).Out; strings.Contains(list, "heap dump") {
 			return errors.New(list)
 		}

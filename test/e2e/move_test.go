@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 )
@@ -59,14 +60,14 @@ func certifiedAt(r *fleet.Replica) error {
 func settled(f *fleet.Fleet, moved []*fleet.Replica, endpoints []*fleet.Endpoint) {
 	f.Helper()
 	for _, m := range moved {
-		f.Until(20*time.Second, m.String()+" to have a certificate for its address", func() error { return certifiedAt(m) })
+		await.Until(f, 20*time.Second, m.String()+" to have a certificate for its address", func() error { return certifiedAt(m) })
 		for _, r := range f.Replicas("") {
-			f.Until(45*time.Second, r.String()+" to know where "+m.String()+" is", func() error { return seesAt(r, m) })
+			await.Until(f, 45*time.Second, r.String()+" to know where "+m.String()+" is", func() error { return seesAt(r, m) })
 		}
 	}
 	f.Voters("west")
 	for _, r := range f.Replicas("") {
-		f.Until(45*time.Second, r.String()+" to find nothing wrong with its links", func() error {
+		await.Until(f, 45*time.Second, r.String()+" to find nothing wrong with its links", func() error {
 			s, err := r.Status()
 			for _, region := range s.GetRegions() {
 				if f := region.GetFreshness(); err == nil && f != "fresh" && f != "own" {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 )
@@ -25,7 +26,7 @@ func TestOperatorsActFromAfarWithinTheirRolesAndAreAudited(t *testing.T) {
 	f := newFleet(t)
 	west := f.Init("west")
 	east := f.Join(west, "east", "east-0")
-	f.Until(10*time.Second, "west to know east", func() error { return membersAre(west, "east/east-0", "west/west-0") })
+	await.Until(f, 10*time.Second, "west to know east", func() error { return membersAre(west, "east/east-0", "west/west-0") })
 	certificate := func(name, role string) string {
 		dir := filepath.Join(f.Dir, name)
 		west.CLI("operator", "create", name, "--role", role, "--out", dir).OK(t)
@@ -36,7 +37,7 @@ func TestOperatorsActFromAfarWithinTheirRolesAndAreAudited(t *testing.T) {
 		return f.Run(append(args, "--address", r.Peer, "--identity", identity)...)
 	}
 	for _, identity := range []string{viewer, operator, admin} {
-		f.Until(10*time.Second, "the role to be known in both regions", func() error {
+		await.Until(f, 10*time.Second, "the role to be known in both regions", func() error {
 			for _, r := range []*fleet.Replica{west, east} {
 				if said := as(identity, r, "status"); said.Code != 0 {
 					return errors.New(said.Err)
@@ -60,7 +61,7 @@ func TestOperatorsActFromAfarWithinTheirRolesAndAreAudited(t *testing.T) {
 	audited(t, west, fmt.Sprintf("uid:%d@west-0", os.Getuid()), "operator", "vera", "west-0")
 
 	west.CLI("operator", "delete", "otto").OK(t)
-	f.Until(10*time.Second, "the deleted operator to be refused", func() error {
+	await.Until(f, 10*time.Second, "the deleted operator to be refused", func() error {
 		if said := as(operator, east, "status"); said.Code != 1 {
 			return fmt.Errorf("expected a refusal, found %d %s", said.Code, said.Err)
 		}
@@ -148,7 +149,7 @@ func TestEveryCommandThatReadsSpeaksJSONAndCheckSpeaksByItsExitCode(t *testing.T
 		f.AnswersAll(20*time.Second, all, checkout, region, e...)
 	}
 	for _, r := range all {
-		f.Until(20*time.Second, r.String()+" to find nothing wrong", func() error {
+		await.Until(f, 20*time.Second, r.String()+" to find nothing wrong", func() error {
 			if found := r.CLI("check"); found.Code != 0 {
 				return fmt.Errorf("exit code %d\n%s%s", found.Code, found.Out, found.Err)
 			}
@@ -201,7 +202,7 @@ func TestEveryCommandThatReadsSpeaksJSONAndCheckSpeaksByItsExitCode(t *testing.T
 
 	all[1].Kill()
 	// That is memberlist's verdict, which takes longer the busier the machine is.
-	f.Until(time.Minute, "check to find the dead replica", func() error {
+	await.Until(f, time.Minute, "check to find the dead replica", func() error {
 		found := west.CLI("check")
 		if found.Code != 3 || !strings.Contains(found.Out, "replica-dead") || !strings.Contains(found.Out, all[1].Name) {
 			return fmt.Errorf("exit code %d\n%s", found.Code, found.Out)
@@ -216,7 +217,7 @@ func TestARegionSaysWhomItTrusts(t *testing.T) {
 	east := f.Join(west, "east", "east-0")
 	says := func(r *fleet.Replica, words string, args ...string) {
 		t.Helper()
-		f.Until(20*time.Second, fmt.Sprint(args, " to say ", words), func() error {
+		await.Until(f, 20*time.Second, fmt.Sprint(args, " to say ", words), func() error {
 			if said := r.CLI(args...); !strings.Contains(strings.Join(strings.Fields(said.Out), " "), words) {
 				return fmt.Errorf("found %s%s", said.Out, said.Err)
 			}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 )
@@ -49,7 +50,7 @@ func TestTheLastWriterOfAPolicyWinsInEveryRegionAndADeleteReachesAll(t *testing.
 	agree := func(spec string) {
 		t.Helper()
 		for _, r := range all {
-			f.Until(10*time.Second, r.String()+" to have "+spec, func() error { return policyIs(r, "default", spec) })
+			await.Until(f, 10*time.Second, r.String()+" to have "+spec, func() error { return policyIs(r, "default", spec) })
 		}
 	}
 	apply(f, west, "default", "east", "south").OK(t)
@@ -64,7 +65,7 @@ func TestTheLastWriterOfAPolicyWinsInEveryRegionAndADeleteReachesAll(t *testing.
 	for range 2 {
 		(<-done).OK(t)
 	}
-	f.Until(10*time.Second, "all regions to agree", func() error {
+	await.Until(f, 10*time.Second, "all regions to agree", func() error {
 		var errs []error
 		for _, winner := range []string{"west", "east"} {
 			spec := fmt.Sprintf(`{"regionOrder":[%q]}`, winner)
@@ -79,7 +80,7 @@ func TestTheLastWriterOfAPolicyWinsInEveryRegionAndADeleteReachesAll(t *testing.
 
 	south.CLI("policy", "delete", "default").OK(t)
 	for _, r := range all {
-		f.Until(10*time.Second, r.String()+" to forget the policy", func() error { return policiesAre(r) })
+		await.Until(f, 10*time.Second, r.String()+" to forget the policy", func() error { return policiesAre(r) })
 	}
 	south.CLI("policy", "get", "default").Fails(t, 1, "default")
 	apply(f, east, "default", "west").OK(t) // a deleted one can be written again
@@ -91,11 +92,11 @@ func TestAnEvacuatedRegionLeavesAllAnswersUntilItIsStoppedElsewhereOrEnds(t *tes
 	west, east, south, endpoints := three(f, 1)
 	name := fleet.ServiceName(checkout)
 	own := func(region string) []string { return fleet.Addresses(endpoints[region]) }
-	f.Until(5*time.Second, "west to prefer its own", func() error { return west.Answers(name, own("west")...) })
+	await.Until(f, 5*time.Second, "west to prefer its own", func() error { return west.Answers(name, own("west")...) })
 
 	east.CLI("evacuate", "west", "--for", "10m", "--reason", "power work").OK(t)
 	for _, r := range []*fleet.Replica{west, east, south} {
-		f.Until(5*time.Second, r.String()+" to avoid west", func() error { return avoids(r, name, own("west")) })
+		await.Until(f, 5*time.Second, r.String()+" to avoid west", func() error { return avoids(r, name, own("west")) })
 	}
 	var list pb.ListEvacuationsResponse
 	if err := south.Ask(&list, "evacuate"); err != nil || len(list.GetEvacuations()) != 1 || list.GetEvacuations()[0].GetReason() != "power work" {
@@ -103,12 +104,12 @@ func TestAnEvacuatedRegionLeavesAllAnswersUntilItIsStoppedElsewhereOrEnds(t *tes
 	}
 
 	south.CLI("evacuate", "west", "--stop").OK(t)
-	f.Until(15*time.Second, "west to be back", func() error { return west.Answers(name, own("west")...) })
+	await.Until(f, 15*time.Second, "west to be back", func() error { return west.Answers(name, own("west")...) })
 
 	began := time.Now() // before the answer, which a slow disk may delay
 	west.CLI("evacuate", "west", "--for", "3s").OK(t)
-	f.Until(5*time.Second, "west to avoid itself", func() error { return avoids(west, name, own("west")) })
-	f.Until(20*time.Second, "the evacuation to end by itself", func() error { return west.Answers(name, own("west")...) })
+	await.Until(f, 5*time.Second, "west to avoid itself", func() error { return avoids(west, name, own("west")) })
+	await.Until(f, 20*time.Second, "the evacuation to end by itself", func() error { return west.Answers(name, own("west")...) })
 	if took := time.Since(began); took < 2500*time.Millisecond {
 		t.Errorf("the evacuation ended after %v, expected 3s", took)
 	}

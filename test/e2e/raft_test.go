@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/cpuwait"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 )
@@ -96,18 +97,18 @@ func writesBack(f *fleet.Fleet, policy string, endpoints []*fleet.Endpoint) cpuw
 	stop := f.Watch(fleet.ServiceName(checkout), others...)
 	began := time.Now()
 	leader.Kill()
-	f.Until(10*time.Second, "a write to succeed again", func() error {
+	await.Until(f, 10*time.Second, "a write to succeed again", func() error {
 		return others[0].Call(func(ctx context.Context, agent pb.OperatorClient) error {
 			_, err := agent.ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: policy, Spec: []byte(`{"regionOrder":["west"]}`)})
 			return err
 		})
 	})
 	took := time.Since(began)
-	f.Until(5*time.Second, "the write to be seen at the other replica", known(others[1]))
+	await.Until(f, 5*time.Second, "the write to be seen at the other replica", known(others[1]))
 	f.Logf("writes were back %v after the leader was killed; %d lookups meanwhile", took.Round(time.Millisecond), stop())
 	leader.Start()
 	leader.Ready()
-	f.Until(10*time.Second, "the old leader to know what it missed", known(leader))
+	await.Until(f, 10*time.Second, "the old leader to know what it missed", known(leader))
 	return cpuwait.Due{Since: began, Took: took}
 }
 
@@ -134,8 +135,8 @@ func TestNothingAcknowledgedIsLostWhenOneAMajorityOrAllReplicasCrash(t *testing.
 		}
 		for _, r := range all {
 			r.Ready()
-			f.Until(15*time.Second, r.String()+" to hold every policy", func() error { return policiesAre(r, wrote...) })
-			f.Until(15*time.Second, r.String()+" to hold every token", func() error {
+			await.Until(f, 15*time.Second, r.String()+" to hold every policy", func() error { return policiesAre(r, wrote...) })
+			await.Until(f, 15*time.Second, r.String()+" to hold every token", func() error {
 				var list pb.ListTokensResponse
 				err := r.Ask(&list, "token", "list")
 				if err == nil && len(list.GetTokens()) != 2+len(tokens) { // two let replicas in
@@ -150,6 +151,6 @@ func TestNothingAcknowledgedIsLostWhenOneAMajorityOrAllReplicasCrash(t *testing.
 	late.Join(tokens[0]).OK(t)
 	late.Start()
 	late.Ready()
-	f.Until(10*time.Second, "a late replica to know everything", func() error { return policiesAre(late, wrote...) })
+	await.Until(f, 10*time.Second, "a late replica to know everything", func() error { return policiesAre(late, wrote...) })
 	f.AnswersAll(10*time.Second, []*fleet.Replica{late}, checkout, "west", endpoints...)
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -73,7 +74,7 @@ func TestSIGHUPHasAnAgentReadItsConfigurationAndServeOn(t *testing.T) {
 		}
 		manager.hears(f, "RELOADING=1\nMONOTONIC_USEC=")
 		manager.hears(f, "READY=1")
-		f.Until(10*time.Second, "the log to say what was read", func() error {
+		await.Until(f, 10*time.Second, "the log to say what was read", func() error {
 			log := west.Log(0)[before:]
 			for _, s := range said {
 				if !strings.Contains(log, s) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -68,9 +69,11 @@ func restored(f *fleet.Fleet, lost, watcher *fleet.Replica) *fleet.Replica {
 	restore(backup, "--key-file", keyFile).OK(f)
 	again.Start()
 	again.Ready()
-	f.Until(20*time.Second, watcher.String()+" to follow the new epoch", func() error { return newer(watcher, lost.Region, before.GetEpoch()) })
+	await.Until(f, 20*time.Second, watcher.String()+" to follow the new epoch", func() error {
+		return newer(watcher, lost.Region, before.GetEpoch())
+	})
 	f.AnswersAll(15*time.Second, []*fleet.Replica{again, watcher}, "shop/durable", lost.Region, durable...)
-	f.Until(10*time.Second, "the policies to be refilled", func() error { return policiesAre(again, "shop/durable") })
+	await.Until(f, 10*time.Second, "the policies to be refilled", func() error { return policiesAre(again, "shop/durable") })
 	more := f.Endpoints(2)
 	f.Pipe(fleet.ServicesFile("shop/durable", more...), "services", "apply", "-f", "-", "--socket", again.Sock).OK(f)
 	f.AnswersAll(15*time.Second, []*fleet.Replica{again, watcher}, "shop/durable", lost.Region, more...)

@@ -9,10 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
 func TestABadEditOfTheServicesFileKeepsTheLastGoodStateAndIsNamed(t *testing.T) {
+	t.Parallel()
 	f := quickFleet(t)
 	endpoints := f.Endpoints(3)
 	good := fleet.ServicesFile(checkout, endpoints[:2]...)
@@ -24,8 +26,8 @@ func TestABadEditOfTheServicesFileKeepsTheLastGoodStateAndIsNamed(t *testing.T) 
 
 	f.Serve("west", strings.Replace(good, "endpoints:", "endpionts:", 1))
 	for _, r := range both {
-		f.Until(10*time.Second, r.String()+" to say what is wrong", func() error { return sourceError(r, "endpionts") })
-		f.Until(5*time.Second, "check to find it", func() error {
+		await.Until(f, 10*time.Second, r.String()+" to say what is wrong", func() error { return sourceError(r, "endpionts") })
+		await.Until(f, 5*time.Second, "check to find it", func() error {
 			problems, err := r.Problems()
 			if p := problems["source"]; err == nil && (p == nil || !strings.Contains(p.GetFound(), "endpionts") || p.GetAction() == "") {
 				err = fmt.Errorf("found %v", problems)
@@ -43,7 +45,7 @@ func TestABadEditOfTheServicesFileKeepsTheLastGoodStateAndIsNamed(t *testing.T) 
 	f.Serve("west", fleet.ServicesFile(checkout, endpoints...))
 	f.AnswersAll(10*time.Second, both, checkout, "west", endpoints...)
 	for _, r := range both {
-		f.Until(10*time.Second, r.String()+" to be content again", func() error {
+		await.Until(f, 10*time.Second, r.String()+" to be content again", func() error {
 			if sourceError(r, "") == nil {
 				return errors.New("status still shows an error")
 			}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -49,7 +50,7 @@ func TestARegionThatStartsCutOffFromAllOthersAnswersForAllOfThem(t *testing.T) {
 	}
 	answersForAll(5*time.Second, all...)
 	for _, region := range []string{"east", "south"} {
-		f.Until(10*time.Second, region+" to be marked stale", func() error {
+		await.Until(f, 10*time.Second, region+" to be marked stale", func() error {
 			s, err := all[0].RegionStatus(region)
 			if err == nil && (s.GetFreshness() == "fresh" || s.GetReach() == "reachable") {
 				err = fmt.Errorf("%s is %s and %s", region, s.GetReach(), s.GetFreshness())

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestAnOperatorOfATaintedCAIsToldWhy(t *testing.T) {
@@ -21,7 +23,7 @@ func TestAnOperatorOfATaintedCAIsToldWhy(t *testing.T) {
 	prints(f, west, `are revoked: machine/\w+`, "ca", "taint", "intermediate", "--region", "west", "--since", "1h", "--dry-run")
 	west.CLI("ca", "keep", "operator/nobody").Fails(t, 1, "does not exist")
 	west.CLI("ca", "taint", "intermediate", "--region", "west", "--yes").OK(t)
-	f.Until(time.Minute, "the operator to be told of the taint", func() error {
+	await.Until(f, time.Minute, "the operator to be told of the taint", func() error {
 		if said := f.Run(append(remote, "status")...); said.Code != 1 || !strings.Contains(said.Err, "the CA of west was tainted") || !strings.Contains(said.Err, "federator operator create") {
 			return errors.New(said.Err)
 		}

@@ -14,11 +14,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/pb"
 )
 
 // The certificate of httptest is for example.com.
 func TestAServiceOverTLSIsHealthyWhileItsCertificateIsAsExpected(t *testing.T) {
+	t.Parallel()
 	f := quickFleet(t)
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
 	defer server.Close()
@@ -39,7 +41,7 @@ func TestAServiceOverTLSIsHealthyWhileItsCertificateIsAsExpected(t *testing.T) {
 	west := f.Init("west")
 	health := func(service, want string) {
 		t.Helper()
-		f.Until(20*time.Second, service+" to be "+want, func() error {
+		await.Until(f, 20*time.Second, service+" to be "+want, func() error {
 			return west.Call(func(ctx context.Context, agent pb.OperatorClient) error {
 				r, err := agent.Endpoints(ctx, &pb.EndpointsRequest{Service: service})
 				if err != nil {
@@ -55,7 +57,7 @@ func TestAServiceOverTLSIsHealthyWhileItsCertificateIsAsExpected(t *testing.T) {
 	health(checkout, "healthy")
 	f.Serve("west", services(checkout, "shop.test"))
 	health(checkout, "unhealthy")
-	f.Until(5*time.Second, "the log to say why", func() error {
+	await.Until(f, 5*time.Second, "the log to say why", func() error {
 		if log := west.Log(200); !strings.Contains(log, "expected a certificate for shop.test, found one for example.com") {
 			return errors.New(log)
 		}

@@ -33,6 +33,7 @@ import (
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -81,12 +82,14 @@ func TestTwoFederationsTrustEachOtherThroughRotationsAndAbsences(t *testing.T) {
 	acme.CLI("trust-domain", "add", "acme.example", "--url", "https://"+ours).Fails(t, 2, "federation's own trust domain")
 	s.federate(acme, partner, "partner.example", theirs)
 	s.federate(partner, acme, "acme.example", ours)
-	s.until("both to trust each other", func() error { return errors.Join(speak(), web.judges(db.token("a")), db.judges(web.token("a"))) })
+	await.Until(s, patience, "both to trust each other", func() error {
+		return errors.Join(speak(), web.judges(db.token("a")), db.judges(web.token("a")))
+	})
 
 	first := db.party().svid.Certificates[1].Issuer.String()
 	s.says(partner, "", "ca", "rotate", "root", "--yes")
 	calls := 0
-	s.until("a workload beneath the next root", func() error {
+	await.Until(s, patience, "a workload beneath the next root", func() error {
 		s.ok(speak())
 		calls++
 		if db.party().svid.Certificates[1].Issuer.String() == first {
@@ -105,7 +108,7 @@ func TestTwoFederationsTrustEachOtherThroughRotationsAndAbsences(t *testing.T) {
 	acme.Start(config...)
 	s.says(acme, `bundle-stale(?s:.*)unknown authority(?s:.*)--bundle FILE`, "check")
 	s.federate(acme, partner, "partner.example", theirs)
-	s.until("both to trust each other again", speak)
+	await.Until(s, patience, "both to trust each other again", speak)
 
 	acme.CLI("trust-domain", "delete", "partner.example").OK(t)
 	s.fails("no X.509 bundle", speak)
@@ -167,7 +170,7 @@ func TestATrustDomainOfAnotherMakeRotatesExpiresAndComesBack(t *testing.T) {
 	federates := func(o *otherMake) {
 		t.Helper()
 		serves.Store(o)
-		s.until("both to trust each other", func() error {
+		await.Until(s, patience, "both to trust each other", func() error {
 			ours, err := federation.FetchBundle(t.Context(), spiffeid.RequireTrustDomainFromString("acme.example"), "https://"+address, federation.WithWebPKIRoots(webRoots))
 			if err != nil {
 				return err
@@ -192,7 +195,7 @@ func TestATrustDomainOfAnotherMakeRotatesExpiresAndComesBack(t *testing.T) {
 	serves.Store(newOtherMake(-30 * 24 * time.Hour))
 	s.says(east, "all roots have expired", "check")
 	federates(newOtherMake(time.Hour))
-	s.until("check to be quiet", func() error {
+	await.Until(s, patience, "check to be quiet", func() error {
 		if problems, err := east.Problems(); err != nil || problems["bundle-stale"] != nil || problems["bundle-expires"] != nil {
 			return fmt.Errorf("found %v, %v", problems, err)
 		}

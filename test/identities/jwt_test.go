@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/spiffe/bundle"
 	tokens "github.com/federator/federator/internal/spiffe/jwtsvid"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 )
@@ -42,7 +43,9 @@ func TestTokensAreGoodInEveryRegionThroughRotationsAndRestarts(t *testing.T) {
 	s.says(west, "", "ca", "set", "--issuer", "https://id.acme.example", "--yes")
 	s.says(east, "issuer of JWT SVIDs: https://id.acme.example\n", "ca", "status")
 	web, db := s.serve(west, "web"), s.serve(east, "db")
-	s.until("the other region's token", func() error { return errors.Join(web.judges(db.token("a")), db.judges(web.token("a"))) })
+	await.Until(s, patience, "the other region's token", func() error {
+		return errors.Join(web.judges(db.token("a")), db.judges(web.token("a")))
+	})
 	first := db.token("a")
 	if first.ID.String() != "spiffe://acme.example/ns/shop/sa/db" || first.Claims["iss"] != "https://id.acme.example" {
 		t.Errorf("found the claims %v", first.Claims)
@@ -60,7 +63,7 @@ func TestTokensAreGoodInEveryRegionThroughRotationsAndRestarts(t *testing.T) {
 
 	s.says(east, "", "ca", "rotate", "jwt", "--region", "east", "--yes")
 	n := 0
-	s.until("a token of the next key", func() error {
+	await.Until(s, patience, "a token of the next key", func() error {
 		n++
 		token := db.token(fmt.Sprint("fresh-", n))
 		// Without asking again: the bundle that a client holds has each key before its first token.
@@ -81,10 +84,10 @@ func TestTokensAreGoodInEveryRegionThroughRotationsAndRestarts(t *testing.T) {
 		}
 		return err
 	}
-	s.until("a token in the file", inFile)
+	await.Until(s, patience, "a token in the file", inFile)
 	s.says(west, "", "ca", "taint", "intermediate", "--region", "east", "--yes")
 	s.fails("no JWT authority", func() error { return web.judges(first) })
-	s.until("tokens of a new key", func() error { return errors.Join(web.judges(db.token("a")), inFile()) })
+	await.Until(s, patience, "tokens of a new key", func() error { return errors.Join(web.judges(db.token("a")), inFile()) })
 }
 
 func TestAMachineHasTheOneIdentityOfItsTokenUntilThatIsRevoked(t *testing.T) {
@@ -125,7 +128,7 @@ func TestAStandbyPassesARequestForATokenOn(t *testing.T) {
 	web := s.serve(west, "web")
 	web.token("a")
 	own := must(web.FetchX509SVID(t.Context()))
-	s.until("a token from the standby", func() error { return s.askToken(standby, own) })
+	await.Until(s, patience, "a token from the standby", func() error { return s.askToken(standby, own) })
 	s.says(west, "", "ca", "taint", "intermediate", "--region", "west", "--yes")
 	s.fails("has not proven itself", func() error { return s.askToken(standby, own) })
 }

@@ -20,9 +20,9 @@ import (
 	"github.com/spiffe/go-spiffe/v2/workloadapi"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -30,23 +30,9 @@ const (
 	patience = 2 * time.Minute
 )
 
-// program is the federator under test.
-var program string
-
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "federator-identities-")
-	if err == nil {
-		defer os.RemoveAll(dir)
-		program, err = fleet.Binary(root, dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
+func TestMain(m *testing.M) {
 	parallel.Limit(8)
-	return m.Run()
+	fleet.Main(m)
 }
 
 // site is the machines of one test.
@@ -58,7 +44,7 @@ type site struct {
 func newSite(t *testing.T) site {
 	t.Helper()
 	t.Parallel()
-	return site{fleet.New(t, program), t}
+	return site{fleet.New(t, fleet.Program(t)), t}
 }
 
 func (s site) ok(err error) {
@@ -77,23 +63,11 @@ func must[T any](value T, err error) T {
 
 func (s site) path(name string) string { return filepath.Join(s.Dir, name) }
 
-// until does not ask as often as it could: each try is a process.
-func (s site) until(what string, try func() error) {
-	s.Helper()
-	s.Until(patience, what, func() error {
-		err := try()
-		if err != nil {
-			wait.For(s.Context(), 300*time.Millisecond)
-		}
-		return err
-	})
-}
-
 // says waits until a command prints something, and returns all that it printed.
 func (s site) says(r *fleet.Replica, pattern string, args ...string) string {
 	s.Helper()
 	var said fleet.Result
-	s.until(fmt.Sprintf("%v on %s to say %s", args, r, pattern), func() error {
+	await.Until(s, patience, fmt.Sprintf("%v on %s to say %s", args, r, pattern), func() error {
 		if said = r.CLI(args...); said.Code != 0 && said.Code != 3 || !regexp.MustCompile(pattern).MatchString(said.Out) {
 			return errors.New(said.Out + said.Err)
 		}
@@ -105,7 +79,7 @@ func (s site) says(r *fleet.Replica, pattern string, args ...string) string {
 // fails waits until an error has some words.
 func (s site) fails(words string, try func() error) {
 	s.Helper()
-	s.until("an error with "+words, func() error {
+	await.Until(s, patience, "an error with "+words, func() error {
 		if err := try(); !strings.Contains(fmt.Sprint(err), words) {
 			return fmt.Errorf("found %v", err)
 		}
@@ -159,7 +133,7 @@ func (s site) serve(r *fleet.Replica, name string, flags ...string) *workload {
 		flags = []string{"--socket", r.Sock, "-f", s.Write(name+".yaml", fmt.Sprintf(`{kind: Workload, name: shop/%s, spec: {users: ["%d"]}}`, name, os.Geteuid()))}
 	}
 	w.process = s.start(name, s.Command(append([]string{"svid", "serve", "--listen", w.socket}, flags...)...))
-	s.until("the socket of "+name, func() error { _, err := os.Stat(w.socket); return err })
+	await.Until(s, patience, "the socket of "+name, func() error { _, err := os.Stat(w.socket); return err })
 	w.Client = must(workloadapi.New(s.Context(), workloadapi.WithAddr("unix://"+w.socket)))
 	s.Cleanup(func() { s.ok(w.Close()) })
 	return w
@@ -167,7 +141,7 @@ func (s site) serve(r *fleet.Replica, name string, flags ...string) *workload {
 
 func (w *workload) token(audience string) (token *jwtsvid.SVID) {
 	w.site.Helper()
-	w.site.until("a token", func() (err error) {
+	await.Until(w.site, patience, "a token", func() (err error) {
 		token, err = w.FetchJWTSVID(w.site.Context(), jwtsvid.Params{Audience: audience})
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 )
 
@@ -156,7 +157,7 @@ func (s *site) filters(t *testing.T) {
 	sent := a.received.Header
 	equal(t, "the headers", sent.Get("of-rule")+sent.Get("of-backend")+sent.Get("secret")+a.Header.Get("answered"), "12yes")
 	s.http.expect(t, "a", "http://app.test/mirror")
-	ingresstest.Until(t, "the copy", func() bool { return s.b.count("/mirror") == 1 })
+	await.True(t, patience, "the copy", func() bool { return s.b.count("/mirror") == 1 })
 }
 
 func (s *site) redirects(t *testing.T) {

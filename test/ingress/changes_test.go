@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/traffic"
 )
@@ -58,7 +59,7 @@ func metric(t *testing.T, e *ingresstest.Envoy, name string) (sum int) {
 // awaitCertificate returns when new connections get the certificate with a common name.
 func awaitCertificate(t *testing.T, address string, config *tls.Config, commonName string) {
 	t.Helper()
-	ingresstest.Eventually(t, "the certificate "+commonName, func() error {
+	await.Until(t, patience, "the certificate "+commonName, func() error {
 		conn, err := tls.Dial("tcp", address, config)
 		if err != nil {
 			return err
@@ -118,7 +119,7 @@ func TestChangesUnderLoadFailNoRequestAndCloseNoConnection(t *testing.T) {
 	plain.await(t, "0", "http://host-1100.test/")
 	plain.await(t, "0", "http://paths.test/1100")
 	connecting.await(t, "0", "http://tcp/")
-	ingresstest.Eventually(t, "the old clusters to go", func() error {
+	await.Until(t, patience, "the old clusters to go", func() error {
 		// Those of the bootstrap, the one for readiness, and v0 and v100 for HTTP and TCP.
 		if n := metric(t, e, "cluster_manager_active_clusters"); n != 6 {
 			return fmt.Errorf("Envoy has %d", n)

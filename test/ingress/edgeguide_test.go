@@ -21,10 +21,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 // edgeRegion is a region of three agents, and two Envoys of the Gateway shop/public.
@@ -56,21 +56,11 @@ spec:
 
 const apiURL = "http://api.example.com"
 
-// builtBinary returns the path of federator. The go command links it only once.
-func builtBinary(t *testing.T) string {
-	binary, err := fleet.Binary("../..", t.TempDir())
-	ok(t, err)
-	return binary
-}
-
 func newEdgeRegion(t *testing.T) *edgeRegion {
 	if testing.Short() {
 		t.Skip("starts many processes; run without -short")
 	}
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
-	r := &edgeRegion{Fleet: fleet.New(t, builtBinary(t))}
+	r := &edgeRegion{Fleet: fleet.New(t, fleet.Program(t))}
 	r.Grow(3, "west")
 	r.replica = r.Replicas("west")[0]
 	r.apply(t, strings.ReplaceAll(edgeObjects, "PORT", fmt.Sprint(newBackend(t, "a", nil).address.Port())))
@@ -84,7 +74,7 @@ func newEdgeRegion(t *testing.T) *edgeRegion {
 // run repeats a command until it succeeds.
 func (r *edgeRegion) run(t *testing.T, args ...string) (output string) {
 	t.Helper()
-	ingresstest.Eventually(t, fmt.Sprint(args), func() error {
+	await.Until(t, patience, fmt.Sprint(args), func() error {
 		result := r.replica.CLI(args...)
 		output = result.Out
 		if result.Code != 0 {
@@ -113,7 +103,7 @@ func (r *edgeRegion) limit(t *testing.T, requests int, unit string) {
   spec: {targetRefs: [{kind: HTTPRoute, name: api, sectionName: admin}], requestID: {header: x-limited},
     rateLimits: [{requests: %d, unit: %s, per: Header, header: x-run}]}}`, requests, unit))
 	for _, gateway := range r.gateways {
-		ingresstest.Until(t, "the limit", func() bool { return gateway.must(t, apiURL+"/admin").Header.Get("x-limited") != "" })
+		await.True(t, patience, "the limit", func() bool { return gateway.must(t, apiURL+"/admin").Header.Get("x-limited") != "" })
 	}
 }
 
@@ -122,7 +112,7 @@ func (r *edgeRegion) limit(t *testing.T, requests int, unit string) {
 func (r *edgeRegion) awaitAdmitted(t *testing.T, limit int, url string, header func(attempt int) string) {
 	t.Helper()
 	attempt := 0
-	ingresstest.Eventually(t, fmt.Sprint("the gateways to admit ", limit, " requests"), func() error {
+	await.Until(t, patience, fmt.Sprint("the gateways to admit ", limit, " requests"), func() error {
 		attempt++
 		var admitted, refused, sent atomic.Int64
 		var clients sync.WaitGroup

@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edge"
 	"github.com/federator/federator/internal/ratelimit"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
 	"github.com/federator/federator/internal/traffic"
@@ -78,7 +79,7 @@ func (g *guarded) setKey(key string) {
 
 func (c client) awaitWith(t testing.TB, want, line string, headers ...string) {
 	t.Helper()
-	ingresstest.Eventually(t, fmt.Sprint(line, headers), func() error {
+	await.Until(t, patience, fmt.Sprint(line, headers), func() error {
 		if got := c.outcome(line, headers...); got != want {
 			return fmt.Errorf("got %s, want %s", got, want)
 		}
@@ -162,7 +163,7 @@ func (g *guarded) invalidPolicy(t *testing.T) {
 
 func (g *guarded) content(t *testing.T) {
 	g.protect(t, "content", "{maxBodyBytes: 10, compression: {}, requestID: {}}")
-	ingresstest.Until(t, "a request ID", func() bool { return g.http.must(t, "http://content/").Header.Get("X-Request-Id") != "" })
+	await.True(t, patience, "a request ID", func() bool { return g.http.must(t, "http://content/").Header.Get("X-Request-Id") != "" })
 	for host, want := range map[string]struct {
 		encoding string
 		upload   int
@@ -178,7 +179,7 @@ func (g *guarded) content(t *testing.T) {
 
 func (g *guarded) rateLimit(t *testing.T) {
 	g.protect(t, "limited", "rateLimits: [{requests: 1, unit: Hour}]")
-	ingresstest.Until(t, "a replica to refuse a request", func() bool {
+	await.True(t, patience, "a replica to refuse a request", func() bool {
 		a := g.http.must(t, "http://limited/")
 		return a.StatusCode == http.StatusTooManyRequests && a.Header.Get("Retry-After") != "" && a.body == ""
 	})

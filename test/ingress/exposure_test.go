@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds"
 )
 
@@ -22,7 +21,7 @@ func statusOf(t *testing.T, address, host, target string) int {
 	conn, err := net.Dial("tcp", address)
 	ok(t, err)
 	defer conn.Close()
-	ok(t, conn.SetDeadline(time.Now().Add(xdsserver.Patience)))
+	ok(t, conn.SetDeadline(time.Now().Add(patience)))
 	_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", target, host)
 	ok(t, err)
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)

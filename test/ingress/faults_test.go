@@ -9,15 +9,16 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 )
 
 func TestTheFaultsOfAnEnvoyAreReported(t *testing.T) {
 	t.Parallel()
 	r, ca := ingresstest.NewReplica(t), ingresstest.NewAuthority(t)
-	await := func(want ...ingress.Cause) {
+	awaitCauses := func(want ...ingress.Cause) {
 		t.Helper()
-		ingresstest.Eventually(t, fmt.Sprint("the causes ", want), func() error {
+		await.Until(t, patience, fmt.Sprint("the causes ", want), func() error {
 			faults := r.IngressFaults()
 			if !slices.EqualFunc(faults, want, func(f ingress.Fault, c ingress.Cause) bool { return f.Cause == c }) {
 				return fmt.Errorf("found %v", faults)
@@ -27,17 +28,17 @@ func TestTheFaultsOfAnEnvoyAreReported(t *testing.T) {
 	}
 	e := r.NewEnvoy("shop/edge")
 	e.Start()
-	await(ingress.UnknownGateway)
+	awaitCauses(ingress.UnknownGateway)
 	r.Apply(gateway(httpsListener))
-	await(ingress.FilesUnusable)
+	awaitCauses(ingress.FilesUnusable)
 	pair := ca.Issue("site", "app.test")
 	e.WriteFile("shop/site", "tls.key", pair.Key)
 	e.WriteFile("shop/site", "tls.crt", pair.Chain)
-	await()
+	awaitCauses()
 
 	// The manual names these metrics, because no replica learns of a failed renewal.
 	documented := regexp.MustCompile(`(?s)envoy_sds_key_rotation_failed\{[^}]*\} [1-9].*envoy_server_days_until_first_cert_expiring`)
-	ingresstest.Until(t, "a failed renewal", func() bool {
+	await.True(t, patience, "a failed renewal", func() bool {
 		e.WriteFile("shop/site", "tls.crt", ca.Issue("without its key", "app.test").Chain)
 		page, _ := e.Status("/stats/prometheus")
 		return documented.MatchString(page)

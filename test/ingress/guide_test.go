@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/xds/bootstrap"
@@ -26,14 +27,14 @@ func TestTheGuide(t *testing.T) {
 	if len(examples) != 2 || !strings.Contains(string(page), "envoy -c envoy.yaml "+strings.Join(bootstrap.IngressFlags(), " ")) {
 		t.Fatalf("expected examples for HTTP and HTTPS, and the flags %s", bootstrap.IngressFlags())
 	}
-	f := fleet.New(t, builtBinary(t))
+	f := fleet.New(t, fleet.Program(t))
 	checkout := newBackendAt(t, f.Address()+":8080", "checkout", nil)
 	f.Serve("west", fmt.Sprintf("services: [{name: shop/checkout, ports: [{name: http, port: 8080}], endpoints: [{address: %s}]}]",
 		checkout.address.Addr()))
 	agent := f.Init("west")
 	awaitOutput := func(pattern string, args ...string) {
 		t.Helper()
-		ingresstest.Eventually(t, pattern, func() error {
+		await.Until(t, patience, pattern, func() error {
 			if result := agent.CLI(args...); !regexp.MustCompile(pattern).MatchString(result.Out) {
 				return fmt.Errorf("%+v", result)
 			}
@@ -61,7 +62,7 @@ func TestTheGuide(t *testing.T) {
 	plain.await(t, fmt.Sprint(http.StatusMovedPermanently), "http://shop.example.com/")
 	equal(t, "the redirect", plain.must(t, "http://shop.example.com/cart").Header.Get("Location"), "https://shop.example.com/cart")
 	awaitOutput(`shop-example-com/tls.key`, "xds", "config", "--for", "shop/edge-gateway")
-	ingresstest.Eventually(t, "top", func() error {
+	await.Until(t, patience, "top", func() error {
 		secure.expect(t, "checkout", "https://shop.example.com/")
 		if result := agent.CLI("top", "--gateway", "shop/edge"); !strings.Contains(result.Out, "shop/checkout") {
 			return fmt.Errorf("%+v", result)

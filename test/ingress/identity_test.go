@@ -20,6 +20,7 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds"
@@ -34,7 +35,7 @@ func askForKeyPair(t *testing.T, r *ingresstest.Replica, workload, gateway, secr
 	conn, err := grpc.NewClient(r.Address, grpc.WithTransportCredentials(secure), grpc.WithNoProxy())
 	ok(t, err)
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), xdsserver.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
 	ok(t, err)
@@ -106,14 +107,14 @@ func TestEnvoyIsReadyAndListedOnlyWithItsWholeConfiguration(t *testing.T) {
 		}
 	}
 	e.Start()
-	ingresstest.Eventually(t, "the status port", func() error {
+	await.Until(t, patience, "the status port", func() error {
 		_, err := e.Status("/stats/prometheus?filter=none")
 		return err
 	})
 	notReady("without a Gateway")
 
 	r.Create(gateway(httpListener, "name: second, port: 8081, protocol: HTTP"))
-	ingresstest.Until(t, "a rejection", func() bool { return r.Metric("federator_xds_refusals_total") > 0 })
+	await.True(t, patience, "a rejection", func() bool { return r.Metric("federator_xds_refusals_total") > 0 })
 	newClient(t, e.At(8080), nil).await(t, "404", "http://any/")
 	notReady("without one of its ports")
 
@@ -124,7 +125,7 @@ func TestEnvoyIsReadyAndListedOnlyWithItsWholeConfiguration(t *testing.T) {
 		t.Errorf("the replica lists %v", listed)
 	}
 	e.Kill()
-	ingresstest.Until(t, "the end of the stream", func() bool { return len(r.Ingresses()) == 0 })
+	await.True(t, patience, "the end of the stream", func() bool { return len(r.Ingresses()) == 0 })
 }
 
 // While Envoy is disconnected, its route moves to another backend, and the routes grow to several tables.
@@ -143,7 +144,7 @@ func TestAnEnvoyThatReconnectsStaysReadyAndFailsNoRequest(t *testing.T) {
 	stop := underLoad(t, map[string]client{"https://app.test/": c})
 	for _, step := range []struct{ routes, backend string }{{padding(), "b"}, {"", "a"}} {
 		link.cut(func() { r.Create(route("busy", "app.test", to(step.backend)) + step.routes) })
-		ingresstest.Until(t, "the new route", func() bool {
+		await.True(t, patience, "the new route", func() bool {
 			_, err := e.Status(ingress.ReadyPath)
 			ok(t, err)
 			return c.outcome("https://app.test/") == step.backend
@@ -151,5 +152,5 @@ func TestAnEnvoyThatReconnectsStaysReadyAndFailsNoRequest(t *testing.T) {
 	}
 	stop()
 	equal(t, "changed listeners", metric(t, e, "listener_manager_listener_modified"), 0)
-	ingresstest.Until(t, "the replica to list it", func() bool { return len(r.Ingresses()) == 1 })
+	await.True(t, patience, "the replica to list it", func() bool { return len(r.Ingresses()) == 1 })
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds"
@@ -59,7 +59,7 @@ func TestPoliciesAndFailoverOfAServiceApply(t *testing.T) {
 	sent := c.must(t, "http://logged/once").received.Header
 	equal(t, "the headers of telemetry", sent.Get("x-federator-source-region")+sent.Get("x-federator-hop"), "west")
 	ok(t, openWebSocket(t, e.At(8080), "logged", nil).ping())
-	ingresstest.Until(t, "the access log", func() bool {
+	await.True(t, patience, "the access log", func() bool {
 		text, _ := os.ReadFile(e.Log)
 		return regexp.MustCompile(`"caller":"[^"]*edge-gateway".*"path":"/once".*"service":"shop/logged"`).Match(text)
 	})
@@ -99,9 +99,9 @@ func TestChangesOfAServicesPolicyReachItsRoutes(t *testing.T) {
 	c.await(t, "429", "http://app.test/pad/58") // in another table
 
 	// Nothing is written when a fault expires. A busy machine may take longer than that to apply it.
-	ingresstest.Until(t, "a fault", func() bool {
+	await.True(t, patience, "a fault", func() bool {
 		policy("route", "kind: HTTPRoute, name: host-7", "fault: {abort: {httpStatus: 418, percentage: 100}, duration: 1s}")
-		return fleet.Await(time.Second, func() error { return expected("418", c.outcome("http://app-7.test/")) }) == nil
+		return await.Poll(t.Context(), time.Second, func() error { return expected("418", c.outcome("http://app-7.test/")) }) == nil
 	})
 	c.await(t, "b", "http://app-7.test/")
 }
@@ -123,7 +123,7 @@ func TestLoadReportsTellPlainServicesFromFederatedOnes(t *testing.T) {
 	const imported = "backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: imported, port: 80}]"
 	r.Create(gateway(httpListener) + route("both", "", at("/plain")+to("plain"), imported))
 	c := newClient(t, r.StartEnvoy("shop/edge").At(8080), nil)
-	ingresstest.Until(t, "reports of both", func() bool {
+	await.True(t, patience, "reports of both", func() bool {
 		c.expect(t, "a", "http://any/plain")
 		c.expect(t, "a", "http://any/")
 		return local.Load() && federated.Load()

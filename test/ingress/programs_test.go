@@ -19,14 +19,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
+// patience is how long a test waits for any condition on a busy machine.
+const patience = xdsserver.Patience
+
 func TestMain(m *testing.M) {
 	parallel.Limit(4)
-	m.Run()
+	fleet.Main(m)
 }
 
 func ok(t testing.TB, err error) {
@@ -146,7 +150,7 @@ func (c client) send(line string, headers ...string) (answer, error) {
 	if !hasMethod {
 		method, url = http.MethodGet, line
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), xdsserver.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
@@ -188,7 +192,7 @@ func (c client) expect(t testing.TB, want, line string, headers ...string) {
 
 func (c client) await(t testing.TB, want, line string) {
 	t.Helper()
-	ingresstest.Eventually(t, line, func() error { return expected(want, c.outcome(line)) })
+	await.Until(t, patience, line, func() error { return expected(want, c.outcome(line)) })
 }
 
 func expected(want, got string) error {
@@ -219,7 +223,7 @@ func openWebSocket(t testing.TB, address, host string, secure *tls.Config) webSo
 		conn = tls.Client(conn, secure)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	ok(t, conn.SetDeadline(time.Now().Add(xdsserver.Patience)))
+	ok(t, conn.SetDeadline(time.Now().Add(patience)))
 	_, err = fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n", host)
 	ok(t, err)
 	w := webSocket{conn, bufio.NewReader(conn)}
@@ -232,7 +236,7 @@ func openWebSocket(t testing.TB, address, host string, secure *tls.Config) webSo
 }
 
 func (w webSocket) ping() error {
-	_ = w.SetDeadline(time.Now().Add(xdsserver.Patience))
+	_ = w.SetDeadline(time.Now().Add(patience))
 	if _, err := io.WriteString(w, "ping\n"); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/test/performance"
@@ -64,7 +65,7 @@ func newRoutedGateway(t *testing.T, f *fleet.Fleet, l layout, routes int, backen
 		documents.WriteString(g.route(n))
 	}
 	for objects := range slices.Chunk(g.request(documents.String()).GetObjects(), 100) {
-		ingresstest.Eventually(t, "the routes to be applied", func() error {
+		await.Until(t, patience, "the routes to be applied", func() error {
 			_, err := g.objects.Apply(t.Context(), &kindspb.ChangeRequest{Objects: objects})
 			return err
 		})
@@ -95,18 +96,18 @@ func (g *routedGateway) request(documents string) *kindspb.ChangeRequest {
 // timeNewRoute deletes a route, and returns the seconds from the start of its next write until it serves.
 func (g *routedGateway) timeNewRoute(n int) float64 {
 	host, path := g.layout.of(n)
-	await := func(want string) time.Time {
+	awaitAnswer := func(want string) time.Time {
 		return performance.Poll(g.t, "route "+host+path, func() error { return expected(want, g.client.outcome("http://"+host+path)) })
 	}
 	request := g.request(g.route(n))
 	_, err := g.objects.Delete(g.t.Context(), request)
 	ok(g.t, err)
-	await("404")
+	awaitAnswer("404")
 	time.Sleep(200 * time.Millisecond) // for the work that follows the deletion
 	began := time.Now()
 	_, err = g.objects.Apply(g.t.Context(), request)
 	ok(g.t, err)
-	return await("backend").Sub(began).Seconds()
+	return awaitAnswer("backend").Sub(began).Seconds()
 }
 
 func TestPerformanceIngressRoutes(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
 )
@@ -160,7 +160,7 @@ func sendRequests(address string, requests int) error {
 		return err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(xdsserver.Patience))
+	_ = conn.SetDeadline(time.Now().Add(patience))
 	r, request := bufio.NewReader(conn), []byte(benchRequest)
 	for range requests {
 		if _, err := conn.Write(request); err != nil {
@@ -226,7 +226,8 @@ func TestPerformanceIngressThroughput(t *testing.T) {
 	}
 	small, large := gatewayWith(f, 30), gatewayWith(fleet.New(t, f.Binary()), result.Size(3000, 100))
 	envoyWith := func(name, config string) *contender {
-		return startContender(t, name, backend, config, xdsserver.Envoy(), "-c", "$CONFIG", "--concurrency", "1", "--disable-hot-restart")
+		cmd := envoy.Command(t, "$CONFIG")
+		return startContender(t, name, backend, config, cmd.Path, cmd.Args[1:]...)
 	}
 	minimal := envoyWith("a minimal Envoy", minimalEnvoy)
 	others := slices.DeleteFunc([]*contender{
@@ -237,7 +238,7 @@ func TestPerformanceIngressThroughput(t *testing.T) {
 	}, func(c *contender) bool { return c == nil })
 	all := append([]*contender{small, minimal, large}, others...)
 	for _, c := range all {
-		ingresstest.Eventually(t, c.name, func() error { return sendRequests(c.address, 1) })
+		await.Until(t, patience, c.name, func() error { return sendRequests(c.address, 1) })
 	}
 	for range result.Size(31, 1) {
 		for _, c := range all {

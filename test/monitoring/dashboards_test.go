@@ -20,10 +20,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
 )
+
+const patience = 90 * time.Second
+
+func TestMain(m *testing.M) { fleet.Main(m) }
 
 // start runs a program until the test ends.
 func start(t *testing.T, program string, args ...string) {
@@ -44,22 +49,11 @@ func start(t *testing.T, program string, args ...string) {
 	})
 }
 
-func await(t *testing.T, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(90 * time.Second)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
-}
-
 // startDev returns the HTTP addresses of the replicas.
 func startDev(t *testing.T, binary, dir string) (targets []string) {
 	start(t, binary, "dev", "--dir", dir)
 	var manifest struct{ Replicas []struct{ HTTP string } }
-	await(t, func() error {
+	await.Until(t, patience, "the manifest of dev", func() error {
 		content, err := os.ReadFile(filepath.Join(dir, "dev.json"))
 		return errors.Join(err, json.Unmarshal(content, &manifest))
 	})
@@ -81,13 +75,9 @@ func freeAddress(t *testing.T) netip.AddrPort {
 
 // callThroughEnvoy calls shop/checkout over an HTTP port and a TCP port of an Envoy until the test ends.
 func callThroughEnvoy(t *testing.T, binary, devDir string) {
-	envoy := xdsserver.Envoy()
-	if envoy == "" {
-		t.Fatal(xdsserver.NoEnvoy)
-	}
 	dir, forwarded := t.TempDir(), freeAddress(t)
 	federator := func(args ...string) (out []byte) {
-		await(t, func() (err error) {
+		await.Until(t, patience, fmt.Sprint(args), func() (err error) {
 			socket := filepath.Join(devDir, "us-west", "us-west-0", "federator.sock")
 			out, err = exec.Command(binary, append(args, "--socket", socket)...).Output()
 			return err
@@ -96,10 +86,7 @@ func callThroughEnvoy(t *testing.T, binary, devDir string) {
 	}
 	federator("svid", "issue", "shop/monitored", "--out", dir+"/svid")
 	bootstrap := federator("xds", "bootstrap", "--envoy", "--svid", dir+"/svid", "--forward", fmt.Sprint(forwarded.Port(), "=checkout.shop"))
-	if err := os.WriteFile(dir+"/envoy.yaml", bootstrap, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	start(t, envoy, "-c", dir+"/envoy.yaml", "--disable-hot-restart", "--concurrency", "1")
+	envoy.Start(t, envoy.Options{Bootstrap: string(bootstrap)})
 	var calling sync.WaitGroup
 	t.Cleanup(calling.Wait)
 	calling.Go(func() {
@@ -186,10 +173,7 @@ func queriesOf(t *testing.T, file string) (queries []string) {
 }
 
 func TestEveryQueryReturnsDataFromDev(t *testing.T) {
-	binary, err := fleet.Binary("../..", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := fleet.Program(t)
 	dir := t.TempDir()
 	p := startPrometheus(t, startDev(t, binary, dir))
 	callThroughEnvoy(t, binary, dir)
@@ -203,7 +187,7 @@ func TestEveryQueryReturnsDataFromDev(t *testing.T) {
 		if strings.Contains(query, "federator_gateway_") { // dev has one network, and so none of these metrics
 			query = "absent(" + query + ")"
 		}
-		await(t, func() error { return p.returnsNumbers(query) })
+		await.Until(t, patience, "data", func() error { return p.returnsNumbers(query) })
 	}
 	t.Logf("%d queries returned data", len(queries))
 }

@@ -1,3 +1,3 @@
 // Package packages installs, upgrades and removes the deb package in a minimal Debian system.
-// Run it with "make e2e-packages".
+// Run it with "make e2e SUITE=packages".
 package packages

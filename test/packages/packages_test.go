@@ -3,11 +3,13 @@
 package packages
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -49,18 +51,38 @@ func expect(t *testing.T, got string, parts ...string) {
 	}
 }
 
-func TestPackages(t *testing.T) {
-	root := system(t.TempDir())
-	run(t, "debootstrap", "--variant=minbase", "bookworm", string(root))
-	if err := os.Chmod(string(root), 0o755); err != nil {
+// The versions of the packages.
+const older, newer = "1.0.0-dev", "1.0.0"
+
+// newSystem installs Debian, and meanwhile builds the packages of each version for /srv/VERSION.
+func newSystem(t *testing.T) system {
+	root, built := t.TempDir(), t.TempDir()
+	var output bytes.Buffer
+	install := exec.CommandContext(t.Context(), "debootstrap", "--variant=minbase", "bookworm", root)
+	install.Stdout = &output
+	install.Stderr = &output
+	result := make(chan error, 1)
+	var installing sync.WaitGroup
+	installing.Go(func() { result <- install.Run() })
+	defer installing.Wait() // it has mounts in the directory, which it must remove itself
+	for _, version := range []string{older, newer} {
+		run(t, "go", "run", "-C", "../../tools", "./packages",
+			"-platforms", "linux/"+runtime.GOARCH, "-version", version, "-out", filepath.Join(built, version))
+	}
+	if err := <-result; err != nil {
+		t.Fatalf("debootstrap: %v\n%s", err, &output)
+	}
+	run(t, "mv", filepath.Join(built, older), filepath.Join(built, newer), filepath.Join(root, "srv"))
+	if err := os.Chmod(root, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	return system(root)
+}
+
+func TestPackages(t *testing.T) {
+	root := newSystem(t)
 	file := func(version, extension string) string {
 		return "/srv/" + version + "/federator_" + version + "_linux_" + runtime.GOARCH + extension
-	}
-	const older, newer = "1.0.0-dev", "1.0.0"
-	for _, version := range []string{older, newer} {
-		run(t, "go", "run", "-C", "../../tools", "./packages", "-platforms", "linux/"+runtime.GOARCH, "-version", version, "-out", filepath.Join(string(root), "srv", version))
 	}
 
 	t.Run("the checksums are right, and the rpm has the same files", func(t *testing.T) {

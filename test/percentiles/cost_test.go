@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
@@ -86,7 +87,7 @@ func (f federation) recordReport() (recorded report) {
 	defer server.Stop()
 	at := netip.MustParseAddrPort(l.Addr().String())
 	e := f.startEnvoy("west", "shop/recorded", func(printed string) string { return redirect(printed, at) })
-	f.Until(patience, "an answer", func() error { return e.get(serviceName(0, 0), "") })
+	await.Until(f, patience, "an answer", func() error { return e.get(serviceName(0, 0), "") })
 
 	const failing = 3
 	ctx, stop := context.WithCancel(f.Context())
@@ -105,7 +106,7 @@ func (f federation) recordReport() (recorded report) {
 		})
 	}
 	wait.For(ctx, 2*ir.SignalsInterval) // so that the load covers a whole report
-	f.Until(patience, "a report about all services", func() error {
+	await.Until(f, patience, "a report about all services", func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		recorded = r.latest

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -17,24 +15,21 @@ import (
 
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/bootstrap"
 )
 
 const patience = 2 * time.Minute
 
+func TestMain(m *testing.M) { fleet.Main(m) }
+
 // federation has one replica in each region, on loopback.
 type federation struct{ *fleet.Fleet }
 
 func newFederation(t *testing.T, regions ...string) federation {
-	if xdsserver.Envoy() == "" {
-		t.Fatal(xdsserver.NoEnvoy)
-	}
-	binary, err := fleet.Binary("../..", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := fleet.Program(t)
 	f := federation{fleet.New(t, binary)}
 	f.Grow(1, regions...)
 	return f
@@ -51,7 +46,7 @@ func (f federation) must(err error) {
 func (f federation) run(region, input string, args ...string) string {
 	f.Helper()
 	var result fleet.Result
-	f.Until(patience, fmt.Sprint(args, " in ", region), func() error {
+	await.Until(f, patience, fmt.Sprint(args, " in ", region), func() error {
 		if result = f.Pipe(input, append(args, "--socket", f.Replicas(region)[0].Sock)...); result.Code != 0 {
 			return fmt.Errorf("exit code %d: %s", result.Code, result.Err)
 		}
@@ -97,24 +92,22 @@ func (f federation) svid(region, workload string) string {
 	return dir
 }
 
-// envoy is the HTTP port of a running Envoy.
-type envoy struct {
+// proxy is the HTTP port of a running Envoy.
+type proxy struct {
 	address   string
 	transport *http.Transport
 }
 
 // startEnvoy runs the printed bootstrap of a workload, after a function has edited its JSON.
-func (f federation) startEnvoy(region, workload string, edit func(string) string) envoy {
-	e := envoy{address: f.Address() + ":15001", transport: &http.Transport{MaxIdleConnsPerHost: 100}}
+func (f federation) startEnvoy(region, workload string, edit func(string) string) proxy {
+	e := proxy{address: f.Address() + ":15001", transport: &http.Transport{MaxIdleConnsPerHost: 100}}
 	config := f.run(region, "", "xds", "bootstrap", "--envoy", "--svid", f.svid(region, workload), "--listen", e.address, "-o", "json")
-	log := filepath.Join(f.Dir, "envoy-"+region+".log")
-	args := append(bootstrap.EnvoyFlags(), "-c", f.Write("envoy-"+region+".json", edit(config)), "--concurrency", "2", "-l", "error")
-	process, err := child.Launch(f.Start, log, exec.Command(xdsserver.Envoy(), args...))
-	f.must(err)
+	flags := append(bootstrap.EnvoyFlags(), "--concurrency", "2", "-l", "error")
+	process := envoy.Start(f, envoy.Options{Name: "in " + region, Bootstrap: edit(config), Flags: flags})
 	f.Cleanup(func() {
 		e.transport.CloseIdleConnections()
 		process.Kill()
-		if text := child.Tail(log, 10); strings.TrimSpace(text) != "" {
+		if text := child.Tail(process.Log, 10); strings.TrimSpace(text) != "" {
 			f.Errorf("expected no error in the log of the Envoy in %s, found\n%s", region, text)
 		}
 	})
@@ -122,7 +115,7 @@ func (f federation) startEnvoy(region, workload string, edit func(string) string
 }
 
 // get sends a request to a service of shop, and fails unless the status is 200.
-func (e envoy) get(service, query string) error {
+func (e proxy) get(service, query string) error {
 	request, _ := http.NewRequest(http.MethodGet, "http://"+e.address+"/?"+query, nil)
 	request.Host = service + ".shop"
 	response, err := e.transport.RoundTrip(request)

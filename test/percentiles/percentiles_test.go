@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
 )
@@ -52,7 +53,7 @@ type sample struct {
 	seconds float64
 }
 
-func (g *generator) run(ctx context.Context, e envoy) {
+func (g *generator) run(ctx context.Context, e proxy) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	ticks := time.Tick(time.Second / requestsPerSecond)
@@ -119,12 +120,12 @@ func TestPercentilesAreThoseThatTheClientsMeasure(t *testing.T) {
 		{from: "south", service: "web", to: "south", base: 36 * time.Millisecond},
 		{from: "west", service: "archive", to: "south", base: 14 * time.Millisecond},
 	}
-	envoys := map[string]envoy{}
+	envoys := map[string]proxy{}
 	for _, region := range regions {
 		envoys[region] = f.startEnvoy(region, "shop/frontend", func(printed string) string { return printed })
 	}
 	for _, g := range generators {
-		f.Until(patience, "an answer in "+g.from, func() error { return envoys[g.from].get(g.service, "") })
+		await.Until(f, patience, "an answer in "+g.from, func() error { return envoys[g.from].get(g.service, "") })
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -138,7 +139,7 @@ func TestPercentilesAreThoseThatTheClientsMeasure(t *testing.T) {
 	for _, region := range regions {
 		load := f.load(region)
 		var table string
-		f.Until(patience, "the percentiles in "+region, func() (err error) {
+		await.Until(f, patience, "the percentiles in "+region, func() (err error) {
 			table, err = compareAll(ctx, load, generators)
 			return err
 		})

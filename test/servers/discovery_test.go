@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -45,7 +46,7 @@ func TestHAProxyNginxAndPrometheusFollowDNS(t *testing.T) {
 
 	policy := d.fleet.Write("policy.yaml", "kind: Policy\nname: shop/checkout\nspec: {weights: {us-west: 75, west: 25}}\n")
 	d.replica.CLI("policy", "apply", policy).OK(t)
-	d.fleet.Until(patience, "HAProxy to send a quarter of the requests to the other region", func() error {
+	await.Until(d, patience, "HAProxy to send a quarter of the requests to the other region", func() error {
 		counts, err := d.request(haproxy.url, 1000)
 		if n := counts[d.far[0]] + counts[d.far[1]] + counts[d.far[2]]; err != nil || n < 220 || n > 280 {
 			return fmt.Errorf("it got %d of 1000: %v", n, err)
@@ -150,7 +151,7 @@ func (d *discovery) request(url string, n int) (map[string]int, error) {
 // reachesExactly waits until requests reach all of the endpoints and no others.
 func (d *discovery) reachesExactly(program, url string, want []string) {
 	d.Helper()
-	d.fleet.Until(patience, fmt.Sprintf("%s to use %d endpoints", program, len(want)), func() error {
+	await.Until(d, patience, fmt.Sprintf("%s to use %d endpoints", program, len(want)), func() error {
 		counts, err := d.request(url, 3*len(want)+30)
 		if found := slices.Sorted(maps.Keys(counts)); err != nil || !slices.Equal(found, want) {
 			return fmt.Errorf("it used %d: %v, %v", len(found), found, err)
@@ -164,7 +165,7 @@ func (d *discovery) reachesExactly(program, url string, want []string) {
 func (d *discovery) reachesOnly(program, url string, allowed []string) {
 	d.Helper()
 	seen := map[string]int{}
-	d.fleet.Until(patience, program+" to use more than 8 endpoints", func() error {
+	await.Until(d, patience, program+" to use more than 8 endpoints", func() error {
 		counts, err := d.request(url, 20)
 		if maps.Copy(seen, counts); len(seen) <= 8 {
 			return fmt.Errorf("it used %d: %v", len(seen), err)
@@ -224,7 +225,7 @@ func (h haproxy) answers() (total int) {
 // any server since it started.
 func (h haproxy) staysUnchanged() {
 	before := h.answers()
-	h.fleet.Until(patience, "HAProxy to get ten more answers", func() error {
+	await.Until(h, patience, "HAProxy to get ten more answers", func() error {
 		if n := h.answers() - before; n < 10 {
 			return fmt.Errorf("it got %d", n)
 		}

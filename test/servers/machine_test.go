@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/parallel"
 )
 
 const (
@@ -26,6 +28,11 @@ const (
 	nobody = 65534
 )
 
+func TestMain(m *testing.M) {
+	parallel.Limit(3)
+	fleet.Main(m)
+}
+
 // machine has an agent, and a folder that belongs to the user nobody.
 type machine struct {
 	*testing.T
@@ -36,9 +43,9 @@ type machine struct {
 
 func newMachine(t *testing.T) *machine {
 	m := &machine{T: t}
-	binary, err := fleet.Binary(root, t.TempDir())
-	m.ok(err)
-	t.Parallel()                                            // after the build, which would starve the others
+	binary := fleet.Program(t)
+	t.Parallel() // after the build, which would starve the others
+	var err error
 	m.home, err = os.MkdirTemp("/tmp", "federator-servers") // others cannot enter t.TempDir, nor every TMPDIR
 	m.ok(err)
 	t.Cleanup(func() { m.ok(os.RemoveAll(m.home)) })
@@ -59,7 +66,7 @@ func (m *machine) ok(err error) {
 // says waits until a command succeeds and prints something.
 func (m *machine) says(want string, args ...string) {
 	m.Helper()
-	m.fleet.Until(patience, fmt.Sprintf("%v to say %q", args, want), func() error {
+	await.Until(m, patience, fmt.Sprintf("%v to say %q", args, want), func() error {
 		if said := m.agent.CLI(args...); said.Code != 0 || !strings.Contains(said.Out, want) {
 			return errors.New(said.Out + said.Err)
 		}
@@ -72,7 +79,7 @@ func (m *machine) keep(account string, flags ...string) (dir string) {
 	dir = filepath.Join(m.home, account)
 	args := []string{"svid", "issue", "shop/" + account, "--socket", m.agent.Sock, "--out", dir, "--renew", "--owner", "nobody"}
 	m.start("svid-"+account, m.fleet.Command(append(args, flags...)...))
-	m.fleet.Until(patience, "the files of "+account, func() error { return m.fleet.Command("svid", "check", "--svid", dir).Run() })
+	await.Until(m, patience, "the files of "+account, func() error { return m.fleet.Command("svid", "check", "--svid", dir).Run() })
 	return dir
 }
 

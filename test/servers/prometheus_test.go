@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 type prometheus struct {
@@ -52,7 +54,7 @@ func (p prometheus) hasTargets(want []string) error {
 
 func (p prometheus) scrapes(want []string) {
 	p.Helper()
-	p.fleet.Until(patience, "the targets of Prometheus", func() error { return p.hasTargets(want) })
+	await.Until(p, patience, "the targets of Prometheus", func() error { return p.hasTargets(want) })
 }
 
 // lookups returns how often Prometheus has looked up its targets.
@@ -69,7 +71,7 @@ func (p prometheus) lookups() (n int) {
 func (p prometheus) staysUnchanged(want []string) {
 	p.Helper()
 	before := p.lookups()
-	p.fleet.Until(patience, "three more lookups of Prometheus", func() error {
+	await.Until(p, patience, "three more lookups of Prometheus", func() error {
 		p.ok(p.hasTargets(want))
 		if n := p.lookups() - before; n < 3 {
 			return fmt.Errorf("it made %d", n)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -31,14 +32,14 @@ func TestServersRunThroughRenewalsAndANewRoot(t *testing.T) {
 	frontend, stranger := m.keep("frontend"), m.keep("stranger")
 	servers := []server{m.java(), m.nginx(), m.postgres()}
 	for _, s := range servers {
-		m.fleet.Until(patience, s.name+" to refuse a stranger", func() error { _, err := s.answers(stranger, s.refusal); return err })
+		await.Until(m, patience, s.name+" to refuse a stranger", func() error { _, err := s.answers(stranger, s.refusal); return err })
 	}
 
 	oldRoot := m.rootOf(frontend)
 	m.says("", "ca", "rotate", "intermediate", "--yes")
 	m.says("", "ca", "rotate", "root", "--yes")
 	rounds, serials := 0, map[string][]string{}
-	m.fleet.Until(patience, "renewals, and the old root to go", func() (unfinished error) {
+	await.Until(m, patience, "renewals, and the old root to go", func() (unfinished error) {
 		rounds++
 		if strings.Contains(m.read(frontend+"/bundle.pem"), oldRoot) {
 			unfinished = errors.New("the client has the old root")

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -24,8 +25,10 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -71,7 +74,7 @@ func TestATaintIsPushedThroughTheSocket(t *testing.T) {
 	source := m.source(0)
 	stolen := m.chainOf(source)[1]
 	m.says("", "ca", "taint", "intermediate", "--region", "west", "--yes")
-	m.fleet.Until(patience, "a certificate of an hour to be renewed", func() error {
+	await.Until(m, patience, "a certificate of an hour to be renewed", func() error {
 		if identity.CertKeyID(m.chainOf(source)[1]) == identity.CertKeyID(stolen) {
 			return errors.New("found the tainted CA")
 		}
@@ -96,7 +99,7 @@ func TestClientsOfTheSocketCallThroughRotationsAndRestarts(t *testing.T) {
 		m.says("", "ca", "rotate", level, "--yes")
 	}
 	trusted := func(what string, holds func(*x509bundle.Bundle) bool) {
-		m.fleet.Until(patience, what, func() error {
+		await.Until(m, patience, what, func() error {
 			if bundle, err := server.GetX509BundleForTrustDomain(shop("checkout").TrustDomain()); err != nil || !holds(bundle) {
 				return errors.Join(errors.New("found another bundle"), err)
 			}
@@ -136,17 +139,25 @@ func (m *machine) socketClients() map[string]dialer {
 	clients := map[string]dialer{"go-spiffe": func() (net.Conn, error) {
 		return tls.Dial("tcp", m.address+":8443", tlsconfig.MTLSClientConfig(source, source, tlsconfig.AuthorizeID(shop("checkout"))))
 	}}
-	if xdsserver.Envoy() == "" {
-		m.Log("NOT TESTED: " + xdsserver.NoEnvoy)
-	} else {
-		m.start("envoy", exec.Command(xdsserver.Envoy(), "-c", m.write("envoy.yaml", m.sample("node:", m.home)), "--disable-hot-restart", "--concurrency", "1"))
-		clients["Envoy"] = through(":15000")
-	}
-	if jars := os.Getenv("FEDERATOR_JAVA_SPIFFE"); jars != "" {
-		m.start("java", exec.Command("env", "SPIFFE_ENDPOINT_SOCKET="+m.socket(), "java", "-cp", jars, "testdata/Tunnel.java", m.address, shop("checkout").String()))
+	envoy.Start(m, envoy.Options{Bootstrap: m.sample("node:", m.home)})
+	clients["Envoy"] = through(":15000")
+	if suite.Full.Selected() {
+		java := exec.Command("java", "-cp", m.javaSPIFFE(), "testdata/Tunnel.java", m.address, shop("checkout").String())
+		java.Env = append(os.Environ(), "SPIFFE_ENDPOINT_SOCKET="+m.socket())
+		m.start("java", java)
 		clients["java-spiffe"] = through(":15001")
 	}
 	return clients
+}
+
+// javaSPIFFE has Maven download java-spiffe, and returns its class path.
+func (m *machine) javaSPIFFE() string {
+	file := filepath.Join(m.TempDir(), "classpath")
+	maven := exec.Command("mvn", "-q", "-B", "-f", "testdata/pom.xml", "dependency:build-classpath", "-Dmdep.outputFile="+file)
+	if output, err := maven.CombinedOutput(); err != nil {
+		m.Fatalf("%v: %v\n%s", maven, err, output)
+	}
+	return m.read(file)
 }
 
 // keepCalling uses one connection and ever new ones until it is stopped, and then once more.
@@ -169,7 +180,7 @@ func (m *machine) keepCalling(name string, dial dialer) (stop func()) {
 		}
 		return err
 	}
-	m.fleet.Until(patience, name+" to start", fresh)
+	await.Until(m, patience, name+" to start", fresh)
 	long, err := dial()
 	m.ok(err)
 	ctx, cancel := context.WithCancel(m.Context())

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/svid"
 )
 
@@ -80,7 +81,7 @@ func rawStatus(config *tls.Config, address, method, target string) int {
 
 func (s *scenario) awaitStatus(config *tls.Config, server *echoServer, method, target string, want int) {
 	s.Helper()
-	s.await(fmt.Sprintf("%s %s to get the status %d", method, target, want), func() error {
+	await.Until(s, patience, fmt.Sprintf("%s %s to get the status %d", method, target, want), func() error {
 		if found := rawStatus(config, server.address(), method, target); found != want {
 			return fmt.Errorf("found %d", found)
 		}
@@ -91,7 +92,7 @@ func (s *scenario) awaitStatus(config *tls.Config, server *echoServer, method, t
 // awaitFinding ignores the exit code, because check also reports the problems of other scenarios.
 func (s *scenario) awaitFinding(text string) {
 	s.Helper()
-	s.await("check to report "+text, func() error {
+	await.Until(s, patience, "check to report "+text, func() error {
 		if r := s.try("west", "", "check", "-o", "json"); !strings.Contains(r.Out, s.expand(text)) {
 			return fmt.Errorf("found %+v", r)
 		}
@@ -106,7 +107,7 @@ func accessDenied(r response) bool {
 }
 
 // securedServers exports an xDS-enabled gRPC server and one behind Envoy as $NS/shop, with mTLS.
-func (s *scenario) securedServers() (proxyless, behindEnvoy *echoServer, sidecar *envoy) {
+func (s *scenario) securedServers() (proxyless, behindEnvoy *echoServer, sidecar *envoyProxy) {
 	s.Helper()
 	behindEnvoy, sidecar = s.sidecar("west", "shop", "sidecar")
 	proxyless = s.xdsServer("west", "shop", "grpc")
@@ -139,12 +140,12 @@ func TestAccessPolicyGuide(t *testing.T) {
 		return false
 	}
 	for _, want := range []string{`"caller":"spiffe://[^"]*/ns/other/sa/stranger","federator":"dry run would deny"`, `/ns/billing/sa/invoices".*"method":"DELETE","path":"/orders/1"`} {
-		s.await("Envoy to log "+want, func() error {
+		await.Until(s, patience, "Envoy to log "+want, func() error {
 			if !served(stranger, "GET", "/orders/1") || !served(billing, "DELETE", "/orders/1?token=secret") {
 				s.Fatal("a dry run denied a request")
 			}
 			rawStatus(billing, behindEnvoy.address(), "GET", "/orders/2")
-			log, _ := os.ReadFile(sidecar.log)
+			log, _ := os.ReadFile(sidecar.Log)
 			if strings.Contains(string(log), "/orders/2") || strings.Contains(string(log), "token=secret") {
 				s.Fatalf("the log has an allowed request or a query:\n%s", log)
 			}
@@ -198,7 +199,7 @@ func TestDenyingACallerClosesItsConnectionsOnly(t *testing.T) {
 
 	s.apply("west", accessYAML("block", `deny: [{callers: [other/leaves], ports: [8080], grpcMethods: [test.Echo/Secret]}]`))
 	rpc.await(request{}, "a new connection", func(r response) bool { return r.err == nil && r.Peer != before })
-	s.await("Envoy to close the connection", func() error {
+	await.Until(s, patience, "Envoy to close the connection", func() error {
 		if closed.status("GET", "/test.Echo/Secret") != 0 {
 			return fmt.Errorf("it is open")
 		}
@@ -297,7 +298,7 @@ func TestAPolicyWithoutMTLSWarnsAndFailsClosed(t *testing.T) {
 	if !strings.Contains(r.Out+r.Err, "does not require mTLS") || !strings.Contains(r.Out+r.Err, "enforce nothing: "+unaware.address()+";") {
 		t.Errorf("apply did not warn: %+v", r)
 	}
-	web, rpc := s.httpClient(behindEnvoy.address(), "shop"), (&envoy{s: s, address: proxyless.address()}).grpc("shop")
+	web, rpc := s.httpClient(behindEnvoy.address(), "shop"), (&envoyProxy{s: s, address: proxyless.address()}).grpc("shop")
 	for _, c := range []*client{web, rpc} {
 		c.await(request{}, "a denial", accessDenied)
 		c.await(request{path: "/test.Echo/Public"}, "an answer", accessAllowed)

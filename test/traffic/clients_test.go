@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/inprocess"
 )
@@ -142,7 +143,7 @@ func (s *scenario) clients(region, account, service string) []*client {
 // await repeats a request until its response is accepted, and returns that response.
 func (c *client) await(r request, what string, accept func(response) bool) (last response) {
 	c.s.Helper()
-	c.s.await(fmt.Sprintf("%s: %+v to get %s", c.kind, r, what), func() error {
+	await.Until(c.s, patience, fmt.Sprintf("%s: %+v to get %s", c.kind, r, what), func() error {
 		if last = c.call(r); !accept(last) {
 			return fmt.Errorf("found %+v", last)
 		}
@@ -154,7 +155,7 @@ func (c *client) await(r request, what string, accept func(response) bool) (last
 // reaches waits until one server answers a request twenty times in a row, and returns the last response.
 func (c *client) reaches(r request, server string) (last response) {
 	c.s.Helper()
-	c.s.await(fmt.Sprintf("%s: %+v to reach %s", c.kind, r, server), func() error {
+	await.Until(c.s, patience, fmt.Sprintf("%s: %+v to reach %s", c.kind, r, server), func() error {
 		for range 20 {
 			if last = c.call(r); last.err != nil || last.Server != server {
 				return fmt.Errorf("found the server %q and the error %v", last.Server, last.err)
@@ -173,7 +174,7 @@ const failed = "(failed)"
 func (c *client) awaitShares(r request, want map[string]float64) {
 	c.s.Helper()
 	const calls = 400
-	c.s.await(fmt.Sprintf("%s: %+v to have the shares %v", c.kind, r, want), func() error {
+	await.Until(c.s, patience, fmt.Sprintf("%s: %+v to have the shares %v", c.kind, r, want), func() error {
 		found := map[string]float64{}
 		for range calls {
 			answer := c.call(r)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
@@ -34,7 +35,7 @@ func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
 	// Replicas take a sample every second, and have nothing to report of a shorter drill.
 	s.awaitOutput("south", "running", "drill", "status", id)
 	enough := len(server.requests()) + 150
-	s.await("the drill to last for a few samples", func() error {
+	await.Until(s, patience, "the drill to last for a few samples", func() error {
 		if n := len(server.requests()); n < enough {
 			return fmt.Errorf("found %d of %d requests", n, enough)
 		}
@@ -44,7 +45,7 @@ func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
 	for _, c := range affected {
 		c.reaches(request{}, "west")
 	}
-	s.await("the report to count the requests", func() error {
+	await.Until(s, patience, "the report to count the requests", func() error {
 		var report drill.Report
 		s.must(json.Unmarshal([]byte(s.run("east", "drill", "report", id, "-o", "json").Out), &report))
 		if report.Verdict != drill.Passed || report.Totals.Requests.Total == 0 {

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -57,7 +58,7 @@ func newFailoverScenario(t *testing.T) *failoverScenario {
 // awaitRegion waits until DNS and both xDS clients in west lead to a region.
 func (s *failoverScenario) awaitRegion(region string) {
 	s.Helper()
-	s.await("DNS to answer with "+region, func() error {
+	await.Until(s, patience, "DNS to answer with "+region, func() error {
 		found, err := s.replica("west").Lookup(s.expand("shop.$NS.svc.clusterset.local."))
 		if err == nil && !slices.Equal(found, []string{s.servers[region].ip}) {
 			err = fmt.Errorf("found %v", found)
@@ -89,7 +90,7 @@ func TestARegionThatReturnsOnlyErrorsLosesItsTrafficUntilItHeals(t *testing.T) {
 	left, returned := s.failAndHeal(func() {
 		s.awaitOutput("west", `service/$NS/shop.*the breaker of west is open`, "audit", "--limit", "1000")
 		s.awaitOutput("west", `the breaker for west is (half-)?open`, "resolve", "$NS/shop")
-		s.await("check to report the breaker", func() error {
+		await.Until(s, patience, "check to report the breaker", func() error {
 			if out := s.try("west", "", "check").Out; !strings.Contains(out, s.expand("service $NS/shop in west, for clients in west")) {
 				return fmt.Errorf("found\n%s", out)
 			}
@@ -100,7 +101,7 @@ func TestARegionThatReturnsOnlyErrorsLosesItsTrafficUntilItHeals(t *testing.T) {
 	s.awaitOutput("west", `service/$NS/shop.*the breaker of west is closed, because its requests succeed again`, "audit", "--limit", "1000")
 }
 
-// TestTimeOfFailoverOnErrors only measures. See "make failover-time".
+// TestTimeOfFailoverOnErrors only measures.
 func TestTimeOfFailoverOnErrors(t *testing.T) {
 	suite.Full.Require(t)
 	s := newFailoverScenario(t)

@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -31,7 +32,7 @@ func TestClientsJudgeFailingEndpoints(t *testing.T) {
 func (c *policyCase) awaitReported(requests float64, labels ...string) (errs float64) {
 	c.Helper()
 	metrics := c.httpClient(c.replica("west").HTTP, "replica")
-	c.await(fmt.Sprint(requests, " reported requests with ", labels), func() error {
+	await.Until(c, patience, fmt.Sprint(requests, " reported requests with ", labels), func() error {
 		page := metrics.call(request{path: "/metrics"}).body
 		if found := sumOfMetric(page, "federator_load_requests_total", labels...); found < requests {
 			return fmt.Errorf("found %v", found)
@@ -86,12 +87,12 @@ func anEndpointThatDropsPacketsIsEjectedForImpatientCallers(c *policyCase) {
 	c.dropConnections(dead.address())
 	c.export("west", c.service, good, dead)
 	client := c.http()
-	c.await("Envoy to eject the endpoint", func() error {
+	await.Until(c, patience, "Envoy to eject the endpoint", func() error {
 		// No request is waiting when a connection of two seconds times out.
 		if answer := client.call(request{timeout: 1500 * time.Millisecond}); errors.Is(answer.err, context.DeadlineExceeded) {
 			wait.For(c.Context(), time.Second)
 		}
-		stats, err := c.proxy.admin("/stats?filter=" + c.host(c.service) + ".*ejections_enforced_total")
+		stats, err := c.proxy.Admin("/stats?filter=" + c.host(c.service) + ".*ejections_enforced_total")
 		if err == nil && sumOfMetric(stats, "cluster.") == 0 {
 			err = fmt.Errorf("found %q", stats)
 		}
@@ -120,7 +121,7 @@ func abandonedRequestsAreErrorsAndLongResponsesAreNot(c *policyCase) {
 	// Both last longer than the interval of the reports, and no other request is sent meanwhile.
 	client.call(request{path: "/stream", timeout: 3 * time.Second})
 	var abandoned, errs float64
-	c.await("an abandoned request to count as an error", func() error {
+	await.Until(c, patience, "an abandoned request to count as an error", func() error {
 		client.call(request{path: "/hang", timeout: 3 * time.Second})
 		abandoned++
 		errs = c.awaitReported(1, service)

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/traffic/canary"
 	"github.com/federator/federator/internal/wait"
@@ -61,7 +62,7 @@ type failingVersion struct {
 	// traffic is where requests are answered while the step lasts.
 	traffic shares
 	rollout string
-	// sampled names the kind of client with which the row runs without "make failing-versions".
+	// sampled names the kind of client with which the row runs in CI.
 	sampled string
 }
 
@@ -86,6 +87,18 @@ var (
 	}
 )
 
+// mostUnanswered limits the requests in progress.
+//
+// A canary that refuses or resets holds a rollout only if its client leaves it before 50 requests have failed. Envoy
+// routes all requests that are waiting before it learns of the first failure. Without a limit, a pause of Envoy for two
+// seconds would therefore send 50 requests to the canary, and a rollback would be the correct result.
+func (row failingVersion) mostUnanswered() int {
+	if row.rollout == holds && row.way != neverAnswers {
+		return 2
+	}
+	return 3000
+}
+
 func TestFailingVersions(t *testing.T) {
 	t.Parallel()
 	for _, row := range failingVersions {
@@ -109,10 +122,13 @@ type failingVersionScenario struct {
 	failed int64
 	// impatient has the function that cancels a request, by its header x-id.
 	impatient sync.Map
+	// unanswered has an element for each request that is in progress.
+	unanswered chan struct{}
 }
 
 func newFailingVersionScenario(t *testing.T, row failingVersion, kind string) *failingVersionScenario {
 	s := &failingVersionScenario{rolloutScenario: &rolloutScenario{scenario: newScenario(t)}, row: row}
+	s.unanswered = make(chan struct{}, row.mostUnanswered())
 	servers := map[string]*echoServer{}
 	for _, name := range []string{localStable, remoteStable, canaryServer} {
 		servers[name] = s.server(name)
@@ -162,13 +178,22 @@ func (s *failingVersionScenario) breakServer(server *echoServer, way wayToFail) 
 }
 
 // resetRequests serves connections that work until a request has arrived, and then resets that request.
+//
+// It resets requests in pairs. Envoy ejects an endpoint after two consecutive failures, but it counts the connection of
+// each request as a success. So it ejects this server only if two requests overlap, which must not be left to chance.
 func (s *failingVersionScenario) resetRequests(address string) {
 	var l net.Listener
-	s.await("the port to be free", func() (err error) {
+	await.Until(s, patience, "the port to be free", func() (err error) {
 		l, err = net.Listen("tcp", address)
 		return err
 	})
+	pair := make(chan struct{})
 	abort := func(http.ResponseWriter, *http.Request) {
+		select {
+		case pair <- struct{}{}:
+		case <-pair:
+		case <-time.After(time.Second): // no other request is coming
+		}
 		s.reset.Add(1)
 		panic(http.ErrAbortHandler)
 	}
@@ -194,10 +219,7 @@ func (s *failingVersionScenario) check() {
 	s.start("west", append(flags, "--interval", "4s", "--min-requests", "50")...)
 	s.sendSteadily()
 	status := s.awaitStatus("west", "judged", func(status canary.Status) bool { return s.outcome(status) != "" })
-	found := s.outcome(status)
-	// On a busy machine, 50 requests can be on their way to the canary before its client has left it.
-	failedBeforeLeaving := found == rollsBack && s.row.rollout == holds && s.row.way != neverAnswers
-	if found != s.row.rollout && !failedBeforeLeaving {
+	if found := s.outcome(status); found != s.row.rollout {
 		s.Errorf("expected that the rollout %s, found that it %s:\n%s", s.row.rollout, found, s.try("west", "", "rollout", "report", "$NS/shop").Out)
 	}
 	s.try("west", "", "rollout", "abort", "$NS/shop") // it may have ended
@@ -252,14 +274,23 @@ func (s *failingVersionScenario) send(givesUp bool) response {
 	return answer
 }
 
+// begin sends a request in the background, as soon as the row's limit allows another one.
+func (s *failingVersionScenario) begin(running *sync.WaitGroup, send func()) {
+	s.unanswered <- struct{}{}
+	running.Go(func() {
+		send()
+		<-s.unanswered
+	})
+}
+
 // awaitTraffic waits until 400 concurrent requests are answered as the row says, within four standard deviations.
 func (s *failingVersionScenario) awaitTraffic() {
 	const calls = 400
-	s.await(fmt.Sprint("the traffic to be ", s.row.traffic), func() error {
+	await.Until(s, patience, fmt.Sprint("the traffic to be ", s.row.traffic), func() error {
 		answers := make([]response, calls)
 		var sent sync.WaitGroup
 		for i := range answers {
-			sent.Go(func() { answers[i] = s.send(true) })
+			s.begin(&sent, func() { answers[i] = s.send(true) })
 			wait.For(s.Context(), 3*time.Millisecond)
 		}
 		sent.Wait()
@@ -280,19 +311,13 @@ func (s *failingVersionScenario) awaitTraffic() {
 	})
 }
 
-// sendSteadily starts a request every 10 ms until the test ends, without waiting for earlier ones.
+// sendSteadily starts a request every 10 ms until the test ends.
 func (s *failingVersionScenario) sendSteadily() {
-	const mostUnanswered = 3000
-	slots := make(chan struct{}, mostUnanswered)
 	var running sync.WaitGroup
 	s.Cleanup(running.Wait)
 	running.Go(func() {
-		for ctx := s.Context(); wait.For(ctx, 10*time.Millisecond) && len(slots) < mostUnanswered; {
-			slots <- struct{}{}
-			running.Go(func() {
-				s.send(s.row.way != neverAnswers)
-				<-slots
-			})
+		for wait.For(s.Context(), 10*time.Millisecond) {
+			s.begin(&running, func() { s.send(s.row.way != neverAnswers) })
 		}
 	})
 }

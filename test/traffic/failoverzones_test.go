@@ -11,11 +11,12 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
 )
 
 // TestTimeOfFailoverOnErrorsWithZones has three zones in west, and one grpc-go client in the first.
-// The client has slowed its reports down before the policy is applied. See "make failover-time".
+// The client has slowed its reports down before the policy is applied.
 func TestTimeOfFailoverOnErrorsWithZones(t *testing.T) {
 	suite.Full.Require(t)
 	s := &failoverScenario{scenario: newScenario(t), servers: map[string]*echoServer{}}
@@ -57,7 +58,7 @@ func (s *failoverScenario) awaitReportInterval(want time.Duration) {
 	var counted float64
 	var gaps []time.Duration
 	last := time.Now()
-	s.await(fmt.Sprint("a report every ", want), func() error {
+	await.Until(s, patience, fmt.Sprint("a report every ", want), func() error {
 		if n := sumOfMetric(metrics.call(request{path: "/metrics"}).body, "federator_load_requests_total{", `caller="`+s.identity("grpc")); n != counted {
 			counted, gaps, last = n, append(gaps, time.Since(last).Round(500*time.Millisecond)), time.Now()
 		}

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc/grpclog"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/parallel"
 )
@@ -27,27 +28,18 @@ func TestMain(m *testing.M) {
 	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" {
 		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
 	}
-	parallel.Limit(8)
+	parallel.Limit(12)
 	defer wholeRun.cleanUp()
-	m.Run()
+	fleet.Main(m)
 }
 
 // sharedFederation starts the federation for the first test that needs it. TestMain stops it.
 var sharedFederation = sync.OnceValue(func() *fleet.Fleet {
-	dir, err := os.MkdirTemp("", "traffic-")
-	if err != nil {
-		wholeRun.Fatal(err)
-	}
-	wholeRun.Cleanup(func() { _ = os.RemoveAll(dir) })
-	binary, err := fleet.Binary("../..", dir)
-	if err != nil {
-		wholeRun.Fatal(err)
-	}
-	f := fleet.New(wholeRun, binary)
+	f := fleet.New(wholeRun, fleet.Program(wholeRun))
 	f.Grow(1, regions...)
 	policy := f.Write("policy.yaml", defaultPolicy)
 	succeeds := func(region string, args ...string) {
-		f.Until(patience, fmt.Sprint(args, " in ", region), func() error { return failure(f.Replicas(region)[0].CLI(args...)) })
+		await.Until(f, patience, fmt.Sprint(args, " in ", region), func() error { return failure(f.Replicas(region)[0].CLI(args...)) })
 	}
 	succeeds("west", "policy", "apply", "-f", policy)
 	for _, region := range regions {

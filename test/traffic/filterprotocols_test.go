@@ -11,10 +11,11 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // everyProtocol returns clients of a service that speak HTTP/1.1, HTTP/2 and gRPC to Envoy.
-func (e *envoy) everyProtocol(service string) []*client {
+func (e *envoyProxy) everyProtocol(service string) []*client {
 	return []*client{e.http(service), e.s.http2Client(e.address, e.s.host(service)), e.grpc(service)}
 }
 
@@ -115,7 +116,7 @@ func TestTheFiltersOfABackendApplyToItsShare(t *testing.T) {
 		}
 	}
 	for name, share := range map[string]float64{"v1": 0.25, "v2": 0.5, "of-rule": 0.375, "of-v1": 0.125, "of-v2": 0.125} {
-		s.await("the requests at "+name, func() error {
+		await.Until(s, patience, "the requests at "+name, func() error {
 			if n := copies(servers[name], "/counted"); math.Abs(float64(n)-sent*share) > 5*math.Sqrt(sent*share*(1-share)) {
 				return fmt.Errorf("found %d, want about %.0f", n, sent*share)
 			}

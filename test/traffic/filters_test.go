@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 const headerRules = `
@@ -133,7 +135,7 @@ func TestMirrors(t *testing.T) {
 	}
 	// The margins are more than five standard deviations.
 	for name, want := range map[string][2]int{"all": {sent, sent}, "half": {145, 255}, "quarter": {52, 148}} {
-		s.await("the copies at "+name, func() error {
+		await.Until(s, patience, "the copies at "+name, func() error {
 			copies := 0
 			for _, seen := range servers[name].requests() {
 				if seen.Path == "/counted" && seen.Host == s.host("shop") {

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/traffic/canary"
 )
@@ -44,7 +45,7 @@ func TestARolloutJudgesAndMovesTheRequestsOfAGateway(t *testing.T) {
 	c := s.ingress()
 	c.reaches(request{}, "v1")
 	c.load(request{}, 10*time.Millisecond)
-	s.await("the gateway's load reports", func() error {
+	await.Until(s, patience, "the gateway's load reports", func() error {
 		var plan canary.Plan
 		result := s.try("west", "", "rollout", "plan", "$NS/shop", "--to", "broken", "--regions", "west", "-o", "json")
 		if json.Unmarshal([]byte(result.Out), &plan) != nil || len(plan.Regions) == 0 || plan.Regions[0].PerSecond < 3 {

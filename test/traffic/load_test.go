@@ -14,6 +14,8 @@ import (
 	orcav3 "github.com/cncf/xds/go/xds/data/orca/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // sumOfMetric adds the series of a metrics page that start with a prefix and have all of the labels.
@@ -50,7 +52,7 @@ func TestClientsReportRequestsErrorsAndLatency(t *testing.T) {
 		for range 7 {
 			c.call(request{path: "/test.Echo/Fail"})
 		}
-		s.await("seven errors of "+kind, func() error {
+		await.Until(s, patience, "seven errors of "+kind, func() error {
 			page := s.httpClient(s.replica("west").HTTP, "replica").call(request{path: "/metrics"}).body
 			if n := sumOfMetric(page, "federator_load_errors_total{", `caller="`+s.identity(kind), `client_kind="`+kind, `destination_region="east"`); n != 7 {
 				return fmt.Errorf("found %v", n)

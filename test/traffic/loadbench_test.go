@@ -5,6 +5,7 @@ package traffic
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -22,6 +23,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/svid"
@@ -29,10 +31,12 @@ import (
 
 const benchIdentities, benchServices, benchRequestsPerReport = 20, 30, 30
 
+var profiles = flag.String("profiles", "", "the `directory` for the support bundles of BenchmarkLoadReports")
+
 // BenchmarkLoadReports measures the CPU time of a real replica: idle, then while 1,000 clients with
 // 20 identities report on three services each, and then with failover on errors for all of those
 // services. Every client has its own mTLS connection, and reports as often as the replica asks.
-// One iteration takes a second. With FEDERATOR_PROFILES=DIR each case also writes a support bundle,
+// One iteration takes a second. With -profiles DIR each case also writes a support bundle,
 // which has a CPU profile.
 func BenchmarkLoadReports(b *testing.B) {
 	clients := 1000
@@ -79,8 +83,8 @@ func measureReplica(b *testing.B, name string, replica *fleet.Replica) {
 		b.ReportMetric(100*(cpu-cpuBefore)/elapsed, "%core")
 		b.ReportMetric((requests-requestsBefore)/benchRequestsPerReport/elapsed, "reports/s")
 	})
-	if dir := os.Getenv("FEDERATOR_PROFILES"); dir != "" {
-		replica.CLI("debug", filepath.Join(dir, strings.ReplaceAll(name, " ", "-")+".tar.gz")).OK(b)
+	if *profiles != "" {
+		replica.CLI("debug", filepath.Join(*profiles, strings.ReplaceAll(name, " ", "-")+".tar.gz")).OK(b)
 	}
 }
 
@@ -123,14 +127,14 @@ func startReporters(b *testing.B, replica *fleet.Replica, clients int) reporters
 }
 
 func (all reporters) await(b *testing.B, want time.Duration) {
-	deadline := time.Now().Add(3 * time.Minute)
-	for i := range all {
-		for time.Duration(all[i].Load()) != want {
-			if time.Sleep(100 * time.Millisecond); time.Now().After(deadline) {
-				b.Fatalf("expected client %d to be asked for a report every %s, found %s", i, want, time.Duration(all[i].Load()))
+	await.Until(b, 3*time.Minute, fmt.Sprint("all clients to be asked for a report every ", want), func() error {
+		for i := range all {
+			if found := time.Duration(all[i].Load()); found != want {
+				return fmt.Errorf("client %d has %s", i, found)
 			}
 		}
-	}
+		return nil
+	})
 }
 
 // usageOf returns the CPU time of a replica, and the number of requests that were reported to it.

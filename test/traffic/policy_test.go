@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -21,7 +22,7 @@ import (
 type policyCase struct {
 	*scenario
 	service string
-	proxy   *envoy
+	proxy   *envoyProxy
 }
 
 // runPolicyCases runs cases in parallel behind one Envoy, which must reject nothing and keep its listener.
@@ -29,7 +30,7 @@ func runPolicyCases(t *testing.T, cases map[string]func(*policyCase)) {
 	s := newScenario(t)
 	shared := s.envoy("west", "client")
 	t.Cleanup(func() {
-		stats, err := shared.admin("/stats?filter=update_rejected|listener_modified|listener_in_place_updated")
+		stats, err := shared.Admin("/stats?filter=update_rejected|listener_modified|listener_in_place_updated")
 		for line := range strings.Lines(stats) {
 			if !strings.HasSuffix(line, ": 0\n") {
 				t.Errorf("Envoy counted %s", line)
@@ -106,7 +107,7 @@ func triesOf(id string, server *echoServer) int {
 // awaitTries waits until one request arrives at a server a number of times.
 func (c *client) awaitTries(r request, server *echoServer, want int) {
 	c.s.Helper()
-	c.s.await(fmt.Sprintf("%s: %d tries of %+v", c.kind, want, r), func() error {
+	await.Until(c.s, patience, fmt.Sprintf("%s: %d tries of %+v", c.kind, want, r), func() error {
 		r = identified(r)
 		if answer, tries := c.call(r), triesOf(r.header["x-id"], server); tries != want {
 			return fmt.Errorf("found %d tries and the error %v", tries, answer.err)
@@ -136,7 +137,7 @@ const holdPath = "/test.Echo/Hold"
 
 func (c *policyCase) awaitCount(what string, count *atomic.Int32, want int32) {
 	c.Helper()
-	c.await(fmt.Sprint(want, " ", what), func() error {
+	await.Until(c, patience, fmt.Sprint(want, " ", what), func() error {
 		if found := count.Load(); found < want {
 			return fmt.Errorf("found %d", found)
 		}

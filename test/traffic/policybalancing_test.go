@@ -12,6 +12,8 @@ import (
 
 	orcav3 "github.com/cncf/xds/go/xds/data/orca/v3"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestLoadBalancingPolicies(t *testing.T) {
@@ -56,7 +58,7 @@ func algorithmKeepsLocalities(c *policyCase, settings string) {
 // awaitPinned waits until each of 30 keys stays with one server, and the keys use all servers.
 func awaitPinned(c *client, servers int, header func(key int) map[string]string) {
 	c.s.Helper()
-	c.s.await(c.kind+" to pin each key", func() error {
+	await.Until(c.s, patience, c.kind+" to pin each key", func() error {
 		used := map[string]bool{}
 		for key := range 30 {
 			r := request{header: header(key)}
@@ -111,7 +113,7 @@ func leastRequestAvoidsTheBusyEndpoint(c *policyCase) {
 	for _, client := range c.both() {
 		held, release := c.holdRequests(busy)
 		var holding sync.WaitGroup
-		c.await("a held request", func() error {
+		await.Until(c, patience, "a held request", func() error {
 			if held.Load() > 0 {
 				return nil
 			}
@@ -164,7 +166,7 @@ func newEndpointStartsSlowly(c *policyCase) {
 	c.policy("loadBalancer: {slowStart: {window: 4s}}")
 	old, added, client := c.server("old"), c.server("new"), c.http()
 	// The old endpoint starts slowly too, and a busy machine can miss the window, so this is repeated.
-	c.await("a new endpoint to get less than its share", func() error {
+	await.Until(c, patience, "a new endpoint to get less than its share", func() error {
 		c.export("west", c.service, old)
 		client.reaches(request{}, "old")
 		c.export("west", c.service, old, added)

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // The cases have the names of the policies in the manual.
@@ -24,7 +26,7 @@ func TestTrafficPolicyExamplesInTheManual(t *testing.T) {
 		},
 		"breaker": func(c *policyCase, servers []*echoServer) {
 			servers[0].setBehavior(always(unavailableAnswer))
-			c.await("an ejection", func() error {
+			await.Until(c, patience, "an ejection", func() error {
 				for range 12 {
 					c.http().call(request{})
 				}
@@ -34,7 +36,7 @@ func TestTrafficPolicyExamplesInTheManual(t *testing.T) {
 		"sticky": func(c *policyCase, _ []*echoServer) { awaitPinned(c.http(), 2, newUser) },
 		"chaos": func(c *policyCase, _ []*echoServer) {
 			client := c.http()
-			c.await("an injected error", func() error {
+			await.Until(c, patience, "an injected error", func() error {
 				for range 20 {
 					if strings.Contains(client.call(request{}).body, "fault filter abort") {
 						return nil
@@ -45,7 +47,7 @@ func TestTrafficPolicyExamplesInTheManual(t *testing.T) {
 		},
 		"limits": func(c *policyCase, _ []*echoServer) {
 			client, key := c.http(), request{header: map[string]string{"x-api-key": "a"}}
-			c.await("the limit", func() error {
+			await.Until(c, patience, "the limit", func() error {
 				if served := allowed(client, key) + allowed(client, key); served > 10 {
 					return fmt.Errorf("%d requests were served", served)
 				}

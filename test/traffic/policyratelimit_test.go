@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"google.golang.org/grpc/codes"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // allowed returns how many of ten requests are served. The others must be refused by a rate limit.
@@ -100,11 +102,11 @@ func TestRateLimitsByCaller(t *testing.T) {
 	}
 
 	const listenerUpdates = "/stats?filter=listener_manager.listener_modified"
-	before, err := sidecar.admin(listenerUpdates)
+	before, err := sidecar.Admin(listenerUpdates)
 	s.must(err)
 	limit(`{requests: 1, unit: Hour, caller: "*"}`)
 	free.await(request{}, "the new limit", func(r response) bool { return r.code == codes.ResourceExhausted })
-	if after, _ := sidecar.admin(listenerUpdates); after != before {
+	if after, _ := sidecar.Admin(listenerUpdates); after != before {
 		t.Errorf("a changed limit has changed a listener: %s, then %s", before, after)
 	}
 	s.run("west", "delete", "trafficpolicy", "$NS/shop")
@@ -121,7 +123,7 @@ func TestRegionalRateLimits(t *testing.T) {
 	second, secondSidecar := s.sidecar("west", "shop-v2", "b")
 	s.export("west", "shop", first, second)
 	s.run("west", "mtls", "require", "$NS/shop", "--force")
-	for _, sidecar := range []*envoy{firstSidecar, secondSidecar} {
+	for _, sidecar := range []*envoyProxy{firstSidecar, secondSidecar} {
 		sidecar.awaitAdmin("/config_dump?resource=dynamic_route_configs", "/cron")
 	}
 	proxied, cron := s.envoy("west", "client").http("shop"), s.grpcClient("west", "cron", "shop")
@@ -145,7 +147,7 @@ func TestRegionalRateLimits(t *testing.T) {
 	} {
 		// On a busy machine a replica may count a request for which Envoy has stopped waiting.
 		var served, refused, late int
-		s.await("ten answers", func() error {
+		await.Until(s, patience, "ten answers", func() error {
 			for served+refused < 10 {
 				switch answer := c.call(c.request); {
 				case answer.err == nil:
@@ -166,10 +168,10 @@ func TestRegionalRateLimits(t *testing.T) {
 }
 
 // awaitAdmin waits until an admin page contains a text.
-func (e *envoy) awaitAdmin(path, text string) {
+func (e *envoyProxy) awaitAdmin(path, text string) {
 	e.s.Helper()
-	e.s.await(path+" to contain "+text, func() error {
-		if page, err := e.admin(path); err != nil || !strings.Contains(page, text) {
+	await.Until(e.s, patience, path+" to contain "+text, func() error {
+		if page, err := e.Admin(path); err != nil || !strings.Contains(page, text) {
 			return fmt.Errorf("found %.300s, and the error %v", page, err)
 		}
 		return nil

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestResiliencePolicies(t *testing.T) {
@@ -266,7 +268,7 @@ func failurePercentageEjectsForAWhile(c *policyCase) {
 		reachesFlaky := func(r response) bool { return r.err == nil && r.Server == "flaky" }
 		client.await(request{}, "the healthy endpoint", reachesFlaky)
 		flaky.setBehavior(always(unavailableAnswer))
-		c.await(client.kind+" to eject the endpoint", func() error {
+		await.Until(c, patience, client.kind+" to eject the endpoint", func() error {
 			for range 10 { // reaches stops at the first error, which may stay below minRequests
 				client.call(request{})
 			}
@@ -293,7 +295,7 @@ func grpcKeepsHalfOfItsEndpoints(c *policyCase) {
 	for _, server := range servers {
 		server.setBehavior(always(behavior{code: codes.NotFound}))
 	}
-	c.await("one endpoint to be ejected", func() error {
+	await.Until(c, patience, "one endpoint to be ejected", func() error {
 		answers := map[string]bool{}
 		for range 50 {
 			answer := client.call(request{})
@@ -343,7 +345,7 @@ func faultEndsWithoutAWrite(c *policyCase) {
 	// A busy machine can miss a short fault, so each attempt injects a longer one.
 	var settings string
 	duration := time.Second
-	c.await("both clients to see the fault", func() error {
+	await.Until(c, patience, "both clients to see the fault", func() error {
 		duration *= 2
 		settings = fmt.Sprintf("fault: {abort: {httpStatus: 503, percentage: 100}, duration: %s}", duration)
 		c.policy(settings)

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 func TestResolveAgreesWithEnvoy(t *testing.T) {
@@ -64,7 +66,7 @@ kind: TrafficPolicy
 metadata: {name: sticky, namespace: $NS}
 spec: {targetRefs: [{kind: Service, name: shop}], loadBalancer: {consistentHash: {header: x-user}}}`)
 	for _, c := range s.clients("west", "client", "shop") {
-		s.await(c.kind+" to keep each user on one of both backends", func() error {
+		await.Until(s, patience, c.kind+" to keep each user on one of both backends", func() error {
 			reached := map[string]bool{}
 			for user := range 30 {
 				r := request{header: headers("x-user", fmt.Sprint("user-", user))}

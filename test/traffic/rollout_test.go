@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/traffic/canary"
 )
@@ -54,7 +55,7 @@ func (s *rolloutScenario) startLoad() {
 	for _, c := range s.all {
 		s.loads = append(s.loads, c.load(request{}, 10*time.Millisecond))
 	}
-	s.await("load reports from all regions", func() error {
+	await.Until(s, patience, "load reports from all regions", func() error {
 		var plan canary.Plan
 		result := s.try("west", "", "rollout", "plan", "$NS/shop", "--to", "shop-v2", "-o", "json")
 		if json.Unmarshal([]byte(result.Out), &plan) != nil || result.Code != 0 || slices.ContainsFunc(plan.Regions, func(r canary.RegionPlan) bool { return r.PerSecond < 3 }) {
@@ -85,10 +86,10 @@ func (s *rolloutScenario) start(region string, flags ...string) fleet.Result {
 // awaitStatus waits until a region's view of the latest rollout is accepted.
 func (s *rolloutScenario) awaitStatus(region, what string, accept func(canary.Status) bool) (status canary.Status) {
 	s.Helper()
-	s.await("the rollout in "+region+" to be "+what, func() error {
+	await.Until(s, patience, "the rollout in "+region+" to be "+what, func() error {
 		result := s.try(region, "", "rollout", "status", "$NS/shop", "-o", "json")
 		if status = (canary.Status{}); json.Unmarshal([]byte(result.Out), &status) != nil || !accept(status) {
-			return fmt.Errorf("found\n%s%s", s.try(region, "", "rollout", "status", "$NS/shop").Out, result.Err)
+			return fmt.Errorf("found\n%s%s", result.Out, result.Err)
 		}
 		return nil
 	})
@@ -125,7 +126,7 @@ func TestRolloutWithErrorsIsRolledBackEverywhere(t *testing.T) {
 	failEvery(10, behavior{status: http.StatusInternalServerError, code: codes.Internal}, s.v2...)
 	s.startLoad()
 	s.start("east", "--to", "$NS/shop-v2", "--steps", "20,100", "--interval", "10m", "--min-requests", "100")
-	s.await("a region's new version to have enough requests", func() error {
+	await.Until(s, patience, "a region's new version to have enough requests", func() error {
 		if !slices.ContainsFunc(s.v2, func(e *echoServer) bool { return len(e.requests()) >= 100 }) {
 			return fmt.Errorf("found %d in west", len(s.v2[0].requests()))
 		}

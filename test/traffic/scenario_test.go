@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
@@ -64,12 +65,6 @@ func (s *scenario) must(err error) {
 	}
 }
 
-// await polls until try returns nil. what completes "waiting for".
-func (s *scenario) await(what string, try func() error) {
-	s.Helper()
-	s.local.Until(patience, what, try)
-}
-
 func (s *scenario) expand(text string) string { return strings.ReplaceAll(text, "$NS", s.namespace) }
 
 func (s *scenario) replica(region string) *fleet.Replica { return s.federation.Replicas(region)[0] }
@@ -100,7 +95,7 @@ func (s *scenario) run(region string, args ...string) fleet.Result {
 func (s *scenario) awaitOutput(region, pattern string, args ...string) (result fleet.Result) {
 	s.Helper()
 	want := regexp.MustCompile(s.expand(pattern))
-	s.await(fmt.Sprintf("%q in %s to print %q", args, region, want), func() error {
+	await.Until(s, patience, fmt.Sprintf("%q in %s to print %q", args, region, want), func() error {
 		if result = s.try(region, "", args...); result.Code == 0 && !want.MatchString(result.Out) {
 			return fmt.Errorf("found\n%s", result.Out)
 		}
@@ -112,7 +107,7 @@ func (s *scenario) awaitOutput(region, pattern string, args ...string) (result f
 // apply runs "federator apply" in a region until it succeeds. An invalid document fails at once.
 func (s *scenario) apply(region, yaml string, flags ...string) (result fleet.Result) {
 	s.Helper()
-	s.await("apply to succeed in "+region, func() error {
+	await.Until(s, patience, "apply to succeed in "+region, func() error {
 		if result = s.try(region, yaml, append([]string{"apply", "-f", "-"}, flags...)...); result.Code != 0 {
 			s.must(failure(s.local.Pipe(s.expand(yaml), "validate", "-f", "-")))
 		}

@@ -222,7 +222,7 @@ func (s *scenario) xdsServer(region, account, name string, options ...grpc.Serve
 
 // sidecar starts a [scenario.server] behind an Envoy with --serve that runs as an account. The
 // server's address is then that of Envoy.
-func (s *scenario) sidecar(region, account, name string) (*echoServer, *envoy) {
+func (s *scenario) sidecar(region, account, name string) (*echoServer, *envoyProxy) {
 	s.Helper()
 	e := s.server(name)
 	program := e.address()

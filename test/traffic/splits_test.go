@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -55,7 +56,7 @@ func TestEachVersionFailsOverAndIsDrilled(t *testing.T) {
 	// A busy machine can make the regions refuse or abort a drill, so another one is started then.
 	var id string
 	drills := 0
-	s.await("a drill to move the canary", func() error {
+	await.Until(s, patience, "a drill to move the canary", func() error {
 		if id == "" || drillHasEnded(s, id) {
 			drills++
 			id = fmt.Sprint("$NS-", drills)

@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // awaitTap repeats a short tap until its output has a line for each pattern, and returns that output.
 func (s *scenario) awaitTap(region string, args []string, patterns ...string) (out string) {
 	s.Helper()
-	s.await("a tap with all expected requests", func() error {
+	await.Until(s, patience, "a tap with all expected requests", func() error {
 		result := s.try(region, "", append([]string{"tap", "--duration", "2s"}, args...)...)
 		out = result.Out
 		for _, pattern := range patterns {
@@ -62,9 +64,9 @@ func TestTapShowsRequestsOfOtherRegionsAndTheRuleThatDenies(t *testing.T) {
 		t.Errorf("a tap of a misspelt service gave %+v", result)
 	}
 
-	for _, e := range []*envoy{calling, serving} {
-		s.await("the Envoy to stop sampling", func() error {
-			runtime, err := e.admin("/runtime")
+	for _, e := range []*envoyProxy{calling, serving} {
+		await.Until(s, patience, "the Envoy to stop sampling", func() error {
+			runtime, err := e.Admin("/runtime")
 			if err != nil || strings.Contains(runtime, s.namespace) {
 				return fmt.Errorf("found %s, %v", runtime, err)
 			}

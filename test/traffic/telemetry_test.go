@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/tracingexample"
 )
@@ -63,7 +64,7 @@ func TestOneTraceCrossesGRPCEnvoyAndTwoRegions(t *testing.T) {
 	web.await(request{}, "a response", func(r response) bool { return r.err == nil })
 
 	var chain []span
-	s.await("a trace of four spans, each the parent of the next", func() error {
+	await.Until(s, patience, "a trace of four spans, each the parent of the next", func() error {
 		web.call(request{})
 		s.must(webSpans.ForceFlush(t.Context()))
 		s.must(shopSpans.ForceFlush(t.Context()))
@@ -141,8 +142,8 @@ func TestErrorsOnlyLogsFailedRequests(t *testing.T) {
 		return behavior{}
 	})
 	s.apply("west", serviceYAML("shop", "", server)+telemetryYAML("shop", "accessLog: {errorsOnly: true}"))
-	s.await("the server to read HTTP", func() error {
-		if page, err := sidecar.admin("/config_dump?resource=dynamic_listeners"); err != nil || !strings.Contains(page, "observed") {
+	await.Until(s, patience, "the server to read HTTP", func() error {
+		if page, err := sidecar.Admin("/config_dump?resource=dynamic_listeners"); err != nil || !strings.Contains(page, "observed") {
 			return fmt.Errorf("found no such filter chain: %v", err)
 		}
 		return nil
@@ -152,7 +153,7 @@ func TestErrorsOnlyLogsFailedRequests(t *testing.T) {
 		c.reaches(request{}, "shop")
 		c.call(request{path: "/bad/Call"})
 	}
-	for _, e := range []*envoy{caller, sidecar} {
+	for _, e := range []*envoyProxy{caller, sidecar} {
 		e.awaitLog(func() {}, map[string]string{"path": "/bad/Call", "grpc_status": "NOT_FOUND"})
 		e.awaitLog(func() {}, map[string]string{"path": "/bad/Call", "status": "502"})
 		if lines := e.logLines(map[string]string{"path": defaultPath, "status": "200"}); len(lines) > 0 {
@@ -179,7 +180,7 @@ func TestEachServiceHasItsOwnSamplingAndCollector(t *testing.T) {
 			t.Errorf("%s: expected a new parent span only with tracing, found %q", name, seen)
 		}
 	}
-	s.await("the spans of all sampled requests", func() error {
+	await.Until(s, patience, "the spans of all sampled requests", func() error {
 		if found := []int{len(first.withPath("/always")), len(first.withPath("/sampled")), len(second.withPath("/sampled"))}; !slices.Equal(found, []int{requests, 1, 1}) {
 			return fmt.Errorf("found %v", found)
 		}
@@ -230,7 +231,7 @@ func TestAPolicyDoesNotReachTheServersOfOtherNamespaces(t *testing.T) {
 	s.apply("west", serviceYAML("shop", "", server)+telemetryYAML("all", "accessLog: {}"))
 	s.run("west", "mtls", "require", "$NS/shop") // which the server receives after the telemetry policy
 	s.awaitStatus(s.callerTLS("web"), server, "GET", "/", http.StatusOK)
-	if page, err := sidecar.admin("/config_dump"); err != nil || strings.Contains(page, "observed") {
+	if page, err := sidecar.Admin("/config_dump"); err != nil || strings.Contains(page, "observed") {
 		t.Errorf("expected no telemetry at the server, found a filter chain for it, or the error %v", err)
 	}
 }

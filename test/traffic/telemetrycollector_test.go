@@ -14,6 +14,8 @@ import (
 
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/grpc"
+
+	"github.com/federator/federator/internal/test/await"
 )
 
 // span is a span as a collector received it. Its attributes include those of its resource.
@@ -68,15 +70,15 @@ func (c *collector) withPath(path string) []span {
 }
 
 // flushQuickly makes Envoy send each span at once, instead of every few seconds.
-func (e *envoy) flushQuickly() *envoy {
+func (e *envoyProxy) flushQuickly() *envoyProxy {
 	e.s.Helper()
 	e.s.must(e.s.httpClient(e.adminAddress, "admin").call(request{method: "POST", path: "/runtime_modify?tracing.opentelemetry.min_flush_spans=1"}).err)
 	return e
 }
 
 // logLines returns the lines of the access log that have all the fields.
-func (e *envoy) logLines(want map[string]string) (lines []string) {
-	text, err := os.ReadFile(e.log)
+func (e *envoyProxy) logLines(want map[string]string) (lines []string) {
+	text, err := os.ReadFile(e.Log)
 	e.s.must(err)
 	for line := range strings.Lines(string(text)) {
 		var fields map[string]any
@@ -92,9 +94,9 @@ func (e *envoy) logLines(want map[string]string) (lines []string) {
 }
 
 // awaitLog repeats an action until the access log has a line with the fields.
-func (e *envoy) awaitLog(action func(), want map[string]string) {
+func (e *envoyProxy) awaitLog(action func(), want map[string]string) {
 	e.s.Helper()
-	e.s.await(fmt.Sprint("a line in the access log with ", want), func() error {
+	await.Until(e.s, patience, fmt.Sprint("a line in the access log with ", want), func() error {
 		if lines := e.logLines(want); len(lines) > 0 {
 			e.s.Log(lines[0])
 			return nil

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/federator/federator/internal/test/installed"
 )
 
 var themes = []string{"light", "dark"}
@@ -60,9 +62,9 @@ func (b *tab) runAxe(theme string) {
 func (b *tab) axeViolations() string {
 	b.Helper()
 	if b.evaluate("typeof axe") == "undefined" {
-		source, err := os.ReadFile(os.Getenv("FEDERATOR_AXE"))
+		source, err := os.ReadFile(installed.Axe())
 		if err != nil {
-			b.Fatalf(`expected the path that "make axe" prints in FEDERATOR_AXE: %v`, err)
+			b.Fatalf(`axe-core is not installed; run "make tools": %v`, err)
 		}
 		b.evaluate(string(source) + "\n;''")
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
@@ -32,7 +33,7 @@ func BenchmarkPage(b *testing.B) {
 	}
 	f.Grow(1, regions...)
 	agent := f.Replicas("one")[0]
-	f.Until(patience, "all services to arrive", func() error {
+	await.Until(f, patience, "all services to arrive", func() error {
 		status, err := agent.Status()
 		if err == nil && status.GetEndpoints() != 4*benchServices {
 			err = fmt.Errorf("%d endpoints", status.GetEndpoints())

@@ -23,26 +23,24 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
 // patience limits every wait. It is generous, because the machine may be busy.
 const patience = 4 * time.Minute
 
-func newFleet(t testing.TB) *fleet.Fleet {
-	binary, err := fleet.Binary("../..", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fleet.New(t, binary)
-}
+func TestMain(m *testing.M) { fleet.Main(m) }
+
+func newFleet(t testing.TB) *fleet.Fleet { return fleet.New(t, fleet.Program(t)) }
 
 // serve runs "federator ui" or "federator dev", and returns the URL on its first line.
 func serve(f *fleet.Fleet, args ...string) (url string, stop func()) {
 	f.Helper()
 	path := filepath.Join(f.TempDir(), "output")
 	cmd := f.Command(args...)
-	cmd.Env = append(cmd.Env, "FEDERATOR_ENVOY="+os.Getenv("FEDERATOR_ENVOY"))
+	cmd.Env = append(cmd.Env, "FEDERATOR_ENVOY="+envoy.Program(f))
 	process, err := child.Launch(f.Start, path, cmd)
 	if err != nil {
 		f.Fatal(err)
@@ -50,7 +48,7 @@ func serve(f *fleet.Fleet, args ...string) (url string, stop func()) {
 	stop = func() { process.End(syscall.SIGTERM, time.Minute) }
 	f.Cleanup(stop)
 	firstLine := regexp.MustCompile(`^.*(http://127\.0\.0\.1:\d+/#token=\w+)\n`)
-	err = fleet.Await(patience, func() error {
+	await.Until(f, patience, "the URL", func() error {
 		output, _ := os.ReadFile(path)
 		match := firstLine.FindSubmatch(output)
 		if match == nil {
@@ -59,9 +57,6 @@ func serve(f *fleet.Fleet, args ...string) (url string, stop func()) {
 		url = string(match[1])
 		return nil
 	})
-	if err != nil {
-		f.Fatal(err)
-	}
 	return url, stop
 }
 
@@ -174,14 +169,15 @@ func (b *tab) evaluate(expression string) string {
 func (b *tab) until(format string, args ...any) {
 	b.Helper()
 	expression := fmt.Sprintf(format, args...)
-	for deadline := time.Now().Add(patience); ; time.Sleep(25 * time.Millisecond) {
+	err := await.Poll(b.ctx, patience, func() error {
 		holds, err := chromedp.Run(b.ctx, chromedp.Evaluate[bool]("Boolean("+expression+")"))
-		if holds {
-			return
+		if !holds {
+			return fmt.Errorf("still false: %s (%v)", expression, err)
 		}
-		if time.Now().After(deadline) {
-			b.Fatalf("still false: %s (%v); the page says:\n%s", expression, err, b.text("body"))
-		}
+		return nil
+	})
+	if err != nil {
+		b.Fatalf("%v; the page says:\n%s", err, b.text("body"))
 	}
 }
 

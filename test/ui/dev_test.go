@@ -3,6 +3,7 @@
 package ui
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,6 +29,7 @@ func openDev(t *testing.T) (*fleet.Fleet, *tab) {
 
 // The steps share one demo, because it has fixed ports. The last one leaves it recovering.
 func TestThePageOfDev(t *testing.T) {
+	t.Parallel()
 	f, b := openDev(t)
 	run := func(args ...string) {
 		f.Run(append(args, "--socket", filepath.Join(f.Dir, "dev/eu-central/eu-central-0/federator.sock"))...).OK(b)
@@ -167,9 +169,7 @@ func (b *tab) checkRollout() {
 
 func (b *tab) checkRatesAndRotation(run func(...string)) {
 	b.visit("/services/pay/payments", "Requests per second", "Error rate", "Mean latency")
-	if os.Getenv("FEDERATOR_ENVOY") != "" {
-		b.visit("/services/shop/checkout", "Latency, p99")
-	}
+	b.visit("/services/shop/checkout", "Latency, p99")
 	b.visit("/identity", "Rotation")
 	run("ca", "rotate", "root", "--yes")
 	b.has("#rotation .badge")
@@ -203,11 +203,12 @@ func (b *tab) checkKilledRegion() {
 	b.has("#health.good")
 }
 
+var screenshot = flag.String("screenshot", "", "the `file` that TestScreenshot writes")
+
 // TestScreenshot shows a failover, which is what the product is for.
 func TestScreenshot(t *testing.T) {
-	path := os.Getenv("FEDERATOR_SCREENSHOT")
-	if path == "" {
-		t.Skip("run make screenshot")
+	if *screenshot == "" {
+		t.Skip("pass -screenshot FILE")
 	}
 	_, b := openDev(t)
 	b.do(chromedp.EmulateViewport(1440, 1080, chromedp.EmulateScale(1.25)))
@@ -219,5 +220,5 @@ func TestScreenshot(t *testing.T) {
 	if len(image) > 300_000 {
 		t.Fatalf("the screenshot has %d bytes, want at most 300,000", len(image))
 	}
-	b.must(os.WriteFile(path, image, 0o644))
+	b.must(os.WriteFile(*screenshot, image, 0o644))
 }

@@ -9,15 +9,14 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/wait"
 )
@@ -43,9 +42,6 @@ type scene struct {
 }
 
 func newScene(t *testing.T) *scene {
-	if os.Getenv("FEDERATOR_ENVOY") == "" {
-		t.Fatal(`expected the path that "make envoy" prints in FEDERATOR_ENVOY`)
-	}
 	s := &scene{Fleet: newFleet(t), servers: map[string]*http.Server{}, regions: 1}
 	s.payments, s.spare = s.Address(), s.Address()
 	s.listen(s.spare)
@@ -60,7 +56,7 @@ func (s *scene) growTo(regions int) {
 	for ; s.regions < regions; s.regions++ {
 		s.export(s.regions)
 		replica := s.Place(regionNames[s.regions], regionNames[s.regions]+"-0")
-		s.Until(patience, replica.Region+" to join", func() error {
+		await.Until(s, patience, replica.Region+" to join", func() error {
 			token := s.home.CLI("token", "create")
 			if token.Code != 0 {
 				return errors.New(token.Err)
@@ -144,13 +140,7 @@ func (s *scene) configure() {
 func (s *scene) envoy(identity string, bootstrap ...string) {
 	dir := filepath.Join(s.Dir, strings.ReplaceAll(identity, "/", "-"))
 	s.run("svid", "issue", identity, "--out", dir)
-	config := s.Write(filepath.Base(dir)+".yaml", s.run(append(bootstrap, "--svid", dir)...))
-	cmd := exec.Command(os.Getenv("FEDERATOR_ENVOY"), "-c", config, "--concurrency", "1", "--disable-hot-restart")
-	process, err := child.Launch(s.Start, dir+".log", cmd)
-	if err != nil {
-		s.Fatal(err)
-	}
-	s.Cleanup(process.Kill)
+	envoy.Start(s, envoy.Options{Name: identity, Bootstrap: s.run(append(bootstrap, "--svid", dir)...)})
 }
 
 // startTraffic sends requests through a gateway and two clients' Envoys until the test ends.

@@ -3,6 +3,7 @@
 package ui
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,9 +13,12 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
+var screenshots = flag.String("screenshots", "", "the `directory` to which TestEveryViewAtEverySize writes screenshots")
+
 // TestEveryViewAtEverySize shows a broken federation with 3, 10 and 40 regions; see realRegions. It checks each view
-// with axe and at the width of a phone. If FEDERATOR_SCREENSHOTS names a directory, it writes screenshots there.
+// with axe and at the width of a phone. With -screenshots DIR it also writes screenshots.
 func TestEveryViewAtEverySize(t *testing.T) {
+	t.Parallel()
 	s := newScene(t)
 	s.growTo(3)
 	s.configure()
@@ -95,7 +99,7 @@ func (b *tab) inspect(v view, regions int) {
 		b.checkAccessibility()
 	}
 	b.fits()
-	dir := os.Getenv("FEDERATOR_SCREENSHOTS")
+	dir := *screenshots
 	if dir == "" {
 		return
 	}

@@ -32,6 +32,7 @@ spec:
 
 // TestSmoke is the one browser test that CI runs.
 func TestSmoke(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t)
 	endpoints := f.Endpoints(2)
 	services := fleet.ServicesFile("shop/checkout", endpoints...)

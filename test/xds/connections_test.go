@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -45,7 +46,7 @@ type echoStream func() error
 // openStream waits until a stream works.
 func openStream(t testing.TB, conn *grpc.ClientConn) (echo echoStream) {
 	t.Helper()
-	until(t, "a stream to open", func() error {
+	await.Until(t, patience, "a stream to open", func() error {
 		stream, err := conn.NewStream(t.Context(), &echoService.Streams[0], "/test.Echo/Stream")
 		if err != nil {
 			return err
@@ -61,7 +62,7 @@ func openStream(t testing.TB, conn *grpc.ClientConn) (echo echoStream) {
 
 func (echo echoStream) ends(t testing.TB) {
 	t.Helper()
-	until(t, "the stream to end", func() error {
+	await.Until(t, patience, "the stream to end", func() error {
 		if echo() == nil {
 			return errors.New("it still works")
 		}
@@ -79,7 +80,7 @@ func (c client) stops(t testing.TB) {
 func (c client) reachesAll(t testing.TB, servers ...string) {
 	t.Helper()
 	for _, server := range servers {
-		until(t, server+" to answer", func() error {
+		await.Until(t, patience, server+" to answer", func() error {
 			if name, _, err := c(); name != server {
 				return fmt.Errorf("found %q, %v", name, err)
 			}
@@ -156,7 +157,7 @@ func portChanges(t *testing.T, s *xdsserver.Server, c client) {
 		if s.Export(set); port == 0 {
 			c.reaches(t, name)
 		}
-		for found, deadline := "", time.Now().Add(xdsserver.Patience); found != name; {
+		for found, deadline := "", time.Now().Add(patience); found != name; {
 			var err error
 			if found, _, err = c(); err != nil || time.Now().After(deadline) {
 				t.Fatalf("expected every call to succeed until %s answers, found %q, %v", name, found, err)
@@ -245,7 +246,7 @@ func TestAGRPCServerDrainsConnectionsThatLoseAccess(t *testing.T) {
 	}
 	losing(t, 0, map[string]client{"the remaining caller": added}, func() {
 		allow("shop/added")
-		patience, cancel := context.WithTimeout(t.Context(), xdsserver.Patience)
+		patience, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		if !removed.WaitForStateChange(patience, connectivity.Ready) {
 			t.Fatal("expected the connection of the removed caller to be drained")

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -60,8 +61,8 @@ func TestEnvoyEjectsADeadLaneAndDoesNotRepeatAPost(t *testing.T) {
 	proxy := envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{}, delta)
 	gets(t, proxy, "checkout.shop", "200")
 
-	web := http.Client{Timeout: xdsserver.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
-	until(t, "Envoy to eject the dead lane", func() error {
+	web := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	await.Until(t, patience, "Envoy to eject the dead lane", func() error {
 		before, failed := swallowed.Load(), int64(0)
 		for range 10 {
 			request, err := http.NewRequest(http.MethodPost, "http://"+proxy.String(), nil)

@@ -2,6 +2,6 @@
 // on a federation of agents (federation_test.go), and on one server whose catalog the tests
 // write.
 //
-// "make integration" runs the tests.
-// "make envoy" installs Envoy, or FEDERATOR_ENVOY names one. Without it its tests are skipped.
+// Run it with "make e2e SUITE=xds". FULL=1 adds the tests that wait for real timeouts, which need root and iptables, and
+// those with gRPC for Java, Python and Node, which need Maven, pip and npm.
 package xds

@@ -5,14 +5,11 @@ package xds
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +18,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
+	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/bootstrap"
@@ -34,42 +32,17 @@ func runEnvoy(t testing.TB, config string, listens netip.AddrPort) {
 	runEnvoyWith(t, config, listens, bootstrap.EnvoyFlags()...)
 }
 
-// launchEnvoy does not wait until Envoy listens.
-func launchEnvoy(t testing.TB, config string, flags ...string) *child.Process {
+// launchEnvoy is like [runEnvoy], and does not wait.
+func launchEnvoy(t testing.TB, config string) {
 	t.Helper()
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
-	f := fleet.New(t, "")
-	log := filepath.Join(f.Dir, "envoy.log")
-	args := append([]string{"-c", f.Write("envoy.yaml", config), "-l", "warning"}, flags...)
-	if !slices.Contains(flags, "--concurrency") {
-		args = append(args, "--concurrency", "1")
-	}
-	p, err := child.Launch(f.Start, log, exec.Command(xdsserver.Envoy(), args...))
-	ok(t, err)
-	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
-			t.Logf("the end of Envoy's log:\n%s", child.Tail(log, 15))
-		}
-	})
-	return p
+	testenvoy.Start(t, testenvoy.Options{Bootstrap: config, Flags: bootstrap.EnvoyFlags()})
 }
 
-func runEnvoyWith(t testing.TB, config string, listens netip.AddrPort, flags ...string) *child.Process {
+func runEnvoyWith(t testing.TB, config string, listens netip.AddrPort, flags ...string) *testenvoy.Process {
 	t.Helper()
-	p := launchEnvoy(t, config, flags...)
-	until(t, "Envoy to listen", func() error {
-		if !p.Running() {
-			t.Fatal("Envoy has ended")
-		}
-		conn, err := net.Dial("tcp", listens.String())
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
-	return p
+	e := testenvoy.Start(t, testenvoy.Options{Bootstrap: config, Flags: flags})
+	e.AwaitListening(listens.String())
+	return e
 }
 
 // freeAddress is on loopback, and no other test has it.
@@ -130,7 +103,7 @@ func eachDataPlane(t *testing.T, test func(*testing.T, *xdsserver.Server, connec
 func gets(t testing.TB, at netip.AddrPort, host, want string) {
 	t.Helper()
 	web := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	until(t, host+" to answer "+want, func() error {
+	await.Until(t, patience, host+" to answer "+want, func() error {
 		request, err := http.NewRequest(http.MethodGet, "http://"+at.String(), nil)
 		ok(t, err)
 		request.Host = host

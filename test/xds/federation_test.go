@@ -5,9 +5,9 @@ package xds
 import (
 	"cmp"
 	"errors"
+	"flag"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,10 +16,13 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/peering/pb"
 )
+
+var upgradeFrom = flag.String("upgrade-from", "", "the `program` from which TestThreeRegions upgrades")
 
 // shop is a federation of agents with a server of shop/checkout in each region, which requires
 // mTLS, and each kind of client in west. All is set up by the command line.
@@ -67,9 +70,14 @@ func TestThreeRegions(t *testing.T) {
 }
 
 func newShop(t *testing.T) *shop {
-	binary, err := fleet.Binary("../..", t.TempDir())
-	ok(t, err)
-	s := &shop{Fleet: fleet.New(t, cmp.Or(os.Getenv("FEDERATOR_UPGRADE_FROM"), binary)), build: binary, root: t, servers: map[string]*server{}, bootstraps: map[string]string{}}
+	binary := fleet.Program(t)
+	s := &shop{
+		Fleet:      fleet.New(t, cmp.Or(*upgradeFrom, binary)),
+		build:      binary,
+		root:       t,
+		servers:    map[string]*server{},
+		bootstraps: map[string]string{},
+	}
 	regions, addresses := []string{"east", "west", "south"}, map[string]string{}
 	for _, region := range regions {
 		addresses[region] = s.Address()
@@ -103,7 +111,7 @@ func (s *shop) done(r *fleet.Replica, args ...string) fleet.Result {
 
 func (s *shop) says(r *fleet.Replica, text string, args ...string) (said fleet.Result) {
 	s.Helper()
-	until(s, fmt.Sprintf("%v to say %q", args, text), func() error {
+	await.Until(s, patience, fmt.Sprintf("%v to say %q", args, text), func() error {
 		if said = r.CLI(args...); said.Code != 0 || !strings.Contains(said.Out, text) || strings.Contains(said.Err, "Left out") {
 			return errors.New(said.Out + said.Err)
 		}
@@ -124,7 +132,7 @@ func (s *shop) bootstrap(node string, more ...string) fleet.Result {
 
 func (s *shop) connect(t *testing.T) {
 	for _, r := range s.Replicas("west") {
-		until(t, "the name of all replicas", func() error {
+		await.Until(t, patience, "the name of all replicas", func() error {
 			if found, err := r.Lookup("xds." + fleet.Zone + "."); len(found) != 3 {
 				return fmt.Errorf("found %v, %v", found, err)
 			}
@@ -138,10 +146,8 @@ func (s *shop) connect(t *testing.T) {
 	t.Cleanup(relay.Kill)
 	s.clients = map[string]client{"grpc": proxyless(t, s.bootstrap("grpc").Out, "checkout.shop"), "relayed": proxyless(t, relayed.Out, "checkout.shop")}
 	at := freeAddress(t)
-	if xdsserver.Envoy() != "" {
-		runEnvoy(t, s.bootstrap("envoy", "--envoy", "--listen", at.String()).Out, at)
-		s.clients["envoy"] = through(t, at, "checkout.shop")
-	}
+	runEnvoy(t, s.bootstrap("envoy", "--envoy", "--listen", at.String()).Out, at)
+	s.clients["envoy"] = through(t, at, "checkout.shop")
 }
 
 func (s *shop) reach(t *testing.T, region string) {
@@ -154,7 +160,7 @@ func (s *shop) reach(t *testing.T, region string) {
 // listed waits until a client is at a replica that answers, with a subscription in a state.
 func (s *shop) listed(asked *fleet.Replica, node, state string) (found *pb.XDSClient) {
 	s.Helper()
-	until(s, "client "+node+" to be listed as "+state, func() error {
+	await.Until(s, patience, "client "+node+" to be listed as "+state, func() error {
 		var all pb.ListXDSClientsResponse
 		err := asked.Ask(&all, "xds", "clients")
 		for _, found = range all.GetClients() {
@@ -167,8 +173,8 @@ func (s *shop) listed(asked *fleet.Replica, node, state string) (found *pb.XDSCl
 	return found
 }
 
-// upgrade goes to this build from the program that FEDERATOR_UPGRADE_FROM names, or from itself:
-// no release has xDS yet. The steps after it show that the clients still follow.
+// upgrade goes to this build from the program that -upgrade-from names, or from itself.
+// The steps after it show that the clients still follow.
 func (s *shop) upgrade(*testing.T) {
 	for _, r := range slices.Concat(s.Replicas("west"), s.Replicas("south"), s.Replicas("east")) {
 		r.Stop()
@@ -209,7 +215,7 @@ func (s *shop) refusal(t *testing.T) {
 	runEnvoy(t, s.bootstrap("clumsy", "--envoy", "--listen", at.String(), "--forward", taken.Addr().String()+"=checkout.shop").Out, at)
 	s.listed(s.west, "clumsy", "refused")
 	for _, r := range s.Replicas("west") { // Envoy is connected to only one of them
-		until(s, "check on "+r.Name+" to report Envoy's reason", func() error {
+		await.Until(s, patience, "check on "+r.Name+" to report Envoy's reason", func() error {
 			problems, err := r.Problems()
 			if err == nil && !strings.Contains(problems["xds-refused"].GetFound(), "Address already in use") {
 				err = fmt.Errorf("found %v", problems)
@@ -222,7 +228,7 @@ func (s *shop) refusal(t *testing.T) {
 func (s *shop) rejection(t *testing.T) {
 	stranger := xdsserver.NewDomain(t, fleet.TrustDomain).SVID("shop/stranger", time.Now())
 	address := strings.Replace(s.west.Peer, ":7443", ":7444", 1)
-	until(t, "check to report the workload", func() error {
+	await.Until(t, patience, "check to report the workload", func() error {
 		if subscribe(t, address, showing(stranger)) == nil {
 			t.Fatal("the replica accepts a certificate of an unknown CA")
 		}
@@ -256,7 +262,7 @@ func (s *shop) evacuation(t *testing.T) {
 func (s *shop) drill(t *testing.T) {
 	var id string
 	tries := 0
-	until(t, "a drill to move all clients", func() error {
+	await.Until(t, patience, "a drill to move all clients", func() error {
 		var d pb.DrillInfo
 		if id == "" || s.east.Ask(&d, "drill", "status", id) == nil && d.GetState() == "ended" {
 			tries++
@@ -294,7 +300,7 @@ func (s *shop) regionKilled(t *testing.T) {
 	south.Kill()
 	s.servers["south"].Stop()
 	s.reach(t, "east")
-	until(t, "south to be withdrawn", func() error {
+	await.Until(t, patience, "south to be withdrawn", func() error {
 		if said := s.done(s.west, "xds", "config", "--for", "grpc").Out; strings.Contains(said, "south") {
 			return errors.New(said)
 		}

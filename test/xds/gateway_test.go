@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/summary"
@@ -123,7 +124,7 @@ func (p *gatewayPair) closing(t *testing.T) {
 		conn, err := net.Dial("tcp", p.from.port(lane).String())
 		ok(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
-		ok(t, conn.SetDeadline(time.Now().Add(xdsserver.Patience)))
+		ok(t, conn.SetDeadline(time.Now().Add(patience)))
 		return conn.(*net.TCPConn)
 	}
 	p.awaitLane(t, lanes[0], count)
@@ -140,7 +141,7 @@ func (p *gatewayPair) closing(t *testing.T) {
 	ok(t, err)
 	select {
 	case <-sent:
-	case <-time.After(xdsserver.Patience):
+	case <-time.After(patience):
 		t.Fatal("expected the gateways to buffer the whole download")
 	}
 	if received, err := io.Copy(io.Discard, slow); received != size || err != nil {
@@ -166,7 +167,7 @@ func (p *gatewayPair) aborts(t *testing.T) {
 // awaitLane waits until the first gateway has a lane, and the second one has the endpoints of its set.
 func (p *gatewayPair) awaitLane(t testing.TB, lane uint16, set *catalog.EndpointSet) {
 	awaitConnectStatus(t, http.StatusOK, p.to.port(catalog.GatewayTunnelPort), xdsserver.Showing(p.from.svid), tunnel.Authority(set.SetKey, 80), tunnel.SlotHeader, "1")
-	until(t, "the lane to open", func() error {
+	await.Until(t, patience, "the lane to open", func() error {
 		conn, err := net.Dial("tcp", p.from.port(lane).String())
 		if err != nil {
 			return err
@@ -269,7 +270,7 @@ func (g *gateway) exportedConnections(t testing.TB) int {
 
 func awaitRefusal(t testing.TB, lane netip.AddrPort) {
 	t.Helper()
-	until(t, "new connections to fail", func() error {
+	await.Until(t, patience, "new connections to fail", func() error {
 		if _, err := openSession(t, lane, ""); err == nil {
 			return errors.New("they still work")
 		}
@@ -296,7 +297,7 @@ func (p *gatewayPair) release(t *testing.T) {
 func (p *gatewayPair) withoutReplicas(t *testing.T) {
 	p.west.Stop()
 	p.east.Stop()
-	until(t, "the gateways to lose their replicas", func() error {
+	await.Until(t, patience, "the gateways to lose their replicas", func() error {
 		if p.from.metric(t, "envoy_control_plane_connected_state")+p.to.metric(t, "envoy_control_plane_connected_state") > 0 {
 			return errors.New("one is still connected")
 		}
@@ -311,7 +312,7 @@ func (p *gatewayPair) withoutReplicas(t *testing.T) {
 	before := serial()
 	p.west.Renew(p.from.svid, gatewayAccount, time.Now())
 	p.east.Renew(p.to.svid, gatewayAccount, time.Now())
-	until(t, "the gateway to present its new certificate", func() error {
+	await.Until(t, patience, "the gateway to present its new certificate", func() error {
 		if serial() == before {
 			return errors.New("found the old one")
 		}

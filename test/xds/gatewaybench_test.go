@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
@@ -101,7 +100,7 @@ func upload(t *testing.T, at netip.AddrPort, mebibytes int) {
 	conn, err := net.Dial("tcp", at.String())
 	ok(t, err)
 	defer conn.Close()
-	ok(t, conn.SetDeadline(time.Now().Add(xdsserver.Patience)))
+	ok(t, conn.SetDeadline(time.Now().Add(patience)))
 	chunk := make([]byte, 1<<20)
 	for range mebibytes {
 		_, err := conn.Write(chunk)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/bootstrap"
@@ -51,14 +52,14 @@ func TestNewTunnelsMoveBetweenGatewaysBehindALoadBalancer(t *testing.T) {
 	t.Log("a new generation makes new tunnels use a new connection")
 	balancer.use(second)
 	n.publish("east", n.object("east", catalog.ObjectKey{Kind: catalog.KindTunnelGeneration, Name: "east"}, catalog.TunnelGeneration{Gateways: 1}))
-	until(t, "new tunnels to move", func() error { return tunnelsThrough(t, lane, second) })
+	await.Until(t, patience, "new tunnels to move", func() error { return tunnelsThrough(t, lane, second) })
 	overSecond := awaitSession(t, lane, "")
 
 	t.Log("a draining gateway turns new tunnels away, although the balancer still uses it")
 	balancer.use(first, second)
 	ok(t, tunnel.Drain(t.Context(), second.admin))
 	second.answers(t, tunnel.ReadyPath, http.StatusServiceUnavailable)
-	until(t, "new tunnels to move", func() error { return tunnelsThrough(t, lane, first) })
+	await.Until(t, patience, "new tunnels to move", func() error { return tunnelsThrough(t, lane, first) })
 
 	t.Log("tunnels and probes work while all gateways are draining")
 	balancer.use(first)
@@ -73,7 +74,7 @@ func TestNewTunnelsMoveBetweenGatewaysBehindALoadBalancer(t *testing.T) {
 		n.register("east", registered)
 	}
 	before := second.exportedConnections(t)
-	until(t, "new tunnels to bypass the balancer", func() error {
+	await.Until(t, patience, "new tunnels to bypass the balancer", func() error {
 		_ = tunnelsThrough(t, lane, second)
 		if second.exportedConnections(t) == before {
 			return errors.New("none has")

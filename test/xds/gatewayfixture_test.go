@@ -18,7 +18,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
+	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/bootstrap"
@@ -94,7 +95,7 @@ func (n *networks) publishLanes() {
 // gateway is a running Envoy.
 type gateway struct {
 	eastwest.Gateway
-	*child.Process
+	*testenvoy.Process
 	server *xdsserver.Server
 	svid   string
 	admin  netip.AddrPort
@@ -127,7 +128,7 @@ func (n *networks) start(gateways ...*gateway) {
 		g.launch(n.t, n.flags)
 	}
 	for _, g := range gateways {
-		until(n.t, "the gateway to accept its configuration", func() error {
+		await.Until(n.t, patience, "the gateway to accept its configuration", func() error {
 			for _, listed := range g.server.Gateways() {
 				if listed.Name == g.Name {
 					n.register(g.server.Self.Region, listed)
@@ -155,7 +156,7 @@ func (n *networks) pair() (west, east *gateway) {
 func (g *gateway) answers(t testing.TB, path string, status int) (body string) {
 	t.Helper()
 	web := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	until(t, fmt.Sprintf("status %d for %s", status, path), func() error {
+	await.Until(t, patience, fmt.Sprintf("status %d for %s", status, path), func() error {
 		response, err := web.Get("http://" + g.port(catalog.GatewayStatusPort).String() + path)
 		if err != nil {
 			return err
@@ -175,7 +176,7 @@ func (g *gateway) answers(t testing.TB, path string, status int) (body string) {
 func connectStatus(t testing.TB, at netip.AddrPort, config *tls.Config, authority string, headers ...string) (int, error) {
 	transport := &http.Transport{TLSClientConfig: config.Clone(), ForceAttemptHTTP2: true}
 	defer transport.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(t.Context(), xdsserver.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	body, sender := io.Pipe()
 	defer sender.Close()
@@ -194,7 +195,7 @@ func connectStatus(t testing.TB, at netip.AddrPort, config *tls.Config, authorit
 
 func awaitConnectStatus(t testing.TB, want int, at netip.AddrPort, config *tls.Config, authority string, headers ...string) {
 	t.Helper()
-	until(t, fmt.Sprintf("status %d for CONNECT %s %q", want, authority, headers), func() error {
+	await.Until(t, patience, fmt.Sprintf("status %d for CONNECT %s %q", want, authority, headers), func() error {
 		if status, err := connectStatus(t, at, config, authority, headers...); status != want {
 			return fmt.Errorf("found %d, %v", status, err)
 		}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 // congestedLink passes connections to a gateway. It stops reading each connection on which it has
@@ -78,7 +77,7 @@ func TestTunnelsAreIndependentAndDoNotHideACutPath(t *testing.T) {
 	defer download.Close()
 	select {
 	case <-link.congested:
-	case <-time.After(xdsserver.Patience):
+	case <-time.After(patience):
 		t.Fatal("expected the download to start")
 	}
 	during, err := openSession(t, west.port(lanes[0]), "")

@@ -27,6 +27,7 @@ import (
 	"google.golang.org/grpc/peer"
 	grpcxds "google.golang.org/grpc/xds"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/internal/test/xdsserver"
@@ -34,25 +35,21 @@ import (
 	"github.com/federator/federator/internal/xds/inprocess"
 )
 
+// patience is how long a test waits for any condition on a busy machine.
+const patience = xdsserver.Patience
+
 func TestMain(m *testing.M) {
 	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" {
 		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
 	}
-	parallel.Limit(4)
-	m.Run()
+	parallel.Limit(6)
+	fleet.Main(m)
 }
 
 func ok(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-func until(t testing.TB, what string, try func() error) {
-	t.Helper()
-	if err := fleet.Await(xdsserver.Patience, try); err != nil {
-		t.Fatalf("waiting for %s: %v", what, err)
 	}
 }
 
@@ -115,7 +112,7 @@ func xdsServer(t testing.TB, bootstrap, name, address string, options ...grpc.Se
 	t.Helper()
 	creds, err := xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()})
 	ok(t, err)
-	waiting, serves := context.WithTimeout(t.Context(), xdsserver.Patience)
+	waiting, serves := context.WithTimeout(t.Context(), patience)
 	defer serves()
 	mode := grpcxds.ServingModeCallback(func(_ net.Addr, now grpcxds.ServingModeChangeArgs) {
 		if now.Mode == connectivity.ServingModeServing {
@@ -172,7 +169,7 @@ func proxylessChannel(t testing.TB, bootstrap, target string) *grpc.ClientConn {
 // reaches waits until one server answers twenty calls in a row.
 func (c client) reaches(t testing.TB, want string) {
 	t.Helper()
-	until(t, "calls to go to "+want, func() error {
+	await.Until(t, patience, "calls to go to "+want, func() error {
 		for range 20 {
 			if name, _, err := c(); name != want {
 				return fmt.Errorf("found %q, %v", name, err)

@@ -4,7 +4,6 @@ package xds
 
 import (
 	"context"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -78,6 +77,7 @@ func TestLanguagesObeyTimeouts(t *testing.T) {
 }
 
 func TestLanguagesFailNoCallDuringRouteChanges(t *testing.T) {
+	t.Parallel()
 	for name, mtls := range map[string]bool{"plaintext": false, "mTLS": true} {
 		t.Run(name, func(t *testing.T) {
 			eachLanguage(t, func(t *testing.T, s *xdsserver.Server, l language) {
@@ -89,10 +89,7 @@ func TestLanguagesFailNoCallDuringRouteChanges(t *testing.T) {
 
 func TestLanguagesServersEnforceAccessRules(t *testing.T) {
 	eachLanguage(t, func(t *testing.T, s *xdsserver.Server, l language) {
-		free, err := net.Listen("tcp", anyPort) // Java and Node listen on all addresses
-		ok(t, err)
-		ok(t, free.Close())
-		at := free.Addr().String()
+		at := freePort(t).String()
 		s.Export(offering(xdsserver.Set("shop/checkout", "west", at)))
 		s.Object(catalog.KindMTLS, "shop/checkout", catalog.MTLS{})
 		l.start(t, l.bootstrap(t, s, "shop/checkout"), "serve", at)

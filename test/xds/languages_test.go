@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +25,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/relay"
 )
@@ -35,30 +38,41 @@ type language struct {
 	relayed      bool
 }
 
+// languages runs the test in parallel with others.
 func languages(t *testing.T) []language {
-	libraries := os.Getenv("FEDERATOR_GRPC_LIBRARIES")
-	if libraries == "" {
-		t.Skip(`needs Java, Python and Node; run "make e2e-xds-languages"`)
-	}
+	suite.Full.Require(t)
+	libraries, err := grpcLibraries()
+	ok(t, err)
+	t.Parallel() // after the installation, which would starve the others
 	return []language{
-		{"java", []string{"java", "-XX:TieredStopAtLevel=1", "-cp", libraries + "/java/*", "testdata/languages/Peer.java"}, nil, true},
+		{"java", []string{"java", "-XX:TieredStopAtLevel=1", "-cp", libraries + "/classes:" + libraries + "/java/*", "Peer"}, nil, true},
 		{"python", []string{"python3", "testdata/languages/peer.py"}, []string{"PYTHONPATH=" + libraries + "/python"}, false},
 		{"node", []string{"node", "testdata/languages/peer.js"}, []string{"NODE_PATH=" + libraries + "/node_modules", "GRPC_XDS_EXPERIMENTAL_RBAC=true"}, true},
 	}
 }
 
-// freePort is for Java and Node, whose servers listen on all addresses.
-func freePort(t testing.TB) netip.AddrPort {
-	free, err := net.Listen("tcp", anyPort)
-	ok(t, err)
-	ok(t, free.Close())
-	return netip.MustParseAddrPort(free.Addr().String())
+// freePort is for Java and Node, whose servers listen on all addresses. The port is below those that the kernel
+// chooses, so that no parallel test gets it before the server starts.
+func freePort(t testing.TB) (at netip.AddrPort) {
+	await.Until(t, patience, "a free port", func() error {
+		port := 22000 + (os.Getpid()*100+int(triedPorts.Add(1)))%10000
+		free, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			return err
+		}
+		at = netip.MustParseAddrPort(free.Addr().String())
+		return free.Close()
+	})
+	return at
 }
+
+var triedPorts atomic.Int32
 
 // eachLanguage runs a test with Java, Python and Node, each on an xDS server of its own.
 func eachLanguage(t *testing.T, test func(*testing.T, *xdsserver.Server, language)) {
 	for _, l := range languages(t) {
 		t.Run(l.name, func(t *testing.T) {
+			t.Parallel()
 			s := xdsserver.New(t)
 			test(t, s, l)
 			if n := s.Metric("federator_xds_refusals_total"); n > 0 {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/lrs"
 )
@@ -26,11 +26,11 @@ func TestLanguagesReportLoad(t *testing.T) {
 		s.Export(xdsserver.Set("shop/checkout", "west", plainServer(t, "west")))
 		c := l.client(t, l.bootstrap(t, s, "shop/frontend"))
 		c.reaches(t, "west")
-		ok(t, fleet.Await(xdsserver.Patience, func() error {
+		await.Until(t, patience, "a load report", func() error {
 			if _, _, err := c(); err != nil || reported.Load() == 0 {
 				return fmt.Errorf("expected a report, found %d requests and the error %v", reported.Load(), err)
 			}
 			return nil
-		}))
+		})
 	})
 }

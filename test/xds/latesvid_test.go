@@ -7,14 +7,15 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
 	"time"
 
+	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/internal/xds/bootstrap"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -43,9 +44,9 @@ func TestAnEnvoyThatStartsBeforeItsCertificateConnects(t *testing.T) {
 			if ok(t, err); tt.released {
 				config = regexp.MustCompile(`,"watched_directory":\{[^}]*\}`).ReplaceAll(config, nil)
 			}
-			runEnvoy(t, string(config), admin)
-			rejects(t, admin, "svid")
-			rejects(t, admin, "bundle")
+			e := runEnvoyWith(t, string(config), admin, bootstrap.EnvoyFlags()...)
+			rejects(e, "svid")
+			rejects(e, "bundle")
 			s.Renew(b.SVID, "shop/frontend", time.Now())
 			gets(t, proxy.Listen, "checkout.shop", "200 hello")
 		})
@@ -53,16 +54,15 @@ func TestAnEnvoyThatStartsBeforeItsCertificateConnects(t *testing.T) {
 }
 
 // rejects waits until Envoy has tried to load a secret, and failed.
-func rejects(t *testing.T, admin netip.AddrPort, secret string) {
-	until(t, "Envoy to reject the secret "+secret, func() error {
-		answer, err := http.Get(fmt.Sprintf("http://%s/stats?filter=sds.%s.update_rejected", admin, secret))
+func rejects(e *testenvoy.Process, secret string) {
+	e.Await("Envoy to reject the secret "+secret, func() error {
+		stats, err := e.Admin("/stats?filter=sds." + secret + ".update_rejected")
 		if err != nil {
 			return err
 		}
-		defer answer.Body.Close()
 		var name string
 		var count int
-		if _, err := fmt.Fscan(answer.Body, &name, &count); err != nil || count == 0 {
+		if _, err := fmt.Sscan(stats, &name, &count); err != nil || count == 0 {
 			return fmt.Errorf("found %d rejections, %v", count, err)
 		}
 		return nil

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -34,7 +35,7 @@ func showing(svid string) credentials.TransportCredentials {
 // fails waits until calls fail with one of the texts.
 func (c client) fails(t testing.TB, texts ...string) {
 	t.Helper()
-	until(t, fmt.Sprintf("calls to fail with %q", texts), func() error {
+	await.Until(t, patience, fmt.Sprintf("calls to fail with %q", texts), func() error {
 		name, _, err := c()
 		for _, text := range texts {
 			if err != nil && strings.Contains(err.Error(), text) {
@@ -130,7 +131,7 @@ func subscribe(t testing.TB, address string, creds credentials.TransportCredenti
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(creds))
 	ok(t, err)
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), xdsserver.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).StreamAggregatedResources(ctx)
 	if err == nil {
@@ -149,7 +150,7 @@ func TestAServerWithoutXDSCredentialsServesNobodyInTheClear(t *testing.T) {
 // logs waits until the replica's port for workloads has logged a warning with a text.
 func logs(t testing.TB, s *xdsserver.Server, text string) {
 	t.Helper()
-	until(t, "the replica to log "+text, func() error {
+	await.Until(t, patience, "the replica to log "+text, func() error {
 		if log := s.Warnings(); !strings.Contains(log, text) {
 			return fmt.Errorf("found %q", log)
 		}

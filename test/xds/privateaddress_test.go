@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 // Behind NAT, the workloads and gateways of a network do not reach the public peer address of its replicas.
@@ -17,8 +16,7 @@ func TestEveryBootstrapNamesThePrivateAddressOfAReplica(t *testing.T) {
 		t.Skip("starts processes; run without -short")
 	}
 	t.Parallel()
-	binary, err := fleet.Binary("../..", t.TempDir())
-	ok(t, err)
+	binary := fleet.Program(t)
 	s := &shop{Fleet: fleet.New(t, binary), root: t}
 	s.Serve("west", "services: ["+serviceAt("shop/checkout", plainServer(t, "west"))+"]")
 	s.west = s.Init("west")
@@ -40,8 +38,6 @@ func TestEveryBootstrapNamesThePrivateAddressOfAReplica(t *testing.T) {
 	proxyless(t, ofGRPC, "checkout.shop").reaches(t, "west")
 	earlier := strings.ReplaceAll(ofGRPC, private+":", public+":")
 	proxyless(t, earlier, "checkout.shop").reaches(t, "west")
-	if xdsserver.Envoy() != "" {
-		runEnvoy(t, ofEnvoy, listen)
-		through(t, listen, "checkout.shop").reaches(t, "west")
-	}
+	runEnvoy(t, ofEnvoy, listen)
+	through(t, listen, "checkout.shop").reaches(t, "west")
 }

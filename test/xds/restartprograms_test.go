@@ -16,8 +16,6 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/inprocess"
 )
 
@@ -83,9 +81,6 @@ func (o *outage) goPrograms() []*program {
 }
 
 func (o *outage) envoyPrograms() []*program {
-	if xdsserver.Envoy() == "" {
-		return nil
-	}
 	listen, served := freeAddress(o), freeAddress(o)
 	ofClient := o.printBootstrap(o.frontend, "--envoy", "--listen", listen.String())
 	ofServer := o.printBootstrap(o.svid(o.west, "shop/vault"), "--envoy", "--listen", freeAddress(o).String(),
@@ -94,11 +89,11 @@ func (o *outage) envoyPrograms() []*program {
 	programs := clientPrograms("Envoy", func(host string) client {
 		if !started {
 			started = true
-			launchEnvoy(o, ofClient, bootstrap.EnvoyFlags()...)
+			launchEnvoy(o, ofClient)
 		}
 		return through(o, listen, host)
 	})
-	return append(programs, o.serverProgram("Envoy", served, func() { launchEnvoy(o, ofServer, bootstrap.EnvoyFlags()...) }))
+	return append(programs, o.serverProgram("Envoy", served, func() { launchEnvoy(o, ofServer) }))
 }
 
 func (o *outage) languagePrograms(l language) []*program {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/wait"
 )
@@ -94,7 +95,7 @@ func playOutage(t *testing.T, prepare func(*outage) []*program) {
 	}
 	o.startAll()
 	for _, p := range o.programs {
-		until(t, p.name+" to work", func() error { return p.answers(p.before) })
+		await.Until(t, patience, p.name+" to work", func() error { return p.answers(p.before) })
 	}
 	endCalls()
 	for _, p := range o.programs {
@@ -106,9 +107,9 @@ func playOutage(t *testing.T, prepare func(*outage) []*program) {
 	o.publish("new")
 	o.done(o.replicas[0], "mtls", "require", "shop/vault", "--allow", "shop/frontend")
 	for _, p := range o.programs {
-		until(t, p.name+" to follow the change", func() error { return p.answers(p.after) })
+		await.Until(t, patience, p.name+" to follow the change", func() error { return p.answers(p.after) })
 	}
-	until(t, "check to find no problem with xDS", func() error {
+	await.Until(t, patience, "check to find no problem with xDS", func() error {
 		problems, err := o.replicas[0].Problems()
 		for code, p := range problems {
 			if strings.HasPrefix(code, "xds-") && p.GetSeverity() != "info" {
@@ -120,8 +121,7 @@ func playOutage(t *testing.T, prepare func(*outage) []*program) {
 }
 
 func newOutage(t *testing.T, seed uint64) *outage {
-	binary, err := fleet.Binary("../..", t.TempDir())
-	ok(t, err)
+	binary := fleet.Program(t)
 	o := &outage{shop: shop{Fleet: fleet.New(t, binary), root: t, servers: map[string]*server{}}, random: rand.New(rand.NewPCG(seed, 0))}
 	for _, name := range []string{"old", "new", "far"} {
 		o.servers[name] = serve(t, grpc.NewServer(), name, freeAddress(t).String())
@@ -152,7 +152,7 @@ func (o *outage) publish(checkout string) {
 
 func (o *outage) awaitService(host string) {
 	for _, r := range o.replicas {
-		until(o, r.Name+" to know "+host, func() error {
+		await.Until(o, patience, r.Name+" to know "+host, func() error {
 			_, err := r.Lookup(host + ".svc." + fleet.Zone + ".")
 			return err
 		})
@@ -185,7 +185,7 @@ func (o *outage) launch(p *program, stopCalling <-chan struct{}) {
 	o.Logf("starting %s while %v run", p.name, o.running())
 	p.call = p.start()
 	if len(o.running()) >= 2 {
-		until(o, p.name+" to work", func() error { return p.answers(p.before) })
+		await.Until(o, patience, p.name+" to work", func() error { return p.answers(p.before) })
 	}
 	o.calling.Go(func() {
 		for wait.For(o.Context(), 100*time.Millisecond) {
@@ -304,7 +304,7 @@ func (o *outage) loseOtherRegion() {
 		ok(o, os.Remove(filepath.Join(r.Dir, "imports.db")))
 	}
 	o.startAll()
-	until(o, "xDS to be served", func() error {
+	await.Until(o, patience, "xDS to be served", func() error {
 		if said := o.replicas[0].CLI("xds", "clients"); !strings.Contains(said.Out, "west-") && slices.ContainsFunc(o.programs, (*program).started) {
 			return errors.New(said.Out + said.Err)
 		}

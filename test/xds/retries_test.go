@@ -83,7 +83,7 @@ func (f *failingService) send(t *testing.T, method, path string, body io.Reader)
 		request.Header.Set("Content-Type", "application/grpc")
 		transport.Protocols.SetUnencryptedHTTP2(true)
 	}
-	response, err := (&http.Client{Transport: transport, Timeout: xdsserver.Patience}).Do(request)
+	response, err := (&http.Client{Transport: transport, Timeout: patience}).Do(request)
 	ok(t, err)
 	ok(t, response.Body.Close())
 	f.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/internal/xds/bootstrap"
@@ -56,7 +57,7 @@ func atReplicas(b *bootstrap.Config, addresses ...string) *bootstrap.Config {
 // inState waits until a replica lists a subscription in a state, and returns what it affects.
 func inState(t *testing.T, s *xdsserver.Server, state string) (affected []string) {
 	t.Helper()
-	until(t, "a subscription that is "+state, func() error {
+	await.Until(t, patience, "a subscription that is "+state, func() error {
 		for _, c := range s.Clients() {
 			for _, subscription := range c.GetSubscriptions() {
 				if subscription.GetState() == state {

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/testcatalog"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/traffic"
@@ -87,22 +88,22 @@ func (r *routeBench) store(b *testing.B, records ...catalog.Record) {
 	ok(b, r.Catalog.Apply(catalog.Delta{Region: "r", Version: version, Upserts: records}, time.Now()))
 }
 
-// measure changes the weights of service 0, and then the backend of its header rule. await returns
+// measure changes the weights of service 0, and then the backend of its header rule. arrived returns
 // when all clients have the change.
-func (r *routeBench) measure(b *testing.B, await func(*testing.B)) {
+func (r *routeBench) measure(b *testing.B, arrived func(*testing.B)) {
 	weight, canary := uint32(10), 2
 	b.Run("weights", func(b *testing.B) {
 		for b.Loop() {
 			weight = 30 - weight
 			r.store(b, r.route(b, 0, weight, canary))
-			await(b)
+			arrived(b)
 		}
 	})
 	b.Run("new backend", func(b *testing.B) {
 		for b.Loop() {
 			canary = 5 - canary
 			r.store(b, r.route(b, 0, weight, canary))
-			await(b)
+			arrived(b)
 		}
 	})
 	r.store(b, r.route(b, 0, 10, 2))
@@ -110,7 +111,7 @@ func (r *routeBench) measure(b *testing.B, await func(*testing.B)) {
 
 func (r *routeBench) grpcClients(b *testing.B) {
 	events := make(chan benchEvent, 100*benchClients())
-	await := func(b *testing.B, clients int, want benchEvent) {
+	awaitEvents := func(b *testing.B, clients int, want benchEvent) {
 		for clients > 0 {
 			event := <-events
 			if ok(b, event.err); event == want {
@@ -125,10 +126,10 @@ func (r *routeBench) grpcClients(b *testing.B) {
 			targets = append(targets, clusterOf(1+(9*i+j)%(r.routes-1)))
 		}
 		r.simulateGRPC(b, creds, targets, events)
-		await(b, 1, benchEvent{url: endpointsURL})
+		awaitEvents(b, 1, benchEvent{url: endpointsURL})
 	}
 	r.measure(b, func(b *testing.B) { // with a new backend, the first listener only has a standby route to its cluster
-		await(b, benchClients(), benchEvent{url: listenersURL, final: true})
+		awaitEvents(b, benchClients(), benchEvent{url: listenersURL, final: true})
 	})
 }
 
@@ -210,7 +211,7 @@ func (r *routeBench) envoy(b *testing.B) {
 		}
 		return n
 	}
-	until(b, "Envoy to get its routes", func() error {
+	await.Until(b, patience, "Envoy to get its routes", func() error {
 		if sent("RDS") == 0 {
 			return fmt.Errorf("found %v", r.Clients())
 		}
@@ -219,7 +220,7 @@ func (r *routeBench) envoy(b *testing.B) {
 	acknowledged(b, r.Server)
 	last := sent("RDS")
 	r.measure(b, func(b *testing.B) {
-		for deadline := time.Now().Add(xdsserver.Patience); sent("RDS") == last || !r.allAcknowledged(); time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(patience); sent("RDS") == last || !r.allAcknowledged(); time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
 				b.Fatalf("Envoy did not acknowledge the change: %v", r.Clients())
 			}

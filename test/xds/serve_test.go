@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -89,7 +90,7 @@ func openSession(t testing.TB, at netip.AddrPort, svid string) (*session, error)
 		conn = tls.Client(conn, xdsserver.Showing(svid))
 	}
 	s := &session{Conn: conn, lines: bufio.NewReader(conn)}
-	ok(t, conn.SetDeadline(time.Now().Add(xdsserver.Patience)))
+	ok(t, conn.SetDeadline(time.Now().Add(patience)))
 	if _, err = fmt.Fprintln(s, "first"); err == nil { // a TLS port rejects this at once
 		s.greeting, err = s.lines.ReadString('\n')
 	}
@@ -101,7 +102,7 @@ func openSession(t testing.TB, at netip.AddrPort, svid string) (*session, error)
 
 func awaitSession(t testing.TB, at netip.AddrPort, svid string) (s *session) {
 	t.Helper()
-	until(t, "a connection to the program", func() (err error) {
+	await.Until(t, patience, "a connection to the program", func() (err error) {
 		s, err = openSession(t, at, svid)
 		return err
 	})
@@ -117,7 +118,7 @@ func (s *session) expect(want string) error {
 }
 
 func (s *session) roundTrip() error {
-	_ = s.SetDeadline(time.Now().Add(xdsserver.Patience)) // the write reports a closed connection
+	_ = s.SetDeadline(time.Now().Add(patience)) // the write reports a closed connection
 	if _, err := fmt.Fprintln(s, "ping"); err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func (s *session) roundTrip() error {
 // stopsWorking uses the connection until it fails.
 func (s *session) stopsWorking(t testing.TB) {
 	t.Helper()
-	until(t, "a connection in use to be closed", func() error {
+	await.Until(t, patience, "a connection in use to be closed", func() error {
 		if s.roundTrip() == nil {
 			return errors.New("it still works")
 		}
@@ -138,7 +139,7 @@ func (s *session) stopsWorking(t testing.TB) {
 // awaitClose waits, without sending anything, until the peer closes the connection.
 func awaitClose(t testing.TB, conn net.Conn) {
 	t.Helper()
-	ok(t, conn.SetDeadline(time.Now().Add(xdsserver.Patience)))
+	ok(t, conn.SetDeadline(time.Now().Add(patience)))
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatal("expected the idle connection to be closed, found it open")
 	}
@@ -199,7 +200,7 @@ func TestServeClosesOnlyConnectionsThatAreNoLongerAllowed(t *testing.T) {
 func TestServeStopsConnectionsInUseWithoutTheDrainTimeFlag(t *testing.T) {
 	t.Parallel()
 	s := newSidecar(t)
-	runEnvoyWith(t, asJSON(t, s.config), s.endpoint, "--disable-hot-restart")
+	runEnvoyWith(t, asJSON(t, s.config), s.endpoint)
 	plaintext := awaitSession(t, s.endpoint, "")
 	s.allow("shop/batch")
 	batch := awaitSession(t, s.endpoint, s.svid("shop/batch"))
@@ -249,7 +250,7 @@ func (s *sidecar) checkReports(t testing.TB, healthy bool) {
 	t.Helper()
 	set := *s.set
 	set.Check = &catalog.Check{Kind: catalog.CheckTCP, Timeout: time.Second}
-	until(t, fmt.Sprint("the tcp check to report healthy=", healthy), func() error {
+	await.Until(t, patience, fmt.Sprint("the tcp check to report healthy=", healthy), func() error {
 		for range 3 {
 			if err := probe.NewChecker().Once(t.Context(), probe.Targets(&set)[0]); (err == nil) != healthy {
 				return fmt.Errorf("found %v", err)
@@ -286,7 +287,7 @@ func TestServeFailsTheHandshakeWhileTheProgramIsDown(t *testing.T) {
 	svid := s.svid("shop/frontend")
 	established := awaitSession(t, s.endpoint, svid)
 	ok(t, s.program.Close())
-	until(t, "the TLS handshake to fail", func() error {
+	await.Until(t, patience, "the TLS handshake to fail", func() error {
 		conn, err := tls.Dial("tcp", s.endpoint.String(), xdsserver.Showing(svid))
 		if err != nil {
 			return nil

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -149,7 +150,7 @@ func generatedResources(t *testing.T) (all []proto.Message) {
 	runEnvoy(t, asJSON(t, config), listen)
 	awaitSession(t, forward, "")
 	var texts []string
-	until(t, "Envoy to ask for its routes", func() error {
+	await.Until(t, patience, "Envoy to ask for its routes", func() error {
 		for c := range s.Configs("shop/checkout", "") {
 			texts = c.GetResources()
 		}

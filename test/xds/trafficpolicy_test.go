@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/traffic"
 )
@@ -50,7 +51,7 @@ func TestLanguagesAcceptTrafficPolicies(t *testing.T) {
 			s.Export(xdsserver.Set("shop/checkout", "west", plainServer(t, west)),
 				xdsserver.Set("shop/checkout", "east", plainServer(t, east), plainServer(t, east), plainServer(t, east)))
 			c.reachesAll(t, west, east)
-			until(t, "west to get about 75% of the calls, and not the 50% that weights for each endpoint would give it", func() error {
+			await.Until(t, patience, "west to get about 75% of the calls, not the 50% of weights for each endpoint", func() error {
 				found := map[string]int{}
 				for range 300 {
 					name, _, err := c()
@@ -67,7 +68,7 @@ func TestLanguagesAcceptTrafficPolicies(t *testing.T) {
 		setTrafficPolicy(t, s, `{"loadBalancer": {"consistentHash": {"header": "x-user"}}, `+others+`}`)
 		acknowledged(t, s)
 		staysWithOneOf := func(first, second string) {
-			until(t, "the calls to stay with one server", func() error {
+			await.Until(t, patience, "the calls to stay with one server", func() error {
 				found := map[string]int{}
 				for range 60 {
 					name, _, _ := c()

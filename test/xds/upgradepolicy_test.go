@@ -42,7 +42,7 @@ func TestADeclinedUpgradeDoesNotBypassAnAccessPolicy(t *testing.T) {
 		for when, early := range map[string]string{"before": next, "after": ""} {
 			conn, err := net.Dial("tcp", endpoint.String())
 			ok(t, err)
-			ok(t, conn.SetDeadline(time.Now().Add(xdsserver.Patience)))
+			ok(t, conn.SetDeadline(time.Now().Add(patience)))
 			fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n%s", protocol, early)
 			responses := bufio.NewReader(conn)
 			_, _ = responses.Peek(1)

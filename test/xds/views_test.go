@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -51,7 +52,7 @@ func TestNoClientRefusesAnyView(t *testing.T) {
 func acknowledged(t testing.TB, s *xdsserver.Server) {
 	t.Helper()
 	looks := 0
-	until(t, "the clients to acknowledge", func() error {
+	await.Until(t, patience, "the clients to acknowledge", func() error {
 		looks++
 		for _, c := range s.Clients() {
 			for _, sub := range c.GetSubscriptions() {

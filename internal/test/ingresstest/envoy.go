@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
-	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/bootstrap"
@@ -20,32 +20,25 @@ import (
 
 // Envoy is an Envoy of a Gateway, on a loopback address of its own.
 type Envoy struct {
-	*child.Process
+	*envoy.Process
 	Node ingress.Node
-	// AdminSocket, Config and Log are paths.
-	AdminSocket, Config, Log string
+	// AdminSocket and Config are paths.
+	AdminSocket, Config string
 
 	t     testing.TB
 	fleet *fleet.Fleet
 }
 
-// place chooses the address and the paths of an Envoy. It skips the test if Envoy is not installed.
+// place chooses the address and the paths of an Envoy. It ends the test if Envoy is not installed.
 func place(t testing.TB, gateway string) *Envoy {
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
+	envoy.Program(t)
 	f := fleet.New(t, "")
 	address := netip.MustParseAddr(f.Address())
-	e := &Envoy{t: t, fleet: f, AdminSocket: filepath.Join(f.Dir, "envoy-admin.sock"), Log: filepath.Join(f.Dir, "envoy.log")}
+	e := &Envoy{t: t, fleet: f, AdminSocket: filepath.Join(f.Dir, "envoy-admin.sock")}
 	e.Node = ingress.Node{
 		Gateway: Name(gateway).Name, Listen: []netip.Addr{address}, Address: address, StatusPort: ingress.StatusPort,
 		Secrets: f.Dir, Files: filepath.Join(f.Dir, "files"),
 	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("the end of Envoy's log:\n%s", child.Tail(e.Log, 15))
-		}
-	})
 	return e
 }
 
@@ -69,7 +62,7 @@ func (r *Replica) NewEnvoy(gateway string) *Envoy {
 func NewPrinted(t testing.TB, agent *fleet.Replica, gateway string, flags ...string) *Envoy {
 	t.Helper()
 	e := place(t, gateway)
-	Eventually(t, "a certificate", func() error {
+	await.Until(t, xdsserver.Patience, "a certificate", func() error {
 		if issued := agent.CLI("svid", "issue", identityOf(gateway), "--out", e.Node.Secrets); issued.Code != 0 {
 			return fmt.Errorf("%v", issued)
 		}
@@ -101,20 +94,14 @@ func (r *Replica) StartEnvoy(gateway string) *Envoy {
 // Start runs Envoy until the test ends, or until it is killed.
 func (e *Envoy) Start() {
 	e.t.Helper()
-	args := []string{"-c", e.Config, "-l", "warning", "--concurrency", "1", "--file-flush-interval-msec", "50"}
-	process, err := child.Launch(e.fleet.Start, e.Log, exec.Command(xdsserver.Envoy(), append(args, bootstrap.IngressFlags()...)...))
-	check(e.t, err)
-	e.Process = process
-	e.t.Cleanup(process.Kill)
+	flags := append(bootstrap.IngressFlags(), "--file-flush-interval-msec", "50")
+	e.Process = envoy.Start(e.t, envoy.Options{File: e.Config, Flags: flags})
 }
 
 // AwaitReady returns when Envoy reports that it is ready.
 func (e *Envoy) AwaitReady() {
 	e.t.Helper()
-	Eventually(e.t, "Envoy to be ready", func() error {
-		if !e.Running() {
-			e.t.Fatal("Envoy has exited")
-		}
+	e.Await("Envoy to be ready", func() error {
 		_, err := e.Status(ingress.ReadyPath)
 		return err
 	})

@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/localcatalog"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/xds"
@@ -64,27 +64,8 @@ func NewReplica(t testing.TB, options ...func(*xds.Config)) *Replica {
 		stop()
 		<-done
 	})
-	Until(t, "the store to be ready", r.Store.Ready)
+	await.True(t, xdsserver.Patience, "the store to be ready", r.Store.Ready)
 	return r
-}
-
-// Until waits for a condition.
-func Until(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	Eventually(t, what, func() error {
-		if !holds() {
-			return context.DeadlineExceeded
-		}
-		return nil
-	})
-}
-
-// Eventually waits until try succeeds.
-func Eventually(t testing.TB, what string, try func() error) {
-	t.Helper()
-	if err := fleet.Await(xdsserver.Patience, try); err != nil {
-		t.Fatalf("waiting for %s: %v", what, err)
-	}
 }
 
 func check(t testing.TB, err error) {

@@ -8,6 +8,11 @@ import (
 	"path/filepath"
 )
 
+// Dir returns the directory in the user's cache that has the programs.
+func Dir() string {
+	return filepath.Join(cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache")), "federator")
+}
+
 // Envoy returns the path of Envoy, or "" if there is none. FEDERATOR_ENVOY names another one.
 func Envoy() string { return cmp.Or(os.Getenv("FEDERATOR_ENVOY"), find("envoy-*/envoy/_bin/envoy")) }
 
@@ -22,8 +27,7 @@ func Axe() string { return find("axe-core-*/node_modules/axe-core/axe.min.js") }
 
 // find returns the match that sorts last. The pattern has a wildcard for the version.
 func find(pattern string) string {
-	cache := cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache"))
-	matches, _ := filepath.Glob(filepath.Join(cache, "federator", pattern)) // fails only for a malformed pattern
+	matches, _ := filepath.Glob(filepath.Join(Dir(), pattern)) // fails only for a malformed pattern
 	if len(matches) == 0 {
 		return ""
 	}

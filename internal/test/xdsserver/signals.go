@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/golden"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 )
 
 // Signals adds up the golden signals that a server has received.
@@ -83,14 +83,11 @@ func (s *Signals) Await(t testing.TB, service string, want ...string) {
 		prefix, isPrefix := strings.CutSuffix(pattern, "*")
 		return line == pattern || isPrefix && strings.HasPrefix(line, prefix)
 	}
-	err := fleet.Await(Patience, func() error {
+	await.Until(t, Patience, "the golden signals of "+service, func() error {
 		if found := s.Lines(service); !slices.EqualFunc(found, want, matches) {
 			return fmt.Errorf("expected\n%s\nfound, with %d ignored entries,\n%s",
 				strings.Join(want, "\n"), s.Ignored(), strings.Join(found, "\n"))
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatalf("the golden signals of %s: %v", service, err)
-	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -16,16 +15,14 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/internal/test/xdsserver"
+	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 
 // TestEnvoyAcceptsEveryResult adds the resources to the printed bootstrap, because Envoy validates only that.
 func TestEnvoyAcceptsEveryResult(t *testing.T) {
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
+	testenvoy.Program(t)
 	eachResult(t, func(t *testing.T, _ string, r result) {
 		if r.kind == proxyless || r.kind == ingressGateway { // whose tables and filters cannot be inlined; see test/ingress
 			return
@@ -53,9 +50,8 @@ func TestEnvoyAcceptsEveryResult(t *testing.T) {
 		text = bytes.ReplaceAll(text, []byte(`,"sharing_name":"golden"`), nil)
 		config := filepath.Join(dir, "envoy.json")
 		check(t, os.WriteFile(config, bytes.ReplaceAll(text, []byte(xdsenvoy.DefaultSVID), []byte(dir)), 0o600))
-		output, err := exec.CommandContext(t.Context(), xdsserver.Envoy(), "--mode", "validate", "-l", "error", "-c", config).CombinedOutput()
-		if err != nil {
-			t.Errorf("%v:\n%s", err, output)
+		if err := testenvoy.Validate(t, config); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -3,19 +3,16 @@ package edgefilters_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	bootstrapv3 "github.com/envoyproxy/go-control-plane/envoy/config/bootstrap/v3"
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -36,6 +33,7 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edge"
 	"github.com/federator/federator/internal/ratelimit"
+	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/xds/ir"
@@ -185,48 +183,15 @@ func (g *gateway) bootstrap(t *testing.T) *bootstrapv3.Bootstrap {
 
 // start returns when Envoy serves.
 func (g *gateway) start(t *testing.T) {
-	if xdsserver.Envoy() == "" {
-		t.Skip(xdsserver.NoEnvoy)
-	}
-	dir := t.TempDir()
-	config, admin, log := filepath.Join(dir, "envoy.json"), filepath.Join(dir, "admin"), filepath.Join(dir, "log")
-	must(0, os.WriteFile(config, translate.EnvoyJSON(g.bootstrap(t)), 0o600))
-	process := exec.CommandContext(t.Context(), xdsserver.Envoy(), "-c", config, "--concurrency", "1", "--disable-hot-restart",
-		"--admin-address-path", admin, "-l", "warning", "--log-path", log)
-	must(0, process.Start())
-	exited := make(chan struct{})
-	go func() {
-		_ = process.Wait()
-		close(exited)
-	}()
-	t.Cleanup(func() {
-		<-exited
-		if t.Failed() {
-			t.Logf("Envoy's log:\n%.5000s", must(os.ReadFile(log)))
+	e := testenvoy.Start(t, testenvoy.Options{Bootstrap: string(translate.EnvoyJSON(g.bootstrap(t)))})
+	e.Await("Envoy to listen", func() error {
+		listeners, err := e.Admin("/listeners")
+		_, g.address, _ = strings.Cut(strings.TrimSpace(listeners), "::")
+		if err == nil && g.address == "" {
+			return errors.New("it has no listener")
 		}
+		return err
 	})
-	await(t, "Envoy to listen", func() bool {
-		select {
-		case <-exited:
-			t.Fatal("Envoy has exited")
-		default:
-		}
-		address, _ := os.ReadFile(admin)
-		if len(address) == 0 {
-			return false
-		}
-		_, g.address, _ = strings.Cut(strings.TrimSpace(send("http://"+string(address)+"/listeners", "", nil).body), "::")
-		return g.address != ""
-	})
-}
-
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(xdsserver.Patience); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("gave up waiting for " + what)
-		}
-	}
 }
 
 type response struct {

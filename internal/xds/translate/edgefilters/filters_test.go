@@ -29,7 +29,9 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/traffic"
 )
 
@@ -235,7 +237,7 @@ func remoteKeySets(t *testing.T, g *gateway) func(*testing.T) {
 	add("misnamed", misnamed, misnamedCA)
 	return func(t *testing.T) {
 		for _, host := range []string{"public", "private"} {
-			await(t, "the key set of "+host, func() bool { return g.get(host, bearer(a, nil)).status == 200 })
+			await.True(t, xdsserver.Patience, "the key set of "+host, func() bool { return g.get(host, bearer(a, nil)).status == 200 })
 			g.expect(t, "another key", 401, host, bearer(issuer.New("a"), nil))
 		}
 		g.expect(t, "a server that only another policy trusts", 401, "untrusted", bearer(a, nil))
@@ -393,7 +395,7 @@ func cache(t *testing.T, g *gateway) func(*testing.T) {
 			first := serial()
 			return serial() == first
 		}
-		await(t, "a cached response", func() bool { return repeats("cached") })
+		await.True(t, xdsserver.Patience, "a cached response", func() bool { return repeats("cached") })
 		g.expect(t, "a denied client", 403, "cached", "X-Forwarded-For: 192.0.2.7")
 		for _, host := range []string{"authenticated", "byheader"} {
 			if repeats(host) {
@@ -477,7 +479,7 @@ func flood(t *testing.T, g *gateway) func(*testing.T) {
 		// Requests that arrive together exceed the guard however slow the machine is.
 		var clients sync.WaitGroup
 		var refused atomic.Bool
-		await(t, "Envoy itself to refuse a request", func() bool {
+		await.True(t, xdsserver.Patience, "Envoy itself to refuse a request", func() bool {
 			for range 150 {
 				clients.Go(func() {
 					if r := g.get("flood"); r.body == "local_rate_limited" && r.header.Get("Retry-After") != "" {
