@@ -5,36 +5,31 @@ package machines
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/internal/world"
 )
 
 func TestAMachineThatDiesLeavesDNSWithinFiveSeconds(t *testing.T) {
-	w := newLongWorld(t)
-	lab := network.Need(t, 1, "west")
-	w.fleet.Machines = func(region, name string) (fleet.Machine, error) { return lab.Host(region, name) }
-	w.fleet.Grow(3, "west")
-	w.fleet.Voters("west")
+	suite.Full.Require(t)
+	w := newSite(world.New(t, "west"), world.Region{Name: "west", Replicas: 3})
 	group := w.groupToken("0.0.0.0/0", 10)
 	var machines []*machine
-	var hosts []*network.Host
-	for i := range 5 {
-		host, err := lab.Host("west", fmt.Sprint("machine-", i))
-		w.must(err)
+	for range 5 {
+		m := w.NewMachine("west")
 		// Without --ip, the machine finds its own address.
-		machines = append(machines, w.start(host.Start, host.Address(), w.command("run", group, w.serverArgs(checkout, host.Address())...)))
-		hosts = append(hosts, host)
+		run := w.command("run", group, w.serverArgs(checkout, m.Address())...)
+		machines = append(machines, &machine{Process: m.Launch("federator", run), ip: m.Address()})
 	}
 	w.answers(checkout, machines...)
 	leaves := func(fault string, cause func() error, remaining []*machine) {
 		t.Helper()
 		began := time.Now()
-		w.must(cause())
+		w.Must(cause())
 		w.answers(checkout, remaining...)
 		took := time.Since(began).Round(10 * time.Millisecond)
 		t.Logf("%s: out of every replica's DNS after %v", fault, took)
@@ -43,8 +38,8 @@ func TestAMachineThatDiesLeavesDNSWithinFiveSeconds(t *testing.T) {
 		}
 	}
 	for _, fault := range []string{"its link goes down", "its link goes down again"} {
-		leaves(fault, hosts[0].Freeze, machines[1:])
-		w.must(hosts[0].Thaw())
+		leaves(fault, machines[0].Machine.Host().Freeze, machines[1:])
+		w.Must(machines[0].Machine.Host().Thaw())
 		w.answers(checkout, machines...)
 	}
 	leaves("federator run is killed", machines[0].Cmd.Process.Kill, machines[1:])
@@ -52,10 +47,9 @@ func TestAMachineThatDiesLeavesDNSWithinFiveSeconds(t *testing.T) {
 
 func TestAnOutageOfAllReplicasWithdrawsNoEndpoint(t *testing.T) {
 	const outage = 2 * time.Minute
-	w := newLongWorld(t)
-	w.fleet.Grow(3, "west")
-	w.fleet.Voters("west")
-	group, replicas := w.groupToken(loopback, 10), w.fleet.Replicas("")
+	suite.Full.Require(t)
+	w := newSite(world.OnLoopback(t), world.Region{Name: "west", Replicas: 3})
+	group, replicas := w.groupToken(loopback, 10), w.Replicas("")
 	var machines []*machine
 	for range 5 {
 		machines = append(machines, w.startServer(group, checkout))
@@ -70,12 +64,12 @@ func TestAnOutageOfAllReplicasWithdrawsNoEndpoint(t *testing.T) {
 	stopped := time.Now()
 	// Programs start and stop without the replicas, even on a machine that has not redeemed its token.
 	newcomer := w.startServer(group, "shop/newcomer")
-	w.until("the new program to run", newcomer.serves)
-	leaver.signal(syscall.SIGTERM)
-	leaver.ends("signal: terminated")
+	w.Await("the new program to run", newcomer.serves)
+	leaver.Signal(syscall.SIGTERM)
+	leaver.AwaitExit("signal: terminated")
 	time.Sleep(outage - time.Since(stopped))
 	for _, m := range machines {
-		w.must(m.serves())
+		w.Must(m.serves())
 	}
 
 	for _, r := range replicas {
@@ -83,14 +77,14 @@ func TestAnOutageOfAllReplicasWithdrawsNoEndpoint(t *testing.T) {
 	}
 	// Every answer must be complete, from a replica's first until long after a lease would have ended.
 	answered := map[*fleet.Replica]time.Time{}
-	w.until("all replicas to answer for 30 seconds", func() error {
+	w.Await("all replicas to answer for 30 seconds", func() error {
 		for _, r := range replicas {
 			if _, err := r.Lookup(fleet.ServiceName(checkout)); err == nil && answered[r].IsZero() {
 				answered[r] = time.Now()
 			} else if err != nil && answered[r].IsZero() && !isAnswer(err) {
 				continue
 			}
-			w.must(inDNS(r, checkout, machines...))
+			w.Must(inDNS(r, checkout, machines...))
 		}
 		if slices.ContainsFunc(replicas, func(r *fleet.Replica) bool { return answered[r].IsZero() || time.Since(answered[r]) < 30*time.Second }) {
 			return fmt.Errorf("found first answers at %v", answered)
@@ -99,6 +93,3 @@ func TestAnOutageOfAllReplicasWithdrawsNoEndpoint(t *testing.T) {
 	})
 	w.answers("shop/newcomer", newcomer)
 }
-
-// isAnswer reports whether a failed lookup got a response that clients would cache.
-func isAnswer(err error) bool { return strings.Contains(err.Error(), "NXDOMAIN") }

@@ -1,5 +1,3 @@
-//go:build e2e
-
 package machines
 
 import (
@@ -15,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/test/internal/world"
 )
 
 const loopback = "127.0.0.0/8"
@@ -23,94 +22,94 @@ func TestMachinesRegisterTheirPrograms(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts many processes; run without -short")
 	}
-	w := newWorld(t)
-	w.fleet.Config = w.fleet.Write("config.yaml", "dns: {ttl: 1s}\n")
-	w.fleet.Init("west")
+	empty := world.OnLoopback(t)
+	empty.Config = empty.File("config.yaml", "dns: {ttl: 1s}\n")
+	w := newSite(empty, world.Region{Name: "west"})
 	group := w.groupToken(loopback, 100)
-	w.run("a program is withdrawn before it is stopped", func(w world) { withdrawsFirst(w, group) })
-	w.run("a program gets signals, streams and its exit code, but not the token", func(w world) { passesOn(w, group) })
-	w.run("a program that does not stop is killed", func(w world) { killsInTheEnd(w, group) })
-	w.run("the first process of a container reaps orphans", func(w world) { reapsAsInit(w, group) })
-	w.run("register follows a directory", func(w world) { followsDirectory(w, group) })
+	w.run("a program is withdrawn before it is stopped", func(w site) { withdrawsFirst(w, group) })
+	w.run("a program gets signals, streams and its exit code, but not the token", func(w site) { passesOn(w, group) })
+	w.run("a program that does not stop is killed", func(w site) { killsInTheEnd(w, group) })
+	w.run("the first process of a container reaps orphans", func(w site) { reapsAsInit(w, group) })
+	w.run("register follows a directory", func(w site) { followsDirectory(w, group) })
 	w.run("a token limits services and addresses", enforcesScope)
 	w.run("a token limits its machines, and can be revoked", enforcesMachines)
 }
 
-func withdrawsFirst(w world, group string) {
-	manager, err := net.ListenPacket("unixgram", w.path("notify"))
-	w.must(err)
+func withdrawsFirst(w site, group string) {
+	manager, err := net.ListenPacket("unixgram", w.Path("notify"))
+	w.Must(err)
 	defer manager.Close()
-	w.must(manager.SetDeadline(time.Now().Add(patience)))
-	ip := w.fleet.Address()
+	w.Must(manager.SetDeadline(time.Now().Add(patience)))
+	ip := w.Address()
 	cmd := w.command("run", group, w.serverArgs("shop/web", ip, "--ip", ip, "--drain", "1h")...)
 	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+manager.LocalAddr().String())
-	patient := w.start(w.fleet.Start, ip, cmd)
+	patient := w.start(ip, cmd)
 	usual := w.startServer(group, "shop/web")
 	for state := ""; !strings.Contains(state, "READY=1"); {
 		buffer := make([]byte, 4096)
 		n, _, err := manager.ReadFrom(buffer)
-		w.must(err)
+		w.Must(err)
 		state = string(buffer[:n])
 	}
-	w.must(patient.serves())
+	w.Must(patient.serves())
 	w.answers("shop/web", patient, usual)
 
 	began := time.Now()
-	usual.signal(syscall.SIGTERM)
-	patient.signal(syscall.SIGTERM)
+	usual.Signal(syscall.SIGTERM)
+	patient.Signal(syscall.SIGTERM)
 	w.answers("shop/web")
-	usual.ends("signal: terminated")
+	usual.AwaitExit("signal: terminated")
 	if took := time.Since(began); took < 2*time.Second {
 		w.Errorf("expected the program to run for the DNS TTL and a second, found %v", took)
 	}
-	w.must(patient.serves())
-	patient.signal(syscall.SIGTERM)
-	patient.ends("signal: terminated")
+	w.Must(patient.serves())
+	patient.Signal(syscall.SIGTERM)
+	patient.AwaitExit("signal: terminated")
 	if patient.serves() == nil {
 		w.Error("expected the program to have ended")
 	}
 }
 
 // runShell starts a machine whose program is a script.
-func runShell(w world, group, service string, flags []string, script ...string) *exec.Cmd {
+func runShell(w site, group, service string, flags []string, script ...string) *exec.Cmd {
 	args := append([]string{"--service", service, "--port", "80", "--ip", "127.0.0.1"}, flags...)
 	return w.command("run", group, append(append(args, "--", "/bin/sh", "-c"), script...)...)
 }
 
-func passesOn(w world, group string) {
+func passesOn(w site, group string) {
 	secret, err := os.ReadFile(group)
-	w.must(err)
+	w.Must(err)
 	cmd := runShell(w, string(secret), "shop/job", []string{"--check", "ttl:1h", "--check", "command:! env | grep " + token.Prefix}, `
 		trap 'echo got HUP' HUP; trap 'echo got USR1 >&2; exit 7' USR1
 		read -r line; echo "input $line, arguments [$1] [$2]"; env
 		touch "$FEDERATOR_TTL_FILE"; while :; do sleep 0.05; done`, "sh", "", "--port")
 	cmd.Stdin = strings.NewReader("typed\n")
-	m := w.start(w.fleet.Start, "127.0.0.1", cmd)
+	m := w.start("127.0.0.1", cmd)
 	w.answers("shop/job", m)
-	m.says("input typed, arguments [] [--port]")
-	m.signal(syscall.SIGHUP)
-	m.says("got HUP")
-	m.signal(syscall.SIGUSR1)
-	m.says("got USR1")
-	m.ends("exit status 7")
+	m.AwaitOutput("input typed, arguments [] [--port]")
+	m.Signal(syscall.SIGHUP)
+	m.AwaitOutput("got HUP")
+	m.Signal(syscall.SIGUSR1)
+	m.AwaitOutput("got USR1")
+	m.AwaitExit("exit status 7")
 	w.answers("shop/job")
-	if said, err := os.ReadFile(m.log); err != nil || strings.Contains(string(said), token.Prefix) {
+	if said, err := os.ReadFile(m.Log); err != nil || strings.Contains(string(said), token.Prefix) {
 		w.Errorf("expected no token in the program's environment, found %v", err)
 	}
-	w.fleet.Exec(w.command("run", group, "--service", "shop/job", "--port", "80", "--", "./missing"), "").Fails(w, 127, "start the program")
-	w.fleet.Exec(w.command("run", group, "--service", "shop/job", "--port", "80", "python3", "-m", "x"), "").Fails(w, 2, `write "--" before`)
+	w.Exec(w.command("run", group, "--service", "shop/job", "--port", "80", "--", "./missing"), "").Fails(w, 127, "start the program")
+	w.Exec(w.command("run", group, "--service", "shop/job", "--port", "80", "python3", "-m", "x"), "").Fails(w, 2, `write "--" before`)
 }
 
-func killsInTheEnd(w world, group string) {
+func killsInTheEnd(w site, group string) {
 	flags := []string{"--check", "command:false", "--drain", "1h", "--stop-signal", "QUIT", "--stop-timeout", "100ms"}
-	m := w.start(w.fleet.Start, "", runShell(w, group, "shop/stuck", flags, `trap '' QUIT; echo started; sleep 600`))
-	m.says("started")
-	m.says("waiting for a check to pass")
-	m.signal(syscall.SIGTERM) // it was never registered, so no client needs to move
-	m.ends("exit status 137")
+	m := w.start("", runShell(w, group, "shop/stuck", flags, `trap '' QUIT; echo started; sleep 600`))
+	m.AwaitOutput("started")
+	m.AwaitOutput("waiting for a check to pass")
+	m.Signal(syscall.SIGTERM) // it was never registered, so no client needs to move
+	m.AwaitExit("exit status 137")
 }
 
-func reapsAsInit(w world, group string) {
+func reapsAsInit(w site, group string) {
 	unshare := []string{"unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc"}
 	if out, err := exec.Command(unshare[0], append(unshare[1:], "true")...).CombinedOutput(); err != nil {
 		w.Skipf("no PID namespace here: %v %s", err, out)
@@ -121,87 +120,88 @@ func reapsAsInit(w world, group string) {
 		trap 'exit 9' TERM; kill -TERM 1; while :; do sleep 0.05; done`)
 	cmd := exec.Command(unshare[0], append(unshare[1:], run.Args...)...)
 	cmd.Env = run.Env
-	w.start(w.fleet.Start, "", cmd).ends("exit status 9")
+	w.start("", cmd).AwaitExit("exit status 9")
 }
 
-func followsDirectory(w world, group string) {
-	dir, up := w.path("register.d"), w.path("up")
-	w.must(os.Mkdir(dir, 0o755))
-	write := func(name, text string) { w.must(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)) }
+func followsDirectory(w site, group string) {
+	dir, up := w.Path("register.d"), w.Path("up")
+	w.Must(os.Mkdir(dir, 0o755))
+	write := func(name, text string) { w.Must(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)) }
 	consul := fmt.Sprintf(`service { name = "db", port = 5432, check { args = ["ls", %q], interval = "100ms", timeout = "1s" } }`, up)
-	write("db.yaml", w.fleet.Pipe(consul, "services", "convert", "--from", "consul", "--to", "registration", "-n", "shop", "-").OK(w).Out)
-	m := w.start(w.fleet.Start, "127.0.0.1", w.command("register", group, "--dir", dir, "--drain", "0s"))
-	m.says("waiting for a check to pass")
+	write("db.yaml", w.Pipe(consul, "services", "convert", "--from", "consul", "--to", "registration", "-n", "shop", "-").OK(w).Out)
+	m := w.start("127.0.0.1", w.command("register", group, "--dir", dir, "--drain", "0s"))
+	m.AwaitOutput("waiting for a check to pass")
 	w.answers("shop/db")
-	w.must(os.WriteFile(up, nil, 0o600))
+	w.Must(os.WriteFile(up, nil, 0o600))
 	w.answers("shop/db", m)
 
 	write("db.yaml", "service: shop/db\nprots: []\n")
 	write("cache.yaml", "{service: shop/cache, ports: [{port: 6379}], checks: []}")
-	m.says("prots: unknown field")
+	m.AwaitOutput("prots: unknown field")
 	w.answers("shop/cache", m)
-	w.must(inDNS(w.replica(), "shop/db", m))
-	w.fleet.Run("register", "--dir", dir, "--dry-run").Fails(w, 2, "db.yaml", "line 2")
+	w.Must(inDNS(w.Replica("west"), "shop/db", m))
+	w.Run("register", "--dir", dir, "--dry-run").Fails(w, 2, "db.yaml", "line 2")
 
-	w.must(os.Remove(filepath.Join(dir, "db.yaml")))
+	w.Must(os.Remove(filepath.Join(dir, "db.yaml")))
 	w.answers("shop/db")
-	m.signal(syscall.SIGTERM)
-	m.ends("exit status 0")
+	m.Signal(syscall.SIGTERM)
+	m.AwaitExit("exit status 0")
 	w.answers("shop/cache")
 }
 
-func enforcesScope(w world) {
-	scoped, state := w.token("--service", "shop/mine", "--cidr", "127.0.1.0/24"), w.path("state")
+func enforcesScope(w site) {
+	scoped, state := w.token("--service", "shop/mine", "--cidr", "127.0.1.0/24"), w.Path("state")
 	refused := func(token, service, ip, words string, more ...string) {
 		w.Helper()
 		args := append([]string{"--service", service, "--port", "80", "--ip", ip, "--check", "none"}, more...)
-		w.fleet.Exec(w.command("run", token, append(args, "--", "sleep", "600")...), "").Fails(w, 1, words)
+		w.Exec(w.command("run", token, append(args, "--", "sleep", "600")...), "").Fails(w, 1, words)
 	}
 	refused(scoped, "shop/other", "127.0.1.1", "but not shop/other", "--state", state)
 	refused(scoped, "shop/mine", "127.0.1.1", "it was used already")
 	automatic := w.command("run", scoped, "--service", "shop/mine", "--port", "80", "--state", state, "--", "sleep", "600")
-	w.fleet.Exec(automatic, "").Fails(w, 1, "this machine has no address in 127.0.1.0/24")
+	w.Exec(automatic, "").Fails(w, 1, "this machine has no address in 127.0.1.0/24")
 	refused(w.token(), "shop/mine", "127.0.1.1", "no permission to register")
 
 	// The replicas decide, whatever the machine believes about its token.
 	path := filepath.Join(state, "machine.json")
 	stored, err := os.ReadFile(path)
-	w.must(err)
+	w.Must(err)
 	widened := strings.NewReplacer("shop/mine", "shop/*", "127.0.1.0/24", loopback).Replace(string(stored))
-	w.must(os.WriteFile(path, []byte(widened), 0o600))
+	w.Must(os.WriteFile(path, []byte(widened), 0o600))
 	refused(scoped, "shop/other", "127.0.1.1", "but not shop/other", "--state", state)
 	refused(scoped, "shop/mine", "127.0.2.1", "127.0.2.1 is not in 127.0.1.0/24", "--state", state)
 	w.answers("shop/mine")
 	w.answers("shop/other")
 }
 
-func enforcesMachines(w world) {
+func enforcesMachines(w site) {
 	pair := w.groupToken(loopback, 2)
 	register := func(ip string) *machine {
 		args := []string{"--service", "shop/pair", "--port", "80", "--ip", ip, "--check", "none", "--drain", "0s"}
-		return w.start(w.fleet.Start, ip, w.command("register", pair, args...))
+		return w.start(ip, w.command("register", pair, args...))
 	}
 	first := register("127.0.3.1")
 	w.answers("shop/pair", first)
 	rival := register(first.ip)
-	rival.says("another machine")
-	rival.signal(syscall.SIGTERM)
-	rival.ends("exit status 0")
-	w.must(inDNS(w.replica(), "shop/pair", first))
+	rival.AwaitOutput("another machine")
+	rival.Signal(syscall.SIGTERM)
+	rival.AwaitExit("exit status 0")
+	w.Must(inDNS(w.Replica("west"), "shop/pair", first))
 
 	second := register("127.0.3.2")
 	w.answers("shop/pair", first, second)
 	third := register("127.0.3.3")
-	third.says("could not register")
-	w.must(inDNS(w.replica(), "shop/pair", first, second))
-	first.signal(syscall.SIGTERM)
+	third.AwaitOutput("could not register")
+	w.Must(inDNS(w.Replica("west"), "shop/pair", first, second))
+	first.Signal(syscall.SIGTERM)
 	w.answers("shop/pair", second, third)
 
-	id := regexp.MustCompile(`(?m)^(\w+) .* open .*, 2 at a time`).FindStringSubmatch(w.replica().CLI("svid", "token", "list").OK(w).Out)
+	list := w.Replica("west").CLI("svid", "token", "list").OK(w).Out
+	id := regexp.MustCompile(`(?m)^(\w+) .* open .*, 2 at a time`).FindStringSubmatch(list)
 	if id == nil {
 		w.Fatal("expected the token in the list")
 	}
-	w.replica().CLI("svid", "token", "delete", id[1]).OK(w)
+	w.Replica("west").CLI("svid", "token", "delete", id[1]).OK(w)
 	w.answers("shop/pair")
-	second.says("revoked")
+	second.AwaitOutput("revoked")
 }
