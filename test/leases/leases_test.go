@@ -20,7 +20,7 @@ import (
 )
 
 func TestMachinesComeAndGo(t *testing.T) {
-	w := newWorld(t, 1, nil)
+	w := newSite(t, 1, nil)
 	all := w.servers(5)
 	w.answers(addresses(all...)...)
 	if found, err := endpoints(w.east); err != nil || !strings.HasPrefix(found[0].GetOrigin(), "machine/"+w.token.ID+"/") {
@@ -62,7 +62,7 @@ func TestMachinesComeAndGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.answers(addresses(all[4])...)
-	w.Until(patience, "the machine to learn of the revocation", func() error {
+	w.Await("the machine to learn of the revocation", func() error {
 		if status, _ := all[2].client.Status(); !strings.Contains(fmt.Sprint(status.Permanent()), "needs a new token") {
 			return fmt.Errorf("found %+v", status)
 		}
@@ -70,7 +70,7 @@ func TestMachinesComeAndGo(t *testing.T) {
 	})
 }
 
-func set(w *world, p *machines.Process, registrations ...lease.Registration) {
+func set(w *site, p *machines.Process, registrations ...lease.Registration) {
 	w.Helper()
 	if err := p.Set(registrations); err != nil {
 		w.Fatal(err)
@@ -79,7 +79,7 @@ func set(w *world, p *machines.Process, registrations ...lease.Registration) {
 }
 
 func TestNoEndpointIsWithdrawnWhileTheReplicasFail(t *testing.T) {
-	w := newWorld(t, 3, nil)
+	w := newSite(t, 3, nil)
 	all := w.servers(3)
 	w.answers(addresses(all...)...)
 	stop := w.steady(addresses(all...)...)
@@ -87,7 +87,7 @@ func TestNoEndpointIsWithdrawnWhileTheReplicasFail(t *testing.T) {
 	owner := w.keeper(w.west, "renewed", 3)
 	elsewhere := w.token
 	elsewhere.Addresses = []string{without(w.west, owner)[0].Peer}
-	w.Until(patience, "a new machine to be sent to the keeper first", func() error {
+	w.Await("a new machine to be sent to the keeper first", func() error {
 		if known := machines.At(w.Fleet, elsewhere, w.Address()).Replicas().Addresses; known[0] != owner.Peer {
 			return fmt.Errorf("found %v, and the keeper is at %s", known, owner.Peer)
 		}
@@ -115,7 +115,7 @@ func TestNoEndpointIsWithdrawnWhileTheReplicasFail(t *testing.T) {
 	}
 	w.keeper(w.west, "renewed", 2)
 	owner = w.keeper(w.west, "held", 1)
-	w.Until(patience, "check to name the machine", func() error {
+	w.Await("check to name the machine", func() error {
 		problems, err := without(w.west, owner)[0].Problems()
 		if err == nil && !strings.Contains(problems["lease-not-renewed"].GetFound(), all[0].program.Address) {
 			err = fmt.Errorf("found %v", problems)
@@ -145,7 +145,7 @@ func signal(t *testing.T, r *fleet.Replica, s syscall.Signal) {
 }
 
 func TestProbesDecideWhileManyMachinesAreSilent(t *testing.T) {
-	w := newWorld(t, 1, nil)
+	w := newSite(t, 1, nil)
 	all := w.servers(4)
 	w.answers(addresses(all...)...)
 	stop := w.steady(addresses(all...)...)
@@ -165,7 +165,7 @@ func TestProbesDecideWhileManyMachinesAreSilent(t *testing.T) {
 }
 
 func TestHealthAndWithdrawalsWorkWithoutAQuorum(t *testing.T) {
-	w := newWorld(t, 3, nil)
+	w := newSite(t, 3, nil)
 	all := w.servers(5) // fewer would end in panic mode
 	owner := w.keeper(w.west, "renewed", 5)
 	others := without(w.west, owner)
@@ -190,7 +190,7 @@ func TestHealthAndWithdrawalsWorkWithoutAQuorum(t *testing.T) {
 
 func TestMachinesJoinAServiceOfTheFile(t *testing.T) {
 	var listed []*fleet.Endpoint
-	w := newWorld(t, 1, func(f *fleet.Fleet) {
+	w := newSite(t, 1, func(f *fleet.Fleet) {
 		listed = f.Endpoints(2)
 		f.Serve("west", fleet.ServicesFile(checkout, listed...))
 	})
@@ -211,7 +211,7 @@ func TestMachinesJoinAServiceOfTheFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Kill()
-	w.Until(patience, "check to report the refusal", func() error {
+	w.Await("check to report the refusal", func() error {
 		problems, err := w.west[0].Problems()
 		if err == nil && !strings.Contains(problems["registration-refused"].GetFound(), "has this endpoint already") {
 			err = fmt.Errorf("found %v", problems)

@@ -7,44 +7,31 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/machines"
+	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/test/internal/load"
+	"github.com/federator/federator/test/internal/world"
 )
 
-const (
-	checkout = "shop/checkout"
-	patience = 2 * time.Minute
-)
+const checkout = "shop/checkout"
 
-// program is the federator under test.
-var program string
-
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "federator-leases-")
-	if err == nil {
-		defer os.RemoveAll(dir)
-		program, err = fleet.Binary("../..", dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
+func TestMain(m *testing.M) {
+	parallel.Limit(5) // the tests mostly wait
+	world.Main(m)
 }
 
-// world is the region west with machines, and the region east, which only has clients.
-type world struct {
-	*fleet.Fleet
+// site is the region west with machines, and the region east, which only has clients.
+type site struct {
+	*world.World
 	west  []*fleet.Replica
 	east  *fleet.Replica
 	token token.Token
@@ -57,32 +44,29 @@ type server struct {
 	client  *machines.Process
 }
 
-// newWorld starts west with so many replicas. prepare runs before the first starts, and may be nil.
-func newWorld(t *testing.T, replicas int, prepare func(*fleet.Fleet)) *world {
+// newSite starts west with so many replicas. prepare runs before the first starts, and may be nil.
+func newSite(t *testing.T, replicas int, prepare func(*fleet.Fleet)) *site {
 	t.Parallel()
-	w := &world{Fleet: fleet.New(t, program)}
+	w := &site{World: world.OnLoopback(t)}
 	if prepare != nil {
 		prepare(w.Fleet)
 	}
-	w.Grow(1, "west", "east")
-	for i := 1; i < replicas; i++ {
-		w.Join(w.Replicas("west")[0], "west", fmt.Sprint("west-", i))
-	}
+	w.Federate(world.Region{Name: "west", Replicas: replicas}, world.Region{Name: "east"})
 	w.Voters("west")
 	w.west, w.east = w.Replicas("west"), w.Replicas("east")[0]
 	w.token = w.newToken()
 	return w
 }
 
-func (w *world) newToken() (t token.Token) {
-	w.Until(patience, "a token", func() (err error) {
+func (w *site) newToken() (t token.Token) {
+	w.Await("a token", func() (err error) {
 		t, err = machines.NewToken(w.west[0], "shop")
 		return err
 	})
 	return t
 }
 
-func (w *world) servers(n int) (all []*server) {
+func (w *site) servers(n int) (all []*server) {
 	w.Helper()
 	for _, program := range w.Endpoints(n) {
 		m := machines.At(w.Fleet, w.token, program.Address)
@@ -100,9 +84,9 @@ func addresses(servers ...*server) []string {
 }
 
 // answers waits until the other region's DNS has exactly these addresses.
-func (w *world) answers(want ...string) {
+func (w *site) answers(want ...string) {
 	w.Helper()
-	w.Until(patience, fmt.Sprint("east to answer ", want), func() error { return w.east.Answers(fleet.ServiceName(checkout), want...) })
+	w.Await(fmt.Sprint("east to answer ", want), func() error { return w.east.Answers(fleet.ServiceName(checkout), want...) })
 }
 
 // endpoints returns the endpoints of checkout that a replica lists.
@@ -116,9 +100,9 @@ func endpoints(r *fleet.Replica) (found []*pb.EndpointInfo, err error) {
 }
 
 // lists waits until east lists so many endpoints, whatever their health.
-func (w *world) lists(n int) {
+func (w *site) lists(n int) {
 	w.Helper()
-	w.Until(patience, fmt.Sprint("east to list ", n, " endpoints"), func() error {
+	w.Await(fmt.Sprint("east to list ", n, " endpoints"), func() error {
 		found, err := endpoints(w.east)
 		if err == nil && len(found) != n {
 			err = fmt.Errorf("found %v", found)
@@ -141,9 +125,9 @@ func metric(r *fleet.Replica, series string) (string, error) {
 }
 
 // keeper waits until one of the replicas has so many leases in a state, and returns it.
-func (w *world) keeper(among []*fleet.Replica, state string, n int) (found *fleet.Replica) {
+func (w *site) keeper(among []*fleet.Replica, state string, n int) (found *fleet.Replica) {
 	w.Helper()
-	w.Until(patience, fmt.Sprintf("a replica with %d %s leases", n, state), func() error {
+	w.Await(fmt.Sprintf("a replica with %d %s leases", n, state), func() error {
 		var values []string
 		for _, r := range among {
 			value, _ := metric(r, fmt.Sprintf("federator_lease_endpoints{state=%q}", state))
@@ -159,23 +143,19 @@ func (w *world) keeper(among []*fleet.Replica, state string, n int) (found *flee
 }
 
 // steady fails the test if east answers anything but these addresses, until stop is called.
-func (w *world) steady(want ...string) (stop func()) {
-	ctx, cancel := context.WithCancel(w.Context())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-			found, err := w.east.Lookup(fleet.ServiceName(checkout))
-			if err == nil && !slices.Equal(found, want) || err != nil && strings.Contains(err.Error(), "NXDOMAIN") {
-				w.Errorf("east answered %v (%v); expected %v all the time", found, err, want)
-				return
-			}
+func (w *site) steady(want ...string) (stop func()) {
+	lookups := load.StartSerial(w, 20*time.Millisecond, func(context.Context) (string, error) {
+		found, err := w.east.Lookup(fleet.ServiceName(checkout))
+		if err == nil && !slices.Equal(found, want) || err != nil && strings.Contains(err.Error(), "NXDOMAIN") {
+			return "", fmt.Errorf("east answered %v (%v)", found, err)
 		}
-	}()
-	stop = func() {
-		cancel()
-		<-done
-	}
+		return "", nil
+	})
+	stop = sync.OnceFunc(func() {
+		if failures := lookups.Stop().Failures(); len(failures) > 0 {
+			w.Errorf("expected %v all the time, but %v", want, failures[0])
+		}
+	})
 	w.Cleanup(stop)
 	return stop
 }
