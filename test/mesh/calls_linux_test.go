@@ -60,7 +60,9 @@ func TestCurlAndAServerUseMTLSAndObeyRoutesAndPolicies(t *testing.T) {
 	s.Apply(routeToV2)
 	frontend.gets(web+"/v2", "version 2")
 	s.Must(frontend.curl(web, "version 1"))
-	s.Await("the parent's policy to govern its version", func() error { return fails(plainGet(client.Machine, server.Machine, 8081, "version 2")) })
+	s.Await("the parent's policy to govern its version", func() error {
+		return fails(plainGet(client.Machine, server.Machine, 8081, "version 2"))
+	})
 
 	stranger := s.machine("west", "server", "stranger").shell() // on the machine of the servers
 	stranger.gets(web, "version 1")

@@ -77,7 +77,8 @@ func TestOtherProgramsAndUndeclaredPortsAreNotAffected(t *testing.T) {
 	}
 	m.Exec("curl", "-sS", world.URL("shop/web", 8080)).Fails(t, 6, "Could not resolve")
 
-	m.Exec(m.meshed("--service", "shop/ssh", "--port", "22", "--", "true")...).Fails(t, 1, "another program already listens on "+m.Address()+":22")
+	m.Exec(m.meshed("--service", "shop/ssh", "--port", "22", "--", "true")...).
+		Fails(t, 1, "another program already listens on "+m.Address()+":22")
 	m.Exec(m.meshed(append([]string{"--"}, m.meshed("--", "true")...)...)...).Fails(t, 1, "start it from outside")
 	m.Exec(m.meshed("--service", "other/web", "--port", "81", "--", "true")...).Fails(t, 1, "other")
 	m.Exec(m.meshed("--envoy", "/bin/false", "--", "true")...).Fails(t, 1, "ended while starting")
@@ -161,7 +162,8 @@ func TestTheSidecarRecoversItsEnvoyAndItsRules(t *testing.T) {
 	if found := program.run("ls /run/nscd"); found != "" {
 		t.Errorf("the program sees %q", found)
 	}
-	if metrics := m.Exec("curl", "-sS", "http://127.0.0.1:9102/stats/prometheus").OK(t).Out; !strings.Contains(metrics, "envoy_cluster_upstream_rq") {
+	metrics := m.Exec("curl", "-sS", "http://127.0.0.1:9102/stats/prometheus").OK(t).Out
+	if !strings.Contains(metrics, "envoy_cluster_upstream_rq") {
 		t.Errorf("the metrics are %.200q", metrics)
 	}
 

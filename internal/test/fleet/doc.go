@@ -6,4 +6,6 @@
 // a data directory of their own, and whatever happens to the test, its processes
 // end with it. What they said is printed when the test fails. Nothing here waits
 // by sleeping: [Fleet.Until] polls a condition and says what was last seen.
+//
+// Package test/internal/world adds machines, sidecars, gateways and faults to a fleet.
 package fleet

@@ -88,7 +88,8 @@ func misses(t *testing.T, when string, from, to *network.Host, lost func() uint6
 	if answers := len(pings(t, from, to, 3, time.Millisecond, 150*time.Millisecond)); answers != 0 {
 		t.Errorf("%s: %s does not reach %s: expected no answer, found %d answers to 3 pings", when, from, to, answers)
 	}
-	await.True(t, 10*time.Second, when+": 3 packets to be lost between "+from.String()+" and "+to.String(), func() bool { return lost() >= before+3 })
+	what := fmt.Sprintf("%s: 3 packets to be lost between %v and %v", when, from, to)
+	await.True(t, 10*time.Second, what, func() bool { return lost() >= before+3 })
 }
 
 // takes fails the test for a round trip that is shorter than low, or a median that is
@@ -153,7 +154,9 @@ func lostOf(t *testing.T, n *network.Network, from, to *network.Host, count int)
 			ok(t, err)
 			sent++
 		}
-		await.True(t, 10*time.Second, fmt.Sprintf("%d pings of %s to be answered or dropped", sent, to), func() bool { return uint64(answers.Load())+dropped()-before == uint64(sent) })
+		await.True(t, 10*time.Second, fmt.Sprintf("%d pings of %s to be answered or dropped", sent, to), func() bool {
+			return uint64(answers.Load())+dropped()-before == uint64(sent)
+		})
 	}
 	return dropped() - before
 }

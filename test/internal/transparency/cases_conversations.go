@@ -98,7 +98,7 @@ func eventStream() testCase {
 		serve: func(c *conn) {
 			if c.readRequest() {
 				c.send("HTTP/1.1 200 OK\nContent-Type: text/event-stream\nTransfer-Encoding: chunked\n\n7\ndata: 1\n")
-				c.note("first event arrived", await(received))
+				c.note("first event arrived", awaitClosed(received))
 				time.Sleep(pause)
 				c.send("7\ndata: 2\n0\n\n")
 			}
@@ -262,7 +262,7 @@ func brokenDownload(framing, start string) testCase {
 		serve: func(c *conn) {
 			if c.readRequest() {
 				c.send("HTTP/1.1 200 OK\n" + start)
-				await(received)
+				awaitClosed(received)
 			}
 		},
 	}
@@ -275,7 +275,7 @@ func brokenUpload() testCase {
 		client: func(cl *client) {
 			c := cl.dial()
 			c.send(request(http.MethodPost, "/", "Transfer-Encoding: chunked") + "5\nhello\n")
-			await(received)
+			awaitClosed(received)
 			c.reset()
 		},
 		serve: func(c *conn) {

@@ -132,7 +132,7 @@ func brokenStream() testCase {
 		},
 		handler: func(_ *record, w http.ResponseWriter, _ *http.Request) {
 			startResponse(w)
-			await(received)
+			awaitClosed(received)
 			panic(http.ErrAbortHandler)
 		},
 	}

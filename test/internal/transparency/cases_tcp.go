@@ -88,7 +88,7 @@ func afterHandshake(name string, clientSide, serverSide func(*conn)) testCase {
 		serve: func(c *conn) {
 			if c.readLine("first line") {
 				c.send("welcome\n")
-				await(established)
+				awaitClosed(established)
 				serverSide(c)
 				c.finish()
 			}

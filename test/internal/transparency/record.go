@@ -51,7 +51,7 @@ func (r *record) snapshot() observations {
 }
 
 func (r *record) awaitServer() {
-	if !await(r.finished) {
+	if !awaitClosed(r.finished) {
 		r.note("server", "did not finish")
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -76,7 +76,7 @@ func (s *server) accept(l net.Listener) {
 
 // awaitPath waits until a request to an address reaches the server.
 func (s *server) awaitPath(t *testing.T, at netip.AddrPort) {
-	err := fleet.Await(xdsserver.Patience, func() error {
+	err := await.Poll(t.Context(), xdsserver.Patience, func() error {
 		probe := &client{path: s.path, at: at, host: s.host(), record: newRecord()}
 		defer probe.close()
 		c := probe.dial()
@@ -102,8 +102,8 @@ func (s *server) play(at netip.AddrPort) {
 	}
 }
 
-// await waits until the other side of a case has closed a channel.
-func await(done <-chan struct{}) bool {
+// awaitClosed waits until the other side of a case has closed a channel.
+func awaitClosed(done <-chan struct{}) bool {
 	select {
 	case <-done:
 		return true

@@ -118,7 +118,8 @@ func TestAWorldLeavesNoProcessAndNoSidecarBehind(t *testing.T) {
 		orphan = startOrphan(w, m)
 		m.AsCaller("shop/frontend").Program("--mesh").Kill()
 		slot := fmt.Sprint(m.Host().NamespaceID(), "-0")
-		leftovers = strings.Fields(m.Exec("find", "/run/federator-mesh", "/sys/fs/cgroup", "-name", slot, "-o", "-name", "federator-mesh-"+slot).Out)
+		found := m.Exec("find", "/run/federator-mesh", "/sys/fs/cgroup", "-name", slot, "-o", "-name", "federator-mesh-"+slot)
+		leftovers = strings.Fields(found.Out)
 		if len(leftovers) != 2 {
 			t.Fatalf("expected the directory and the cgroup of the killed sidecar, found %v", leftovers)
 		}
