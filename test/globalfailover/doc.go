@@ -1,3 +1,3 @@
 // Package globalfailover runs docs/global-failover.md on three regions of real replicas and Envoys, on loopback
-// addresses. It runs with "make e2e-global-failover".
+// addresses. Run it with "make e2e SUITE=globalfailover".
 package globalfailover

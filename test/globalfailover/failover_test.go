@@ -12,14 +12,11 @@ import (
 
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/test/internal/world"
 )
 
 func TestGlobalFailover(t *testing.T) {
-	if xdsserver.Envoy() == "" {
-		t.Fatal(xdsserver.NoEnvoy)
-	}
-	w := newWorld(t)
+	w := newSite(t)
 	w.awaitNormal()
 	w.onlyThePublicZoneIsServed()
 	for _, step := range []func(){w.killBackends, w.drill, w.refuseARegion, w.restartReplicas} {
@@ -30,14 +27,14 @@ func TestGlobalFailover(t *testing.T) {
 }
 
 // awaitNormal returns when each region answers with its own gateways, and those use its own backends.
-func (w *world) awaitNormal() {
+func (w *site) awaitNormal() {
 	w.Helper()
 	for _, r := range w.regions() {
-		w.Until(patience, r.name+" to serve its own clients", func() error { return errors.Join(r.answers(r.gateways...), r.sendsTo(r)) })
+		w.Await(r.name+" to serve its own clients", func() error { return errors.Join(r.answers(r.gateways...), r.sendsTo(r)) })
 	}
 }
 
-func (w *world) onlyThePublicZoneIsServed() {
+func (w *site) onlyThePublicZoneIsServed() {
 	replica := w.west.replicas[0]
 	if found, err := fleet.LookupAt(publicAddress(replica), fleet.ServiceName("shop/checkout")); err == nil || !strings.Contains(err.Error(), "REFUSED") {
 		w.Errorf("an internal name on the public socket: expected REFUSED, found %v, %v", found, err)
@@ -46,43 +43,43 @@ func (w *world) onlyThePublicZoneIsServed() {
 	w.Log(replica.CLI("check").Out)
 }
 
-func (w *world) killBackends() {
+func (w *site) killBackends() {
 	l := w.startLoad(w.west)
-	w.awaitMore(l, 200)
+	l.AwaitMore(200)
 	killed := time.Now()
 	for _, server := range w.west.backends {
-		w.must(server.Close())
+		w.Must(server.Close())
 	}
-	w.awaitMore(l, 2000)
-	l.stop()
-	w.Logf("all backends of a region are killed: %d of %d requests fail", len(l.failures), l.requests)
-	for _, sent := range l.failures {
-		if after := sent.Sub(killed); after > 3*time.Second {
-			w.Fatalf("a request failed %s after the backends were killed", after)
+	l.AwaitMore(2000)
+	outcomes := l.Stop()
+	w.Logf("all backends of a region are killed: %d of %d requests fail", len(outcomes.Failures()), len(outcomes))
+	for _, failure := range outcomes.Failures() {
+		if after := failure.Began.Sub(killed); after > 3*time.Second {
+			w.Fatalf("a request failed %s after the backends were killed: %v", after, failure)
 		}
 	}
-	w.must(errors.Join(w.west.sendsTo(w.central), w.west.answers(w.west.gateways...)))
-	for i, server := range w.west.backends {
-		w.west.backends[i] = w.serve(w.west, server.Addr)
+	w.Must(errors.Join(w.west.sendsTo(w.central), w.west.answers(w.west.gateways...)))
+	for _, b := range w.west.backends {
+		b.Server = b.machine.ServeText(8080, w.west.name)
 	}
 }
 
-func (w *world) drill() {
+func (w *site) drill() {
 	replica, l := w.west.replicas[0], w.startLoad(w.west)
 	replica.CLI("drill", "start", "--evacuate", "us-west", "--ramp", "0s", "--hold", "5m", "--return", "0s", "--reason", "test").OK(w)
-	w.Until(patience, "the drill to move requests and answers", func() error {
+	w.Await("the drill to move requests and answers", func() error {
 		return errors.Join(w.west.sendsTo(w.central), w.west.answers(w.central.gateways...))
 	})
-	w.awaitMore(l, 600) // replicas take a sample every second
+	l.AwaitMore(600) // replicas take a sample every second
 	replica.CLI("drill", "stop").OK(w)
 	w.awaitNormal()
-	l.stop()
-	if len(l.failures) > 0 {
-		w.Errorf("%d of %d requests failed during the drill", len(l.failures), l.requests)
+	outcomes := l.Stop()
+	if failures := outcomes.Failures(); len(failures) > 0 {
+		w.Errorf("%d of %d requests failed during the drill; first %v", len(failures), len(outcomes), failures[0])
 	}
-	w.Until(patience, "the report to count the public answers, which are the only ones", func() error {
+	w.Await("the report to count the public answers, which are the only ones", func() error {
 		var report drill.Report
-		w.must(json.Unmarshal([]byte(replica.CLI("drill", "report", "-o", "json").OK(w).Out), &report))
+		w.Must(json.Unmarshal([]byte(replica.CLI("drill", "report", "-o", "json").OK(w).Out), &report))
 		if report.Totals.Lookups == 0 || report.Totals.Requests.Total == 0 {
 			return fmt.Errorf("found %+v", report.Totals)
 		}
@@ -90,29 +87,29 @@ func (w *world) drill() {
 	})
 }
 
-func (w *world) refuseARegion() {
+func (w *site) refuseARegion() {
 	w.west.replicas[0].CLI("export-rule", "apply", "-f", w.Write("rules.yaml", w.sample("kind: ExportRule")), "--force").OK(w)
-	w.Until(patience, "the export rule to take effect", func() error { return w.east.answers(w.west.gateways...) })
+	w.Await("the export rule to take effect", func() error { return w.east.answers(w.west.gateways...) })
 	for _, rule := range []string{"public-zone", "www"} {
 		w.west.replicas[0].CLI("export-rule", "delete", rule).OK(w)
 	}
 }
 
 // restartReplicas must not change the answer for a region's clients, because its gateways keep serving.
-func (w *world) restartReplicas() {
+func (w *site) restartReplicas() {
 	for _, r := range w.west.replicas {
 		r.Kill()
 	}
 	for _, r := range w.west.replicas {
 		w.startWithZone(r)
 	}
-	w.Until(patience, "every Envoy to connect again", func() error {
+	w.Await("every Envoy to connect again", func() error {
 		for _, r := range w.west.replicas {
 			if err := r.IsReady(); err != nil {
 				return err
 			}
 			if found, err := fleet.LookupAt(publicAddress(r), host+"."); err == nil && len(found) > 0 {
-				w.must((&region{replicas: []*fleet.Replica{r}}).answers(w.west.gateways...))
+				w.Must((&region{replicas: []*fleet.Replica{r}}).answers(w.west.gateways...))
 			}
 		}
 		clients := w.west.replicas[0].CLI("xds", "clients").Out
@@ -123,8 +120,8 @@ func (w *world) restartReplicas() {
 	})
 }
 
-func (w *world) killGateways() {
-	for i, remaining := range [][]*gateway{w.west.gateways[1:], w.central.gateways} {
+func (w *site) killGateways() {
+	for i, remaining := range [][]*world.Process{w.west.gateways[1:], w.central.gateways} {
 		killed := time.Now()
 		w.west.gateways[i].Kill()
 		w.Until(5*time.Second, "a killed gateway to leave public DNS", func() error { return w.west.answers(remaining...) })
