@@ -5,20 +5,18 @@ package networks
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"sync/atomic"
 	"time"
 
-	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/internal/world"
 )
 
 // balancer is a TCP load balancer in front of a pool, like a Kubernetes Service. New connections go to
 // the gateways that pass their readiness check, in turn. Open connections stay where they are.
 type balancer struct {
-	host     *network.Host
+	host     *world.Machine
 	backends []*backend
 	next     atomic.Int64
 	// forwarded counts all bytes, and leaked is set if they contained the secret.
@@ -31,7 +29,7 @@ type backend struct {
 	ready   atomic.Bool
 }
 
-func (w *world) startBalancer(host *network.Host, addresses ...string) *balancer {
+func (w *site) startBalancer(host *world.Machine, addresses ...string) *balancer {
 	b := &balancer{host: host}
 	for _, address := range addresses {
 		target := &backend{address: address}
@@ -39,7 +37,7 @@ func (w *world) startBalancer(host *network.Host, addresses ...string) *balancer
 		go b.checkReadiness(w.Context(), target)
 	}
 	listener, err := host.Listen("tcp", host.Address()+":7445")
-	w.must(err)
+	w.Must(err)
 	w.Cleanup(func() { _ = listener.Close() })
 	go func(ctx context.Context) {
 		for {
@@ -97,15 +95,7 @@ func (b *balancer) Write(p []byte) (int, error) {
 }
 
 // get requests a URL from a host, and fails unless the status is 200.
-func get(from *network.Host, url string) error {
-	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: from.DialContext, DisableKeepAlives: true}}
-	response, err := client.Get(url)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", url, response.Status)
-	}
-	return nil
+func get(from *world.Machine, url string) error {
+	_, err := from.Get(url).Within(10 * time.Second)(context.Background())
+	return err
 }

@@ -117,10 +117,10 @@ func byPod(c *call) string    { return c.Region + "/" + c.Pod }
 
 // reaches waits until the calls of a flow succeed and reach exactly these regions. It logs how long
 // after the event that began, and how many calls failed or still hung by then.
-func (w *world) reaches(event time.Time, f *flow, regions ...string) {
+func (w *site) reaches(event time.Time, f *flow, regions ...string) {
 	w.Helper()
 	var before, run []*call
-	w.until(fmt.Sprint(f, " to reach ", regions), func() (err error) {
+	w.Await(fmt.Sprint(f, " to reach ", regions), func() (err error) {
 		if before, run, err = streak(f.since(event), func(c *call) bool { return slices.Contains(regions, c.Region) }); err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func (w *world) reaches(event time.Time, f *flow, regions ...string) {
 }
 
 // recovers waits until every flow reaches its usual regions.
-func (w *world) recovers(event time.Time) {
+func (w *site) recovers(event time.Time) {
 	w.Helper()
 	for _, f := range w.flows {
 		w.reaches(event, f, f.usual...)
@@ -148,11 +148,11 @@ func (w *world) recovers(event time.Time) {
 
 // divides waits until the latest 400 calls of a flow have these percentages, within 10 points. That is
 // four standard deviations or more.
-func (w *world) divides(event time.Time, f *flow, key func(*call) string, want percentages) {
+func (w *site) divides(event time.Time, f *flow, key func(*call) string, want percentages) {
 	w.Helper()
 	const sample, margin = 400, 10
 	var found percentages
-	w.until(fmt.Sprintf("%v to be divided as %v", f, want), func() error {
+	w.Await(fmt.Sprintf("%v to be divided as %v", f, want), func() error {
 		_, run, err := streak(f.since(event), func(c *call) bool { return want[key(c)] > 0 })
 		if err != nil {
 			return err
@@ -167,10 +167,10 @@ func (w *world) divides(event time.Time, f *flow, key func(*call) string, want p
 }
 
 // finished waits for the calls of a flow that started between a time and now, and returns them.
-func (w *world) finished(began time.Time, f *flow) (calls []*call) {
+func (w *site) finished(began time.Time, f *flow) (calls []*call) {
 	w.Helper()
 	now := time.Now()
-	w.until(fmt.Sprint("the calls of ", f, " to end"), func() error {
+	w.Await(fmt.Sprint("the calls of ", f, " to end"), func() error {
 		calls = f.since(began)
 		end := slices.IndexFunc(calls, func(c *call) bool { return c == nil || c.Started.After(now) })
 		if end < 0 || calls[end] == nil {
@@ -183,7 +183,7 @@ func (w *world) finished(began time.Time, f *flow) (calls []*call) {
 }
 
 // disruptions returns the calls since a time that failed or left their usual regions.
-func (w *world) disruptions(began time.Time, flows ...*flow) (found []string) {
+func (w *site) disruptions(began time.Time, flows ...*flow) (found []string) {
 	w.Helper()
 	total := 0
 	for _, f := range flows {
@@ -203,7 +203,7 @@ func (w *world) disruptions(began time.Time, flows ...*flow) (found []string) {
 }
 
 // undisturbed fails the test if a call since a time has failed or left its usual regions.
-func (w *world) undisturbed(began time.Time, flows ...*flow) {
+func (w *site) undisturbed(began time.Time, flows ...*flow) {
 	w.Helper()
 	found := w.disruptions(began, flows...)
 	for _, line := range found[:min(len(found), 20)] {

@@ -1,3 +1,3 @@
 // Package networks tests a federation of three regions on separate networks, with real replicas,
-// Envoy gateways and workloads in network namespaces. Run it with "make lab-networks".
+// Envoy gateways and workloads in network namespaces. Run it with "make e2e SUITE=networks".
 package networks

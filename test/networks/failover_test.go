@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func (w *world) remoteFlowsReach(event time.Time, region string) {
+func (w *site) remoteFlowsReach(event time.Time, region string) {
 	w.Helper()
 	for _, f := range w.remoteFlows() {
 		w.reaches(event, f, region)
@@ -14,20 +14,20 @@ func (w *world) remoteFlowsReach(event time.Time, region string) {
 }
 
 // eastFailsOver waits until the clients of west have left east.
-func (w *world) eastFailsOver(event time.Time) {
+func (w *site) eastFailsOver(event time.Time) {
 	w.Helper()
 	w.remoteFlowsReach(event, "south")
 	w.reaches(event, w.flow("west grpc:cart"), "west", "south")
 }
 
-func (w *world) repair() {
+func (w *site) repair() {
 	w.Helper()
 	w.Log("the fault ends")
 	w.restore()
 	w.checkIsClean()
 }
 
-func (w *world) oneGatewayKilled(r *region) {
+func (w *site) oneGatewayKilled(r *region) {
 	began, g := time.Now(), r.gateways[0]
 	g.Kill()
 	w.recovers(began)
@@ -42,7 +42,7 @@ func (w *world) oneGatewayKilled(r *region) {
 	w.repair()
 }
 
-func (w *world) remotePoolKilled() {
+func (w *site) remotePoolKilled() {
 	began := time.Now()
 	w.east.killGateways()
 	w.eastFailsOver(began)
@@ -51,16 +51,16 @@ func (w *world) remotePoolKilled() {
 	w.shows(w.east, "path to west is no-local-gateway", "region west is reachable")
 	w.reports(w.west, "path-down")
 	w.reports(w.east, "no-ready-gateway")
-	w.Logf("status in west:\n%s", w.run(w.west, "status"))
+	w.Logf("status in west:\n%s", w.Admin(w.west.name, "status"))
 	w.repair()
 	w.undisturbed(began, w.flow("east grpc:checkout"), w.flow("west grpc:stranger"))
 }
 
 // pathCut drops the packets between the gateways of west and east. Their replicas stay connected.
-func (w *world) pathCut() {
+func (w *site) pathCut() {
 	began := time.Now()
 	for _, g := range w.west.gateways {
-		w.must(g.host.CutFrom(w.balancer.host, w.east.gateways[0].host, w.east.gateways[1].host))
+		g.Machine.CutFrom(w.balancer.host, w.east.gateways[0].Machine, w.east.gateways[1].Machine)
 	}
 	w.eastFailsOver(began)
 	w.reaches(began, w.flow("east grpc:cart"), "east", "south")
@@ -73,9 +73,9 @@ func (w *world) pathCut() {
 
 // regionDies ends east without a packet to the others. Pods with its addresses live on in west, and must
 // not be mistaken for signs of life.
-func (w *world) regionDies() {
+func (w *site) regionDies() {
 	began := time.Now()
-	w.must(w.net.Isolate("east"))
+	w.Must(w.Net.Isolate("east"))
 	killReplicas(w.east)
 	w.east.killGateways()
 	w.east.pods.Kill()
@@ -86,15 +86,15 @@ func (w *world) regionDies() {
 	w.repair()
 }
 
-func (w *world) drill() {
+func (w *site) drill() {
 	began := time.Now()
-	w.run(w.west, "drill", "start", "--evacuate", "east", "--ramp", "0s", "--hold", "10m", "--return", "0s")
+	w.Admin(w.west.name, "drill", "start", "--evacuate", "east", "--ramp", "0s", "--hold", "10m", "--return", "0s")
 	w.eastFailsOver(began)
 	w.reaches(began, w.flow("east grpc:checkout"), "south")
 	w.shows(w.west, "path to east is up", "region east is reachable")
 	w.prints(w.west, "(?i)drill", "status")
 	stopped := time.Now()
-	w.run(w.west, "drill", "stop")
+	w.Admin(w.west.name, "drill", "stop")
 	w.recovers(stopped)
 	for _, f := range w.flows {
 		for _, c := range w.finished(began, f) {
@@ -113,16 +113,16 @@ func killReplicas(regions ...*region) {
 	}
 }
 
-func (w *world) replicasKilled() {
+func (w *site) replicasKilled() {
 	began, pods := time.Now(), w.east.podAddresses()
 	killReplicas(w.east)
 	w.shows(w.west, "region east is control-plane-lost", "path to east is up")
 	w.reports(w.west, "region-control-plane-lost")
 
 	w.Log("west finds an unhealthy pod of east through the gateways")
-	w.must(get(w.east.client, "http://"+pods[0]+":8080/fail"))
+	w.Must(get(w.east.client, "http://"+pods[0]+":8080/fail"))
 	w.usesPods(time.Now(), pods[1:]...)
-	w.must(get(w.east.client, "http://"+pods[0]+":8080/recover"))
+	w.Must(get(w.east.client, "http://"+pods[0]+":8080/recover"))
 	w.usesPods(time.Now(), pods...)
 
 	w.Log("all replicas of all regions are down")

@@ -5,22 +5,21 @@ package networks
 import (
 	"errors"
 	"fmt"
-	"os/exec"
 	"sync"
 	"syscall"
 	"time"
-)
 
-const gatewayIdentity = "federator-system/federator-gateway"
+	"github.com/federator/federator/test/internal/world"
+)
 
 // gateway is one Envoy of a region's pool.
 type gateway struct {
-	*daemon
+	*world.Process
 	name, address, advertised string
 }
 
 // startGateways starts a pool of two, which share a certificate.
-func (w *world) startGateways(r *region) {
+func (w *site) startGateways(r *region) {
 	ports := []string{"tcp dport 7445"}
 	if r == w.east {
 		w.balancer = w.startBalancer(w.publicHost(r, "balancer", balancerHost, ports...), r.private(firstGateway), r.private(firstGateway+1))
@@ -30,16 +29,22 @@ func (w *world) startGateways(r *region) {
 		g := &gateway{name: fmt.Sprint(r.name, "-gateway-", i), address: r.private(firstGateway + i)}
 		h := w.publicHost(r, g.name, firstGateway+i, ports...)
 		// A gateway listens only on its private address, to which a cloud would translate the public one.
-		w.runOn(h, exec.Command("nft", fmt.Sprintf("table ip nat { chain prerouting { type nat hook prerouting priority -100; ip daddr %s dnat to %s; }; }", h.Address(), g.address)))
+		const nat = "table ip nat { chain prerouting { type nat hook prerouting priority -100; ip daddr %s dnat to %s; }; }"
+		h.Exec("nft", fmt.Sprintf(nat, h.Address(), g.address)).OK(w)
 		g.advertised = h.Address() + ":7445"
 		if r == w.east {
 			g.advertised = w.balancer.host.Address() + ":7445"
 		}
 		if i == 0 {
-			w.renewSVID(r, h, gatewayIdentity)
+			w.renewSVID(r, h, world.GatewayIdentity)
 		}
-		config := w.Write(g.name+".yaml", w.run(r, "gateway", "bootstrap", "--svid", w.svidDir(r, gatewayIdentity), "--name", g.name, "--ip", g.address, "--advertise", g.advertised))
-		g.daemon = w.daemon(h, g.name, func() *exec.Cmd { return envoy(config, "--drain-time-s", "5", "--concurrency", "2") })
+		g.Process = w.daemon(h.EastWestGateway(world.Gateway{
+			Name:       g.name,
+			IP:         g.address,
+			Advertise:  g.advertised,
+			SVID:       r.svids[world.GatewayIdentity],
+			EnvoyFlags: []string{"--drain-time-s", "5", "--concurrency", "2", "-l", "info"},
+		}))
 		r.gateways = append(r.gateways, g)
 	}
 }
@@ -51,16 +56,15 @@ func (r *region) killGateways() {
 }
 
 // rollingRestart drains, stops and starts the gateways of the regions, one of each region at a time.
-func (w *world) rollingRestart(regions ...*region) {
+func (w *site) rollingRestart(regions ...*region) {
 	began := time.Now()
 	for i := range 2 {
 		var drains sync.WaitGroup
 		errs := make([]error, len(regions))
 		for n, r := range regions {
-			cmd := w.Command("gateway", "drain")
 			drains.Go(func() {
-				_, errs[n] = outputOn(r.gateways[i].host, cmd)
-				r.gateways[i].End(syscall.SIGTERM, patience)
+				errs[n] = r.gateways[i].Machine.Exec(w.Binary(), "gateway", "drain").Failure()
+				r.gateways[i].End(syscall.SIGTERM, w.Patience)
 			})
 		}
 		w.Cleanup(drains.Wait)
@@ -68,8 +72,8 @@ func (w *world) rollingRestart(regions ...*region) {
 			w.shows(r, "gateway "+r.gateways[i].name+" is draining")
 		}
 		drains.Wait()
-		w.must(errors.Join(errs...))
-		w.start(w.daemons...)
+		w.Must(errors.Join(errs...))
+		w.restartDaemons()
 		w.healthy()
 	}
 	w.recovers(time.Now())
@@ -77,13 +81,13 @@ func (w *world) rollingRestart(regions ...*region) {
 }
 
 // restartWithoutDraining is the negative control of rollingRestart.
-func (w *world) restartWithoutDraining() {
+func (w *site) restartWithoutDraining() {
 	for _, r := range []*region{w.east, w.west} {
 		began := time.Now()
 		for _, g := range r.gateways {
 			g.Kill()
 			w.shows(r, "gateway "+g.name+" is unreachable")
-			w.start(g.daemon)
+			g.Restart()
 			w.healthy()
 		}
 		if len(w.disruptions(began, w.flows...)) == 0 {

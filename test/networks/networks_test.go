@@ -9,7 +9,7 @@ import (
 
 // The scenarios share one world, and each leaves it in working order.
 func TestSeparateNetworks(t *testing.T) {
-	w := newWorld(t)
+	w := newSite(t)
 	w.scenario("no routes between workloads", w.noRoutesBetweenWorkloads)
 	// The rotation comes before any gateway is restarted, and waits for short-lived certificates to expire.
 	w.scenario("certificates rotate", w.certificatesRotate)

@@ -11,7 +11,6 @@ import (
 	"log"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,10 +25,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/xds"
-)
 
-// roleVariable turns the test binary into a workload, which runs until it is killed.
-const roleVariable = "FEDERATOR_LAB_WORKLOAD"
+	"github.com/federator/federator/test/internal/world"
+)
 
 const (
 	// A call takes several intervals, so every flow has calls in flight at all times.
@@ -42,21 +40,23 @@ const (
 	secret = "a response that must not be readable between the networks"
 )
 
-func TestMain(m *testing.M) {
-	switch os.Getenv(roleVariable) {
-	case "servers":
-		for _, address := range os.Args[2:] {
-			(&pod{region: os.Args[1], address: address}).serve()
-		}
-		select {}
-	case "client":
-		for _, name := range os.Args[1:] {
-			go callForever(name)
-		}
-		select {}
+func TestMain(m *testing.M) { world.Main(m, serversRole, clientRole) }
+
+// serversRole has a region and the addresses of its pods as arguments.
+var serversRole = world.Role{Name: "servers", Run: func(args []string) error {
+	for _, address := range args[1:] {
+		(&pod{region: args[0], address: address}).serve()
 	}
-	m.Run()
-}
+	select {}
+}}
+
+// clientRole has the names of flows as arguments.
+var clientRole = world.Role{Name: "client", Run: func(names []string) error {
+	for _, name := range names {
+		go callForever(name)
+	}
+	select {}
+}}
 
 func must[T any](value T, err error) T {
 	if err != nil {

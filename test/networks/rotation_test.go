@@ -17,16 +17,17 @@ import (
 
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/test/internal/world"
 )
 
 // certificatesRotate replaces the root and the CA of every region. The gateways keep their connections
 // meanwhile, so the test also opens new ones to see that a running Envoy follows its files.
-func (w *world) certificatesRotate() {
+func (w *site) certificatesRotate() {
 	began, before := time.Now(), w.caKeys()
-	w.run(w.west, "ca", "rotate", "root", "--yes")
-	w.run(w.west, "ca", "rotate", "intermediate", "--yes")
+	w.Admin(w.west.name, "ca", "rotate", "root", "--yes")
+	w.Admin(w.west.name, "ca", "rotate", "intermediate", "--yes")
 	presented := map[string]bool{}
-	w.Until(2*patience, "the old keys to be removed", func() error {
+	w.Until(2*w.Patience, "the old keys to be removed", func() error {
 		time.Sleep(callDuration) // limits the rate of handshakes
 		for _, g := range []*gateway{w.east.gateways[0], w.south.gateways[0], w.south.gateways[1]} {
 			certificate, err := w.handshake(g.advertised)
@@ -49,10 +50,10 @@ func (w *world) certificatesRotate() {
 }
 
 // caKeys returns the phases of the roots and of the regions' CAs, by ID.
-func (w *world) caKeys() map[string]string {
+func (w *site) caKeys() map[string]string {
 	w.Helper()
 	keys := map[string]string{}
-	w.until("the status of the CA", func() error {
+	w.Await("the status of the CA", func() error {
 		return w.west.replicas[0].Call(func(ctx context.Context, agent pb.OperatorClient) error {
 			status, err := agent.CAStatus(ctx, &pb.CAStatusRequest{})
 			for _, k := range status.GetKeys() {
@@ -70,11 +71,11 @@ func (w *world) caKeys() map[string]string {
 }
 
 // handshake connects to a tunnel port as a gateway of west, and returns the server's certificate.
-func (w *world) handshake(address string) (*x509.Certificate, error) {
-	own, roots := w.loadSVID(w.svidDir(w.west, gatewayIdentity))
+func (w *site) handshake(address string) (*x509.Certificate, error) {
+	own, roots := w.loadSVID(w.west.svids[world.GatewayIdentity])
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	raw, err := w.west.gateways[0].host.DialContext(ctx, "tcp", address)
+	raw, err := w.west.gateways[0].Machine.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
@@ -102,9 +103,9 @@ func (w *world) handshake(address string) (*x509.Certificate, error) {
 }
 
 // loadSVID reads the files again if they are being replaced.
-func (w *world) loadSVID(dir string) (own tls.Certificate, roots *x509.CertPool) {
+func (w *site) loadSVID(dir string) (own tls.Certificate, roots *x509.CertPool) {
 	w.Helper()
-	w.until("the files in "+dir, func() (err error) {
+	w.Await("the files in "+dir, func() (err error) {
 		own, err = tls.LoadX509KeyPair(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
 		bundle, bundleErr := os.ReadFile(filepath.Join(dir, svid.BundleFile))
 		roots = x509.NewCertPool()
@@ -115,15 +116,16 @@ func (w *world) loadSVID(dir string) (own tls.Certificate, roots *x509.CertPool)
 }
 
 // awaitLongCertificates waits until every workload and gateway can outlast an outage of the replicas.
-func (w *world) awaitLongCertificates() {
+func (w *site) awaitLongCertificates() {
 	w.Helper()
-	dirs, _ := filepath.Glob(filepath.Join(w.Dir, "*", "svid-*", svid.CertificateFile)) // the pattern is valid
-	for _, file := range dirs {
-		w.until("a long lifetime of "+file, func() error {
-			if own, _ := w.loadSVID(filepath.Dir(file)); time.Until(own.Leaf.NotAfter) <= shortLifetime {
-				return fmt.Errorf("it expires at %v", own.Leaf.NotAfter)
-			}
-			return nil
-		})
+	for _, r := range w.regions() {
+		for identity, dir := range r.svids {
+			w.Await("a long lifetime of "+identity+" in "+r.name, func() error {
+				if own, _ := w.loadSVID(dir); time.Until(own.Leaf.NotAfter) <= shortLifetime {
+					return fmt.Errorf("it expires at %v", own.Leaf.NotAfter)
+				}
+				return nil
+			})
+		}
 	}
 }

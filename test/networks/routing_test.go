@@ -3,7 +3,6 @@
 package networks
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,24 +11,12 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/test/internal/network"
 )
 
-// connect opens and closes a TCP connection.
-func connect(from *network.Host, address string, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	conn, err := from.DialContext(ctx, "tcp", address)
-	if err != nil {
-		return err
-	}
-	return conn.Close()
-}
-
 // noRoutesBetweenWorkloads checks the world itself. The other scenarios prove nothing without it.
-func (w *world) noRoutesBetweenWorkloads() {
+func (w *site) noRoutesBetweenWorkloads() {
 	for _, from := range w.regions() {
-		w.must(connect(from.client, from.private(firstPod)+":8080", patience))
+		w.Must(from.client.Connect(from.private(firstPod)+":8080", w.Patience))
 		for _, to := range w.regions() {
 			if from == to {
 				continue
@@ -39,22 +26,23 @@ func (w *world) noRoutesBetweenWorkloads() {
 				targets = append(targets, to.private(firstPod)+":8080")
 			}
 			for _, target := range targets {
-				if err := connect(from.client, target, patience); !errors.Is(err, syscall.ENETUNREACH) {
+				if err := from.client.Connect(target, w.Patience); !errors.Is(err, syscall.ENETUNREACH) {
 					w.Errorf("%v should have no route to %s, but got: %v", from.client, target, err)
 				}
 			}
 		}
 	}
-	from, to := w.west.gateways[0].host, w.south.gateways[0].host
-	w.must(connect(from, to.Address()+":7445", patience))
-	for _, target := range []string{w.south.private(firstPod) + ":8080", w.south.replicas[0].HTTP, w.east.gateways[0].host.Address() + ":7445"} {
-		if connect(from, target, 500*time.Millisecond) == nil {
+	from, to := w.west.gateways[0].Machine, w.south.gateways[0].Machine
+	w.Must(from.Connect(to.Address()+":7445", w.Patience))
+	closed := []string{w.south.private(firstPod) + ":8080", w.south.replicas[0].HTTP, w.east.gateways[0].Machine.Address() + ":7445"}
+	for _, target := range closed {
+		if from.Connect(target, 500*time.Millisecond) == nil {
 			w.Errorf("%v should not reach %s", from, target)
 		}
 	}
 }
 
-func (w *world) remoteCalls() {
+func (w *site) remoteCalls() {
 	began := time.Now()
 	pods := percentages{}
 	for _, address := range w.east.podAddresses() {
@@ -76,15 +64,15 @@ func (w *world) remoteCalls() {
 	if w.balancer.forwarded.Load() == 0 || w.balancer.leaked.Load() {
 		w.Errorf("the load balancer forwarded %d bytes; plaintext among them: %v", w.balancer.forwarded.Load(), w.balancer.leaked.Load())
 	}
-	w.Logf("status in west:\n%s", w.run(w.west, "status"))
-	w.Logf("resolve shop/checkout in west:\n%s", w.run(w.west, "resolve", "shop/checkout", "--port", "grpc"))
+	w.Logf("status in west:\n%s", w.Admin(w.west.name, "status"))
+	w.Logf("resolve shop/checkout in west:\n%s", w.Admin(w.west.name, "resolve", "shop/checkout", "--port", "grpc"))
 }
 
 // usesPods waits until the calls of the remote flows reach exactly these pods of east.
-func (w *world) usesPods(event time.Time, addresses ...string) {
+func (w *site) usesPods(event time.Time, addresses ...string) {
 	w.Helper()
 	for _, f := range w.remoteFlows() {
-		w.until(fmt.Sprint(f, " to reach ", addresses), func() error {
+		w.Await(fmt.Sprint(f, " to reach ", addresses), func() error {
 			_, run, err := streak(f.since(event), func(c *call) bool { return c.Region == "east" && slices.Contains(addresses, c.Pod) })
 			if found := shares(run, byPod); err == nil && len(found) != len(addresses) {
 				err = fmt.Errorf("found %v", found)
@@ -94,11 +82,11 @@ func (w *world) usesPods(event time.Time, addresses ...string) {
 	}
 }
 
-func (w *world) unhealthyRemotePod() {
+func (w *site) unhealthyRemotePod() {
 	began, pods := time.Now(), w.east.podAddresses()
-	w.must(get(w.east.client, "http://"+pods[0]+":8080/fail"))
+	w.Must(get(w.east.client, "http://"+pods[0]+":8080/fail"))
 	w.usesPods(began, pods[1:]...)
-	w.must(get(w.east.client, "http://"+pods[0]+":8080/recover"))
+	w.Must(get(w.east.client, "http://"+pods[0]+":8080/recover"))
 	w.usesPods(time.Now(), pods...)
 	w.undisturbed(began, w.flows...)
 }
@@ -115,7 +103,7 @@ spec:
         - {group: multicluster.x-k8s.io, kind: ServiceImport, name: cart-v2, port: 9001, weight: 30}
 `
 
-func (w *world) splitAcrossNetworks() {
+func (w *site) splitAcrossNetworks() {
 	began, file := time.Now(), w.Write("route.yaml", route)
 	byVersion := func(c *call) string {
 		if c.Region == "east" && c.Pod == w.east.private(canaryPod) {
@@ -123,20 +111,20 @@ func (w *world) splitAcrossNetworks() {
 		}
 		return "cart in " + c.Region
 	}
-	w.run(w.west, "apply", "-f", file)
+	w.Admin(w.west.name, "apply", "-f", file)
 	w.divides(began, w.flow("west grpc:cart"), byVersion, percentages{"cart-v2": 30, "cart in west": 14, "cart in east": 38.5, "cart in south": 17.5})
-	w.run(w.west, "delete", "-f", file)
-	w.until("cart-v2 to get no calls", func() error {
+	w.Admin(w.west.name, "delete", "-f", file)
+	w.Await("cart-v2 to get no calls", func() error {
 		_, _, err := streak(w.flow("west grpc:cart").since(began), func(c *call) bool { return byVersion(c) != "cart-v2" })
 		return err
 	})
 	w.undisturbed(began, w.flows...)
 }
 
-func (w *world) dnsAnswers() {
+func (w *site) dnsAnswers() {
 	lookup := func(from *region, name string) []string {
 		var found []string
-		w.until("an answer for "+name, func() (err error) {
+		w.Await("an answer for "+name, func() (err error) {
 			found, err = fleet.LookupFrom(from.client, from.replicas[0].DNS, name)
 			if err != nil && strings.HasSuffix(err.Error(), "NXDOMAIN") {
 				return nil // the answer for a headless service without endpoints

@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/peering/svid"
-	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/internal/world"
 )
 
 func (r *region) podAddresses() []string {
@@ -20,7 +17,7 @@ func (r *region) podAddresses() []string {
 
 // servicesFile exports the services of a region. The pods of west listen on the same addresses and
 // ports as those of east, so a call that skips the gateways gets an answer from the wrong region.
-func (w *world) servicesFile(r *region) string {
+func (w *site) servicesFile(r *region) string {
 	const check = "check: {http: {path: /healthz, port: http}, interval: 1s, timeout: 5s, healthyThreshold: 1}"
 	services := []string{"name: shop/cart, ports: [{name: grpc, port: 9001}]"}
 	if r == w.west {
@@ -55,53 +52,40 @@ spec: {weights: {west: 20, east: 55, south: 25}, ramp: 0s}
 
 func cartWeights() percentages { return percentages{"west": 20, "east": 55, "south": 25} }
 
-func (w *world) applyPolicies() {
-	w.run(w.west, "policy", "apply", w.Write("policies.yaml", policies))
-	w.run(w.east, "mtls", "require", "shop/checkout", "--port", "grpc", "--allow", "shop/frontend")
-}
-
-func (w *world) svidDir(r *region, identity string) string {
-	return filepath.Join(w.Dir, r.name, "svid-"+filepath.Base(identity))
+func (w *site) applyPolicies() {
+	w.Admin(w.west.name, "policy", "apply", w.Write("policies.yaml", policies))
+	w.Admin(w.east.name, "mtls", "require", "shop/checkout", "--port", "grpc", "--allow", "shop/frontend")
 }
 
 // renewSVID keeps the certificate of an identity current, and returns its directory.
-func (w *world) renewSVID(r *region, h *network.Host, identity string) string {
+func (w *site) renewSVID(r *region, h *world.Machine, identity string) string {
 	w.Helper()
-	dir := w.svidDir(r, identity)
-	w.daemon(h, filepath.Base(dir), func() *exec.Cmd {
-		return w.Command("svid", "issue", identity, "--out", dir, "--renew", "--socket", r.replicas[0].Sock)
-	})
-	w.until("the certificate of "+identity, func() error {
-		_, err := os.Stat(filepath.Join(dir, svid.CertificateFile))
-		return err
-	})
+	dir, renewer := h.RenewSVID(identity)
+	w.daemon(renewer)
+	r.svids[identity] = dir
 	return dir
 }
 
 // workload returns the command of a gRPC program, which reads its certificate often enough for the
 // short lifetime.
-func workload(role, bootstrap string, args ...string) *exec.Cmd {
-	cmd := exec.Command(os.Args[0], args...)
-	cmd.Env = append(os.Environ(), roleVariable+"="+role, "GRPC_XDS_BOOTSTRAP_CONFIG="+strings.ReplaceAll(bootstrap, `"30s"`, `"1s"`))
+func workload(h *world.Machine, role world.Role, bootstrap string, args ...string) *exec.Cmd {
+	cmd := h.Command(world.Self(role, args...)...)
+	cmd.Env = append(cmd.Env, "GRPC_XDS_BOOTSTRAP_CONFIG="+strings.ReplaceAll(bootstrap, `"30s"`, `"1s"`))
 	return cmd
 }
 
-func envoy(config string, args ...string) *exec.Cmd {
-	return exec.Command(xdsserver.Envoy(), append([]string{"-c", config, "--disable-hot-restart"}, args...)...)
-}
-
-func (w *world) startPods(r *region) {
+func (w *site) startPods(r *region) {
 	addresses, identity := append(r.podAddresses(), r.private(canaryPod)), "shop/checkout"
 	if r == w.west {
 		identity = "shop/stranger"
 	}
 	h := w.privateHost(r, "pods", addresses...)
-	bootstrap := w.run(r, "xds", "bootstrap", "--svid", w.renewSVID(r, h, identity), "--node", "pods")
-	r.pods = w.daemon(h, "pods", func() *exec.Cmd { return workload("servers", bootstrap, append([]string{r.name}, addresses...)...) })
+	bootstrap := w.Admin(r.name, "xds", "bootstrap", "--svid", w.renewSVID(r, h, identity), "--node", "pods")
+	r.pods = w.daemon(h.Launch("pods", workload(h, serversRole, bootstrap, append([]string{r.name}, addresses...)...)))
 	r.client = w.privateHost(r, "client", r.private(clientHost))
 }
 
-func (w *world) startClients() {
+func (w *site) startClients() {
 	everywhere := []string{"west", "east", "south"}
 	w.startClient(w.west,
 		&flow{name: "grpc:checkout", usual: []string{"east"}},
@@ -112,21 +96,22 @@ func (w *world) startClients() {
 	w.startClient(w.east,
 		&flow{name: "grpc:checkout", usual: []string{"east"}},
 		&flow{name: "grpc:cart", usual: everywhere})
-	config := w.Write("sidecar.yaml", w.run(w.west, "xds", "bootstrap", "--envoy", "--svid", w.svidDir(w.west, "shop/frontend"), "--node", "sidecar"))
-	w.daemon(w.west.client, "sidecar", func() *exec.Cmd { return envoy(config, "--drain-time-s", "5", "--concurrency", "1") })
+	config := w.Admin(w.west.name, "xds", "bootstrap", "--envoy", "--svid", w.west.svids["shop/frontend"], "--node", "sidecar")
+	w.daemon(w.west.client.Envoy("sidecar", config, "--drain-time-s", "5", "-l", "info"))
 }
 
 // startClient starts a client that runs until the end, so each of its channels lives through all scenarios.
-func (w *world) startClient(r *region, flows ...*flow) {
+func (w *site) startClient(r *region, flows ...*flow) {
 	var names []string
 	for _, f := range flows {
 		f.region, names = r.name, append(names, f.name)
 	}
-	cmd := workload("client", w.run(r, "xds", "bootstrap", "--svid", w.renewSVID(r, r.client, "shop/frontend"), "--node", "client"), names...)
+	bootstrap := w.Admin(r.name, "xds", "bootstrap", "--svid", w.renewSVID(r, r.client, "shop/frontend"), "--node", "client")
+	cmd := workload(r.client, clientRole, bootstrap, names...)
 	cmd.Stderr = os.Stderr
 	output, err := cmd.StdoutPipe()
-	w.must(err)
-	w.must(r.client.Start(cmd))
+	w.Must(err)
+	w.Must(r.client.Start(cmd))
 	w.Cleanup(func() {
 		_ = cmd.Process.Kill() // it may have ended already
 		_ = cmd.Wait()
@@ -136,7 +121,7 @@ func (w *world) startClient(r *region, flows ...*flow) {
 }
 
 // flow returns a flow by its region and name.
-func (w *world) flow(name string) *flow {
+func (w *site) flow(name string) *flow {
 	w.Helper()
 	for _, f := range w.flows {
 		if f.String() == name {
@@ -148,6 +133,6 @@ func (w *world) flow(name string) *flow {
 }
 
 // remoteFlows go from west to east, and fail over to south.
-func (w *world) remoteFlows() []*flow {
+func (w *site) remoteFlows() []*flow {
 	return []*flow{w.flow("west grpc:checkout"), w.flow("west envoy-grpc:checkout"), w.flow("west envoy-http:web")}
 }

@@ -14,20 +14,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/peering/pb"
-	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
+	"github.com/federator/federator/test/internal/world"
 )
 
-const (
-	// patience bounds every wait.
-	patience = 2 * time.Minute
-	// shortLifetime is that of the certificates until they have been rotated.
-	shortLifetime = 40 * time.Second
-)
+// shortLifetime is that of the certificates until they have been rotated.
+const shortLifetime = 40 * time.Second
 
 // region is one region of the world, alone in its network.
 type region struct {
@@ -37,43 +31,37 @@ type region struct {
 	size     int
 	replicas []*fleet.Replica
 	gateways []*gateway
-	pods     *daemon
-	client   *network.Host
+	pods     *world.Process
+	client   *world.Machine
+	// svids are the directories of its certificates, by identity.
+	svids map[string]string
 }
 
-// world has three regions. West and east use the same private addresses for their pods and their
+// site has three regions. West and east use the same private addresses for their pods and their
 // gateways. The gateways of east are behind a load balancer, and the others have public addresses.
-type world struct {
-	*fleet.Fleet
-	net               *network.Network
+type site struct {
+	*world.World
 	west, east, south *region
 	balancer          *balancer
-	daemons           []*daemon
-	flows             []*flow
+	// daemons are the processes that are started again after a fault.
+	daemons []*world.Process
+	flows   []*flow
 }
 
-func (w *world) regions() []*region { return []*region{w.west, w.east, w.south} }
+func (w *site) regions() []*region { return []*region{w.west, w.east, w.south} }
 
-func newWorld(t *testing.T) *world {
-	w := &world{
-		net:   network.Need(t, 1, "west", "east", "south"),
+func newSite(t *testing.T) *site {
+	w := &site{
+		World: world.New(t, "west", "east", "south"),
 		west:  &region{name: "west", network: "aws-west", subnet: "172.20.0", size: 3},
 		east:  &region{name: "east", network: "gcp-east", subnet: "172.20.0", size: 3},
 		south: &region{name: "south", network: "dc-south", subnet: "172.21.0", size: 1},
 	}
-	if xdsserver.Envoy() == "" {
-		t.Fatal(xdsserver.NoEnvoy)
-	}
-	binary, err := fleet.Binary("../..", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.Fleet = fleet.New(t, binary)
 	w.BeforeRemoval(w.keepLogs)
-	w.Machines = func(region, name string) (fleet.Machine, error) { return w.net.Host(region, name) }
-	w.must(w.net.Base(wan.RTT(40 * time.Millisecond)))
+	w.Must(w.Net.Base(wan.RTT(40 * time.Millisecond)))
 	began := time.Now()
 	for _, r := range w.regions() {
+		r.svids = map[string]string{}
 		w.Serve(r.name, w.servicesFile(r))
 		w.startReplicas(r)
 	}
@@ -89,63 +77,19 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) must(err error) {
-	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
-}
-
-func (w *world) until(what string, try func() error) {
-	w.Helper()
-	w.Until(patience, what, try)
-}
-
-func (w *world) startReplicas(r *region) {
+func (w *site) startReplicas(r *region) {
 	for i := range r.size {
-		name := fmt.Sprint(r.name, "-", i)
-		w.publicHost(r, name, firstReplica+i, "tcp dport { 7443, 7946 }", "udp dport 7946")
-		replica := w.Place(r.name, name)
-		if r == w.west && i == 0 {
-			args := []string{"init", "--trust-domain", fleet.TrustDomain, "--recovery-key-file", filepath.Join(w.Dir, "recovery.key"), "--network", r.network}
-			replica.Near(append(args, replica.Placing()...)...).OK(w)
-		} else {
-			issuer := r
-			if i == 0 {
-				issuer = w.west
-			}
-			token := strings.TrimSpace(w.run(issuer, "token", "create"))
-			w.until(name+" to join", func() error { return failure(replica.Join(token, "--network", r.network)) })
-		}
-		replica.Start()
-		replica.Ready()
-		r.replicas = append(r.replicas, replica)
+		w.publicHost(r, fmt.Sprint(r.name, "-", i), firstReplica+i, "tcp dport { 7443, 7946 }", "udp dport 7946")
 	}
+	w.Federate(world.Region{Name: r.name, Replicas: r.size, Network: r.network})
 	w.Voters(r.name)
-}
-
-func failure(result fleet.Result) error {
-	if result.Code != 0 {
-		return fmt.Errorf("exit code %d: %s%s", result.Code, result.Err, result.Out)
-	}
-	return nil
-}
-
-// run repeats a command in a region until it succeeds, and returns its output.
-func (w *world) run(r *region, args ...string) string {
-	w.Helper()
-	var result fleet.Result
-	w.until(fmt.Sprint(args, " in ", r.name), func() error {
-		result = r.replicas[0].CLI(args...)
-		return failure(result)
-	})
-	return result.Out
+	r.replicas = w.Replicas(r.name)
 }
 
 // prints waits until the output of a command matches a regular expression.
-func (w *world) prints(r *region, pattern string, args ...string) (out string) {
+func (w *site) prints(r *region, pattern string, args ...string) (out string) {
 	w.Helper()
-	w.until(fmt.Sprintf("%v in %s to print %q", args, r.name, pattern), func() error {
+	w.Await(fmt.Sprintf("%v in %s to print %q", args, r.name, pattern), func() error {
 		result := r.replicas[0].CLI(args...)
 		if out = result.Out; !regexp.MustCompile(pattern).MatchString(out) {
 			return errors.New(out + result.Err)
@@ -155,19 +99,19 @@ func (w *world) prints(r *region, pattern string, args ...string) (out string) {
 	return out
 }
 
-func (w *world) setLifetime(lifetime time.Duration) {
+func (w *site) setLifetime(lifetime time.Duration) {
 	w.Helper()
-	w.run(w.west, "ca", "set", "--workload", lifetime.String(), "--yes")
+	w.Admin(w.west.name, "ca", "set", "--workload", lifetime.String(), "--yes")
 	for _, r := range w.regions() {
 		w.prints(r, "workload "+strings.TrimSuffix(lifetime.String(), "0m0s"), "ca", "status")
 	}
 }
 
 // shows waits until the status of every replica of a region has all of these facts.
-func (w *world) shows(r *region, want ...string) {
+func (w *site) shows(r *region, want ...string) {
 	w.Helper()
 	for _, replica := range r.replicas {
-		w.until(fmt.Sprintf("the status of %v to show %q", replica, want), func() error {
+		w.Await(fmt.Sprintf("the status of %v to show %q", replica, want), func() error {
 			return replica.Call(func(ctx context.Context, agent pb.OperatorClient) error {
 				status, err := agent.Status(ctx, &pb.StatusRequest{})
 				found := facts(status)
@@ -196,7 +140,7 @@ func facts(status *pb.StatusResponse) []string {
 }
 
 // healthy waits until every replica shows all regions, gateways and paths in working order.
-func (w *world) healthy() {
+func (w *site) healthy() {
 	w.Helper()
 	for _, r := range w.regions() {
 		want := []string{"0 lanes are missing"}
@@ -215,9 +159,9 @@ func (w *world) healthy() {
 }
 
 // reports waits until check finds a problem in a region.
-func (w *world) reports(r *region, code string) {
+func (w *site) reports(r *region, code string) {
 	w.Helper()
-	w.until(fmt.Sprintf("check in %s to report %s", r.name, code), func() error {
+	w.Await(fmt.Sprintf("check in %s to report %s", r.name, code), func() error {
 		problems, err := r.replicas[0].Problems()
 		if problems[code] == nil {
 			return errors.Join(fmt.Errorf("found %v", problems), err)
@@ -228,11 +172,11 @@ func (w *world) reports(r *region, code string) {
 }
 
 // checkIsClean waits until check finds no error and no warning about gateways or regions.
-func (w *world) checkIsClean() {
+func (w *site) checkIsClean() {
 	w.Helper()
 	about := regexp.MustCompile("gateway|path|lane|network|region|claimed")
 	for _, r := range w.regions() {
-		w.until("a clean check in "+r.name, func() error {
+		w.Await("a clean check in "+r.name, func() error {
 			problems, err := r.replicas[0].Problems()
 			for code, p := range problems {
 				if about.MatchString(code) && p.GetSeverity() != "info" {
@@ -245,10 +189,10 @@ func (w *world) checkIsClean() {
 }
 
 // restore ends every fault, and waits until the calls are back where they were.
-func (w *world) restore() {
+func (w *site) restore() {
 	w.Helper()
 	began := time.Now()
-	w.must(w.net.Heal())
+	w.Must(w.Net.Heal())
 	for _, replica := range w.Replicas("") {
 		if !replica.Running() {
 			replica.Start()
@@ -258,18 +202,15 @@ func (w *world) restore() {
 	for _, replica := range w.Replicas("") {
 		replica.Ready()
 	}
-	w.start(w.daemons...)
+	w.restartDaemons()
 	w.healthy()
 	w.recovers(began)
 }
 
 // scenario runs a subtest. If that fails, it restores the world for the next one.
-func (w *world) scenario(name string, play func()) {
-	parent := w.TB.(*testing.T)
-	passed := parent.Run(name, func(t *testing.T) {
-		w.TB = t
-		defer func() { w.TB = parent }()
-		t.Log("begins at", time.Now().Format("15:04:05.000"))
+func (w *site) scenario(name string, play func()) {
+	passed := w.Step(name, func() {
+		w.Log("begins at", time.Now().Format("15:04:05.000"))
 		play()
 	})
 	if !passed {
@@ -277,18 +218,16 @@ func (w *world) scenario(name string, play func()) {
 	}
 }
 
-// keepLogs copies the logs to the directory in FEDERATOR_LAB_RESULTS, or else prints their ends
-// after a failure.
-func (w *world) keepLogs() {
+// keepLogs copies the logs to the directory in FEDERATOR_LAB_RESULTS, if that is set.
+func (w *site) keepLogs() {
 	results := os.Getenv("FEDERATOR_LAB_RESULTS")
+	if results == "" {
+		return
+	}
 	logs, _ := filepath.Glob(filepath.Join(w.Dir, "*", "*.log")) // the pattern is valid
 	for _, path := range logs {
-		if results != "" {
-			text, err := os.ReadFile(path)
-			name := filepath.Base(filepath.Dir(path)) + "." + filepath.Base(path)
-			w.must(errors.Join(err, os.MkdirAll(results, 0o755), os.WriteFile(filepath.Join(results, name), text, 0o644)))
-		} else if w.Failed() {
-			w.Logf("---- the end of %s\n%s", path, child.Tail(path, 20))
-		}
+		text, err := os.ReadFile(path)
+		name := filepath.Base(filepath.Dir(path)) + "." + filepath.Base(path)
+		w.Must(errors.Join(err, os.MkdirAll(results, 0o755), os.WriteFile(filepath.Join(results, name), text, 0o644)))
 	}
 }
