@@ -87,14 +87,14 @@ var (
 	}
 )
 
-// mostUnanswered limits the requests in progress.
+// mostUnanswered limits the requests in progress while the rollout is judged.
 //
 // A canary that refuses or resets holds a rollout only if its client leaves it before 50 requests have failed. Envoy
 // routes all requests that are waiting before it learns of the first failure. Without a limit, a pause of Envoy for two
 // seconds would therefore send 50 requests to the canary, and a rollback would be the correct result.
 func (row failingVersion) mostUnanswered() int {
 	if row.rollout == holds && row.way != neverAnswers {
-		return 2
+		return 4
 	}
 	return 3000
 }
@@ -122,13 +122,10 @@ type failingVersionScenario struct {
 	failed int64
 	// impatient has the function that cancels a request, by its header x-id.
 	impatient sync.Map
-	// unanswered has an element for each request that is in progress.
-	unanswered chan struct{}
 }
 
 func newFailingVersionScenario(t *testing.T, row failingVersion, kind string) *failingVersionScenario {
 	s := &failingVersionScenario{rolloutScenario: &rolloutScenario{scenario: newScenario(t)}, row: row}
-	s.unanswered = make(chan struct{}, row.mostUnanswered())
 	servers := map[string]*echoServer{}
 	for _, name := range []string{localStable, remoteStable, canaryServer} {
 		servers[name] = s.server(name)
@@ -192,7 +189,7 @@ func (s *failingVersionScenario) resetRequests(address string) {
 		select {
 		case pair <- struct{}{}:
 		case <-pair:
-		case <-time.After(time.Second): // no other request is coming
+		case <-time.After(5 * time.Second): // no other request is coming
 		}
 		s.reset.Add(1)
 		panic(http.ErrAbortHandler)
@@ -274,15 +271,6 @@ func (s *failingVersionScenario) send(givesUp bool) response {
 	return answer
 }
 
-// begin sends a request in the background, as soon as the row's limit allows another one.
-func (s *failingVersionScenario) begin(running *sync.WaitGroup, send func()) {
-	s.unanswered <- struct{}{}
-	running.Go(func() {
-		send()
-		<-s.unanswered
-	})
-}
-
 // awaitTraffic waits until 400 concurrent requests are answered as the row says, within four standard deviations.
 func (s *failingVersionScenario) awaitTraffic() {
 	const calls = 400
@@ -290,7 +278,7 @@ func (s *failingVersionScenario) awaitTraffic() {
 		answers := make([]response, calls)
 		var sent sync.WaitGroup
 		for i := range answers {
-			s.begin(&sent, func() { answers[i] = s.send(true) })
+			sent.Go(func() { answers[i] = s.send(true) })
 			wait.For(s.Context(), 3*time.Millisecond)
 		}
 		sent.Wait()
@@ -311,13 +299,18 @@ func (s *failingVersionScenario) awaitTraffic() {
 	})
 }
 
-// sendSteadily starts a request every 10 ms until the test ends.
+// sendSteadily starts a request every 10 ms until the test ends, within the row's limit of unanswered ones.
 func (s *failingVersionScenario) sendSteadily() {
+	slots := make(chan struct{}, s.row.mostUnanswered())
 	var running sync.WaitGroup
 	s.Cleanup(running.Wait)
 	running.Go(func() {
 		for wait.For(s.Context(), 10*time.Millisecond) {
-			s.begin(&running, func() { s.send(s.row.way != neverAnswers) })
+			slots <- struct{}{}
+			running.Go(func() {
+				s.send(s.row.way != neverAnswers)
+				<-slots
+			})
 		}
 	})
 }
