@@ -34,7 +34,7 @@ func TestAReleaseMovesAddedNamesToTheReleasedList(t *testing.T) {
 		}
 	}
 	present := []string{"shop.F: func()", "shop.G: func(int)"}
-	t.Setenv("FEDERATOR_RELEASE", "1")
+	setRelease(t, true)
 	l.Keep(t, present)
 	if released, added := readLines(t, l.Path), readLines(t, l.Added); !slices.Equal(released, present) || len(added) > 0 {
 		t.Errorf("released %q and added %q, want %q and nothing", released, added, present)

@@ -45,13 +45,20 @@ func TestWhatBreaksUsersOfAPackage(t *testing.T) {
 	})
 }
 
+// setRelease overrides the flag -release for one test.
+func setRelease(t *testing.T, value bool) {
+	before := *release
+	*release = value
+	t.Cleanup(func() { *release = before })
+}
+
 func TestAReleaseOnlyAdds(t *testing.T) {
 	l := List{Path: filepath.Join(t.TempDir(), "list"), Renamed: map[string]string{"shop.T": "shop.U"}}
 	if err := os.WriteFile(l.Path, []byte("shop.F: func(shop.T)\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for release, expected := range []string{"shop.F: func(shop.T)\n", "shop.F: func(shop.T)\nshop.F: func(shop.U)\nshop.G: func()\n"} {
-		t.Setenv("FEDERATOR_RELEASE", []string{"", "1"}[release])
+	for i, expected := range []string{"shop.F: func(shop.T)\n", "shop.F: func(shop.T)\nshop.F: func(shop.U)\nshop.G: func()\n"} {
+		setRelease(t, i == 1)
 		l.Keep(t, []string{"shop.G: func()", "shop.F: func(shop.U)"})
 		if found, err := os.ReadFile(l.Path); err != nil || string(found) != expected {
 			t.Errorf("expected %q, found %q, %v", expected, found, err)

@@ -15,5 +15,5 @@
 // Other new things need no line until they are released. At a release, this command adds the
 // new lines to released, never removes one, and empties added.txt:
 //
-//	FEDERATOR_RELEASE=1 go test ./test/promises ./cmd/federator
+//	go test ./test/promises ./cmd/federator -release
 package promises

@@ -1,12 +1,15 @@
 package promises
 
 import (
+	"flag"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
+
+var release = flag.Bool("release", false, "add what is new to the lists of what was released")
 
 // A List is a file of released lines: a name, a colon, and what it is.
 type List struct {
@@ -21,7 +24,7 @@ type List struct {
 
 // Keep fails the test for every released line that is not among the present ones, and for
 // every new name that [List.Added] does not allow. If the test has not failed, and
-// FEDERATOR_RELEASE is set, it adds the present lines to the file and empties [List.Added].
+// the flag -release is set, it adds the present lines to the file and empties [List.Added].
 func (l List) Keep(t *testing.T, present []string) {
 	t.Helper()
 	released := readLines(t, l.Path)
@@ -31,7 +34,7 @@ func (l List) Keep(t *testing.T, present []string) {
 	if l.Added != "" {
 		l.admit(t, released, present)
 	}
-	if os.Getenv("FEDERATOR_RELEASE") == "" || t.Failed() {
+	if !*release || t.Failed() {
 		return
 	}
 	all := slices.Concat(released, present)
