@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -101,6 +102,20 @@ func removeHelmMetadata(t *testing.T, o object) {
 
 func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 	t.Parallel()
+	crds := map[string]object{}
+	definitions, err := Definitions()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for part := range bytes.SplitSeq(definitions, []byte("\n---\n")) {
+		o := object{}
+		if err := yaml.Unmarshal(part, &o); err != nil {
+			t.Fatal(err)
+		}
+		if len(o) > 0 {
+			crds[kindOf(o)+"/"+nameOf(o)] = o
+		}
+	}
 	for values, v := range map[string]Values{
 		`{region: west}`: {Region: "west", Cluster: "west", Namespace: defaultNamespace},
 		`{region: "1e3", cluster: "no", storageClass: "007", trustDomain: "1.0", recoveryRecipient: ` + recipient + `}`: {
@@ -134,19 +149,7 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 	} {
 		want := rendered(t, v)
 		delete(want, "Namespace/"+v.Namespace)
-		definitions, err := Definitions()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for part := range bytes.SplitSeq(definitions, []byte("\n---\n")) {
-			o := object{}
-			if err := yaml.Unmarshal(part, &o); err != nil {
-				t.Fatal(err)
-			}
-			if len(o) > 0 {
-				want[kindOf(o)+"/"+nameOf(o)] = o
-			}
-		}
+		maps.Copy(want, crds)
 		got := chartObjects(t, v.Namespace, values)
 		for _, o := range got {
 			removeHelmMetadata(t, o)

@@ -193,7 +193,8 @@ func TestNothingIsGrantedThatNobodyNeeds(t *testing.T) {
 			"accesspolicies", "accesspolicies/status", "mtlspolicies", "mtlspolicies/status", "rollouts", "rollouts/status", "customresourcedefinitions"},
 		"Role": {"secrets", "configmaps", "statefulsets", "leases"},
 	} {
-		for _, r := range rules(t, kind) {
+		granted := rules(t, kind)
+		for _, r := range granted {
 			for _, word := range slices.Concat(r.APIGroups, r.Resources, r.Verbs) {
 				if word == "*" || slices.Contains([]string{"escalate", "bind", "impersonate", "deletecollection"}, word) {
 					t.Errorf("%s: grants %q", kind, word)
@@ -206,16 +207,17 @@ func TestNothingIsGrantedThatNobodyNeeds(t *testing.T) {
 			}
 		}
 		for _, verb := range []string{"list", "watch", "update", "patch"} {
-			if grants(rules(t, kind), need{"", "secrets", verb}) {
+			if grants(granted, need{"", "secrets", verb}) {
 				t.Errorf("%s: grants %s on secrets: a pod asks for its own by name", kind, verb)
 			}
 		}
 	}
+	clusterRules := rules(t, "ClusterRole")
 	for _, read := range []string{"pods", "nodes", "namespaces", "serviceexports", "resolutionpolicies", "drills",
 		"httproutes", "grpcroutes", "referencegrants", "trafficpolicies", "telemetrypolicies", "accesspolicies", "mtlspolicies", "rollouts", "customresourcedefinitions"} {
 		for _, verb := range []string{"create", "update", "patch", "delete"} {
 			for _, group := range []string{"", "multicluster.x-k8s.io", "federator.dev", "gateway.networking.k8s.io", "apiextensions.k8s.io"} {
-				if grants(rules(t, "ClusterRole"), need{group, read, verb}) {
+				if grants(clusterRules, need{group, read, verb}) {
 					t.Errorf("ClusterRole: grants %s on %s, which are only read", verb, read)
 				}
 			}

@@ -52,10 +52,22 @@ func rendered(t *testing.T, v Values) map[string]object {
 	return parse(t, text)
 }
 
-// kustomize returns what kustomize builds of a folder.
-func kustomize(t *testing.T, dir string) map[string]object {
+// kustomizeProgram returns the path of kustomize. It copies the executable that "go run" keeps in the build cache,
+// which "go build" would link again.
+func kustomizeProgram(t *testing.T) string {
 	t.Helper()
-	cmd := exec.Command("go", "run", "-modfile=../tools/go.mod", "sigs.k8s.io/kustomize/kustomize/v5", "build", dir)
+	path := filepath.Join(t.TempDir(), "kustomize")
+	cmd := exec.Command("go", "run", "-modfile=../tools/go.mod", "-exec=cp", "sigs.k8s.io/kustomize/kustomize/v5", path)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return path
+}
+
+// kustomize returns what kustomize builds of a folder.
+func kustomize(t *testing.T, program, dir string) map[string]object {
+	t.Helper()
+	cmd := exec.Command(program, "build", dir)
 	var out, errOut bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errOut
 	if err := cmd.Run(); err != nil {
@@ -65,14 +77,16 @@ func kustomize(t *testing.T, dir string) map[string]object {
 }
 
 func TestManifestsAreWhatKustomizeBuildsOfTheFolders(t *testing.T) {
+	program := kustomizeProgram(t)
 	for _, region := range []string{"us-west", "eu-central", "asia-east"} {
-		if diff := cmp.Diff(kustomize(t, "clusters/"+region), rendered(t, Values{Region: region, Cluster: region})); diff != "" {
+		if diff := cmp.Diff(kustomize(t, program, "clusters/"+region), rendered(t, Values{Region: region, Cluster: region})); diff != "" {
 			t.Errorf("%s: kustomize (-) and federator manifests (+) differ:\n%s", region, diff)
 		}
 	}
 }
 
 func TestManifestsAreWhatKustomizeBuildsWithComponents(t *testing.T) {
+	program := kustomizeProgram(t)
 	tree := t.TempDir()
 	if err := os.CopyFS(tree, os.DirFS("clusters")); err != nil {
 		t.Fatal(err)
@@ -108,7 +122,7 @@ func TestManifestsAreWhatKustomizeBuildsWithComponents(t *testing.T) {
 			t.Fatal(err)
 		}
 		test.values.Region, test.values.Cluster = "us-west", "us-west"
-		if diff := cmp.Diff(kustomize(t, dir), rendered(t, test.values)); diff != "" {
+		if diff := cmp.Diff(kustomize(t, program, dir), rendered(t, test.values)); diff != "" {
 			t.Errorf("%s: kustomize (-) and federator manifests (+) differ:\n%s", name, diff)
 		}
 	}
@@ -317,7 +331,7 @@ func TestTheCRDsAreThoseOfTheVersionThatTheCodeUses(t *testing.T) {
 			t.Errorf("%s: expected the file of sigs.k8s.io/mcs-api in go.mod; copy it from there (%v)", file, err)
 		}
 	}
-	all := kustomize(t, "clusters/crds")
+	all := kustomize(t, kustomizeProgram(t), "clusters/crds")
 	names := []string{"serviceexports.multicluster.x-k8s.io", "serviceimports.multicluster.x-k8s.io", "resolutionpolicies.federator.dev", "drills.federator.dev"}
 	names = append(names, "egresspolicies.federator.dev", "externalservices.federator.dev", "edgepolicies.federator.dev")
 	for _, r := range objectsync.Resources() {

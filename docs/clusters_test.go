@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/manual"
 )
 
 // The codes of what is found in clusters stand in the sources of kube/link.
@@ -33,5 +35,5 @@ func TestEveryProblemOfAClusterIsDocumented(t *testing.T) {
 	}
 	_, rest, _ := strings.Cut(page(t, "kubernetes-operations.md"), "\n### What is checked in a cluster\n")
 	table, _, _ := strings.Cut(rest, "\n### ")
-	same(t, "problem of a cluster", "kubernetes-operations.md", codes, firstCells(table, regexp.MustCompile(`^[a-z-]+$`)))
+	manual.Same(t, "problem of a cluster", "kubernetes-operations.md", codes, manual.FirstCells(table, regexp.MustCompile(`^[a-z-]+$`)))
 }

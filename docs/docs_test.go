@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/catalog/rulefile"
 	"github.com/federator/federator/federation/drill/schedulefile"
+	"github.com/federator/federator/internal/test/manual"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/locality/policyfile"
 	"github.com/federator/federator/source/file"
@@ -32,39 +33,6 @@ func page(t *testing.T, name string) string {
 		t.Fatal(err)
 	}
 	return string(b)
-}
-
-// same fails where one list has what the other has not.
-func same(t *testing.T, what, where string, program, written []string) {
-	t.Helper()
-	for _, name := range program {
-		if !slices.Contains(written, name) {
-			t.Errorf("%s %s: the program has it, %s does not", what, name, where)
-		}
-	}
-	for _, name := range written {
-		if !slices.Contains(program, name) {
-			t.Errorf("%s %s: %s has it, the program does not", what, name, where)
-		}
-	}
-}
-
-// firstCells returns what the first cells of a page's table rows quote, where it
-// has the form of a name.
-func firstCells(text string, form *regexp.Regexp) []string {
-	var out []string
-	for line := range strings.Lines(text) {
-		cells := strings.Split(line, "|")
-		if len(cells) < 3 || strings.TrimSpace(cells[0]) != "" {
-			continue
-		}
-		for _, quoted := range quotes.FindAllStringSubmatch(cells[1], -1) {
-			if form.MatchString(quoted[1]) && !slices.Contains(out, quoted[1]) {
-				out = append(out, quoted[1])
-			}
-		}
-	}
-	return out
 }
 
 var quotes = regexp.MustCompile("`([^`]+)`")
@@ -101,25 +69,25 @@ func fields(of reflect.Type, prefix string) []string {
 }
 
 func TestEveryConfigFieldIsDocumented(t *testing.T) {
-	written := firstCells(section(t, page(t, "configuration.md"), "Fields"), regexp.MustCompile(`^[a-zA-Z.]+$`))
-	same(t, "config field", "configuration.md", fields(reflect.TypeFor[federation.Config](), ""), written)
+	written := manual.FirstCells(section(t, page(t, "configuration.md"), "Fields"), regexp.MustCompile(`^[a-zA-Z.]+$`))
+	manual.Same(t, "config field", "configuration.md", fields(reflect.TypeFor[federation.Config](), ""), written)
 }
 
 func TestEveryPolicyFieldIsDocumented(t *testing.T) {
-	written := firstCells(section(t, page(t, "policies.md"), "Fields"), regexp.MustCompile(`^[a-zA-Z.]+$`))
-	same(t, "policy field", "policies.md", fields(reflect.TypeFor[catalog.Policy](), ""), written)
+	written := manual.FirstCells(section(t, page(t, "policies.md"), "Fields"), regexp.MustCompile(`^[a-zA-Z.]+$`))
+	manual.Same(t, "policy field", "policies.md", fields(reflect.TypeFor[catalog.Policy](), ""), written)
 }
 
 func TestEveryFieldOfAnExportRuleIsDocumented(t *testing.T) {
-	written := firstCells(section(t, page(t, "export-rules.md"), "Fields"), regexp.MustCompile(`^[a-zA-Z]+$`))
-	same(t, "field", "export-rules.md", fields(reflect.TypeFor[catalog.ExportRule](), ""), written)
+	written := manual.FirstCells(section(t, page(t, "export-rules.md"), "Fields"), regexp.MustCompile(`^[a-zA-Z]+$`))
+	manual.Same(t, "field", "export-rules.md", fields(reflect.TypeFor[catalog.ExportRule](), ""), written)
 }
 
 // The codes of check stand in the sources of package diagnose, and in the files that use package feature.
 func TestEveryProblemThatCheckFindsIsDocumented(t *testing.T) {
-	written := firstCells(page(t, "problems.md"), regexp.MustCompile(`^[a-z-]+$`))
+	written := manual.FirstCells(page(t, "problems.md"), regexp.MustCompile(`^[a-z-]+$`))
 	written = slices.DeleteFunc(written, built)
-	same(t, "problem", "problems.md", problems(filesWithChecks(t)), written)
+	manual.Same(t, "problem", "problems.md", problems(filesWithChecks(t)), written)
 }
 
 func filesWithChecks(t *testing.T) (files []*ast.File) {

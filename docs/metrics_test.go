@@ -11,13 +11,15 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/manual"
 )
 
 var metricName = regexp.MustCompile(`^federator_[a-z0-9_]*[a-z0-9]$`)
 
 func TestEveryMetricIsDocumented(t *testing.T) {
-	written := firstCells(page(t, "metrics.md"), metricName)
-	same(t, "metric", "metrics.md", registered(t), written)
+	written := manual.FirstCells(page(t, "metrics.md"), metricName)
+	manual.Same(t, "metric", "metrics.md", registered(t), written)
 	for _, named := range regexp.MustCompile(`federator_[a-z0-9_]*[a-z0-9]`).FindAllString(page(t, "metrics.md"), -1) {
 		if !slices.Contains(written, named) {
 			t.Errorf("metrics.md speaks of %s and has no row for it", named)

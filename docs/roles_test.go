@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/manual"
 )
 
 // commandsOfCalls are the commands that make each call of the operator API.
@@ -58,6 +60,6 @@ func TestWhoMayDoWhatIsAsTheManualSays(t *testing.T) {
 		for _, quoted := range quotes.FindAllStringSubmatch(row, -1) {
 			told = append(told, quoted[1])
 		}
-		same(t, "command of the role "+role, "security.md", may[role], told)
+		manual.Same(t, "command of the role "+role, "security.md", may[role], told)
 	}
 }

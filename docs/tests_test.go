@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/manual"
 )
 
 var (
@@ -73,8 +75,8 @@ func TestTheRulesOfKEP1645AreThoseThatAreTested(t *testing.T) {
 			one = append(one, function+quoted[1])
 		}
 	}
-	same(t, "rule between clusters", "kubernetes-internals.md", subtests(t, "../test/kube/kep_test.go", function), unique(between))
-	same(t, "rule of one cluster", "kubernetes-internals.md", slices.DeleteFunc(tests(t, "../kube/imports"), func(f string) bool { return !strings.HasPrefix(f, function) }), unique(one))
+	manual.Same(t, "rule between clusters", "kubernetes-internals.md", subtests(t, "../test/kube/kep_test.go", function), unique(between))
+	manual.Same(t, "rule of one cluster", "kubernetes-internals.md", slices.DeleteFunc(tests(t, "../kube/imports"), func(f string) bool { return !strings.HasPrefix(f, function) }), unique(one))
 }
 
 // unique returns the names once each, in order.
@@ -131,5 +133,5 @@ func TestTheThreatModelIsWhatIsTested(t *testing.T) {
 			named = append(named, function+strings.Trim(cells[2], " `"))
 		}
 	}
-	same(t, "threat", "regions.md", subtests(t, "../federation/intruder_test.go", function), named)
+	manual.Same(t, "threat", "regions.md", subtests(t, "../federation/intruder_test.go", function), named)
 }

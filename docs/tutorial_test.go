@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/fleet"
 )
 
 // tutorialStep is a command of the tutorial, and the output that the page shows for it.
@@ -177,7 +178,10 @@ func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	term := &terminal{dir: dir, programDir: filepath.Dir(string(build(t)))}
+	term := &terminal{dir: dir, programDir: t.TempDir()}
+	if err := fleet.Build(t.Context(), "..", filepath.Join(term.programDir, "federator")); err != nil {
+		t.Fatal(err)
+	}
 	guide := term.startDemo(t, blocks(page(t, "tutorial.md"), "sh")[0])
 	own := fromGuide(t, guide)
 	term.tryGateway(t, guide)

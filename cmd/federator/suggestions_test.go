@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -22,12 +23,19 @@ import (
 // "federator token create" printed`, need not give its required flags and arguments.
 func TestEverySuggestedCommandParses(t *testing.T) {
 	count := 0
+	valid := map[string]bool{} // many messages suggest the same command
 	for _, m := range slices.Concat(sourceMessages(t), pageMessages(t)) {
 		for _, s := range suggestionsIn(m) {
 			count++
-			if err := s.parse(); err != nil {
+			key := fmt.Sprintf("%q %t", s.args, s.reference)
+			if valid[key] {
+				continue
+			}
+			err := s.parse()
+			if err != nil {
 				t.Errorf("%s: %s: %v", m.position, s, err)
 			}
+			valid[key] = err == nil
 		}
 	}
 	if count < 300 {
@@ -142,7 +150,7 @@ func shellWords(script string) (words []string) {
 // commandWords splits the words after "federator" into a command line and the prose that follows
 // it. Placeholders are replaced with valid values.
 func commandWords(words []string, maybeNoun bool) (args, prose []string) {
-	cmd := newCommandTree()
+	cmd := lookupTree()
 	for ; len(words) > 0; words = words[1:] {
 		word := words[0]
 		name, glued := strings.CutSuffix(word, unknown) // "ca csr" + where
@@ -186,6 +194,9 @@ func valueFor(f *pflag.Flag, word string) string {
 	}
 	return cmp.Or(map[string]string{"duration": "1h", "int": "1", "uint32": "1"}[f.Value.Type()], strings.ToLower(strings.ReplaceAll(word, unknown, "VALUE")))
 }
+
+// lookupTree is for finding commands and flags by name. Parsing changes a tree, and so needs a new one.
+var lookupTree = sync.OnceValue(newCommandTree)
 
 // newCommandTree returns the real command line with commands that do nothing.
 func newCommandTree() *cobra.Command {
