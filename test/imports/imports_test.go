@@ -237,11 +237,12 @@ func TestPackagesImportWhatThePlanSays(t *testing.T) {
 // imported returns what each package of the module imports of the others, its tests left out.
 func imported(t *testing.T) map[string][]string {
 	all := map[string][]string{}
-	for _, p := range list(t, "Imports") {
-		all[p.path] = []string{}
-		for _, path := range p.packages {
+	for _, p := range ownPackages(t) {
+		pkg := strings.TrimPrefix(p.ImportPath, module)
+		all[pkg] = []string{}
+		for _, path := range p.Imports {
 			if own, ok := strings.CutPrefix(path, module); ok {
-				all[p.path] = append(all[p.path], own)
+				all[pkg] = append(all[pkg], own)
 			}
 		}
 	}

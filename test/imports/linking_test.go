@@ -33,26 +33,48 @@ func TestOnlyListedTestsLinkLargeDependencies(t *testing.T) {
 	for _, large := range largeDependencies {
 		allowed := strings.Fields(large.allowed)
 		for pkg, dependencies := range linked {
-			if slices.Contains(dependencies, large.importPath) && !slices.Contains(allowed, pkg) {
+			if dependencies[large.importPath] && !slices.Contains(allowed, pkg) {
 				t.Errorf("the tests of %s link %s; find the import with \"go list -deps -test ./%s\", "+
 					"and move the names that they need to a small package, or else add them to the list", pkg, large.name, pkg)
 			}
 		}
 		for _, pkg := range allowed {
-			if !slices.Contains(linked[pkg], large.importPath) {
+			if !linked[pkg][large.importPath] {
 				t.Errorf("the tests of %s no longer link %s: remove them from the list", pkg, large.name)
 			}
 		}
 	}
 }
 
-// linkedByTests returns, for each package with tests, all packages in its test binary.
-func linkedByTests(t *testing.T) map[string][]string {
-	linked := map[string][]string{}
-	for _, p := range list(t, "Deps", "-test", "-tags=") {
-		if pkg, ok := strings.CutSuffix(p.path, ".test"); ok {
-			linked[pkg] = p.packages
+// linkedByTests returns, for each package with tests, the set of packages in its test binary. "go list -test" would
+// take several times as long.
+func linkedByTests(t *testing.T) map[string]map[string]bool {
+	own := ownPackages(t)
+	needs := map[string][]string{}
+	var foreign []string
+	for _, p := range own {
+		needs[p.ImportPath] = p.Imports
+		foreign = slices.Concat(foreign, p.Imports, p.TestImports, p.XTestImports)
+	}
+	foreign = slices.DeleteFunc(foreign, func(path string) bool { return strings.HasPrefix(path, module) })
+	slices.Sort(foreign)
+	for _, p := range list(t, "ImportPath,Deps", slices.Compact(foreign)...) {
+		needs[p.ImportPath] = p.Deps
+	}
+
+	linked := map[string]map[string]bool{}
+	for _, p := range own {
+		if len(p.TestImports)+len(p.XTestImports) == 0 {
+			continue
 		}
+		found := map[string]bool{}
+		for queue := slices.Concat(p.Imports, p.TestImports, p.XTestImports); len(queue) > 0; queue = queue[1:] {
+			if path := queue[0]; !found[path] {
+				found[path] = true
+				queue = append(queue, needs[path]...)
+			}
+		}
+		linked[strings.TrimPrefix(p.ImportPath, module)] = found
 	}
 	return linked
 }

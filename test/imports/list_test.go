@@ -1,25 +1,26 @@
 package imports
 
 import (
+	"bytes"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// listed is a package of the module with one of its lists of packages.
+// listed is a package as "go list" describes it. Only the fields that were asked for are set.
 type listed struct {
-	path     string // within the module
-	packages []string
+	ImportPath, Dir           string
+	Imports, Deps             []string
+	TestImports, XTestImports []string
 }
 
-// list runs "go list" on the module. field is Imports or Deps.
-func list(t *testing.T, field string, flags ...string) []listed {
+// list runs "go list" at the root of the module, without build tags.
+func list(t *testing.T, fields string, patterns ...string) []listed {
 	t.Helper()
-	format := "{{.ImportPath}}\t{{.Dir}}\t{{join ." + field + " \" \"}}"
-	cmd := exec.Command("go", slices.Concat([]string{"list", "-f", format}, flags, []string{"./..."})...)
+	cmd := exec.Command("go", append([]string{"list", "-tags=", "-json=" + fields}, patterns...)...)
 	cmd.Dir = "../.."
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
@@ -27,12 +28,22 @@ func list(t *testing.T, field string, flags ...string) []listed {
 		t.Fatalf("%s: %v", cmd, err)
 	}
 	var all []listed
-	for line := range strings.Lines(string(out)) {
-		columns := strings.Split(line, "\t")
-		if path, ok := strings.CutPrefix(columns[0], module); ok {
-			dependOnSources(t, columns[1])
-			all = append(all, listed{path, strings.Fields(columns[2])})
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var p listed
+		if err := decoder.Decode(&p); err != nil {
+			t.Fatal(err)
 		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// ownPackages returns the packages of the module with their direct imports.
+func ownPackages(t *testing.T) []listed {
+	t.Helper()
+	all := list(t, "ImportPath,Dir,Imports,TestImports,XTestImports", "./...")
+	for _, p := range all {
+		dependOnSources(t, p.Dir)
 	}
 	return all
 }
