@@ -108,7 +108,7 @@ figures: ## all figures of the README; takes about an hour
 	@$(MAKE) --no-print-directory -j1 lab verdicts bench-report ONLY='DNS|SidecarRequests|Imports'
 
 screenshot: tools ## docs/overview.png, from federator dev; needs Chromium, the ports of dev, and the font Inter to look the same
-	FEDERATOR_SCREENSHOT=$(CURDIR)/docs/overview.png go test -tags e2e -count=1 -run Screenshot ./test/ui
+	go test -tags e2e -count=1 -run Screenshot ./test/ui -screenshot $(CURDIR)/docs/overview.png
 
 ##@ Install what the tests need, into the user's cache
 
@@ -129,14 +129,6 @@ tools: envoy ## Envoy, Helm from conda-forge, and axe-core for the tests of the 
 		micromamba create --yes --quiet --no-rc --root-prefix "$$packages" --prefix "$(HELM)" --override-channels --channel conda-forge kubernetes-helm=$(HELM_VERSION) >&2; }
 	@[ -f "$(AXE)/node_modules/axe-core/axe.min.js" ] || { mkdir -p "$(AXE)" && \
 		npm install --silent --no-package-lock --ignore-scripts --prefix "$(AXE)" axe-core@$(AXE_VERSION) >&2; }
-
-GRPC_LIBRARIES = $(CACHE)/grpc-libraries
-libraries: ## gRPC for Java, Python and Node, and java-spiffe; needs Maven, pip and npm
-	rm -rf "$(GRPC_LIBRARIES)" && mkdir -p "$(GRPC_LIBRARIES)" && cp test/xds/testdata/languages/package.json "$(GRPC_LIBRARIES)"
-	mvn -q -B -f test/xds/testdata/languages/pom.xml dependency:copy-dependencies -DoutputDirectory="$(GRPC_LIBRARIES)/java"
-	python3 -m pip install --quiet --only-binary :all: --target "$(GRPC_LIBRARIES)/python" -r test/xds/testdata/languages/requirements.txt
-	npm install --silent --no-package-lock --ignore-scripts --prefix "$(GRPC_LIBRARIES)"
-	mvn -q -B -f test/servers/testdata/pom.xml dependency:copy-dependencies -DoutputDirectory="$(CACHE)/java-spiffe"
 
 controlplane: ## Kubernetes 1.37, built from source once; without it the tests install 1.34
 	FEDERATOR_KUBERNETES=built go run ./test/controlplane/build

@@ -3,9 +3,6 @@
 package lab_test
 
 import (
-	"flag"
-	"fmt"
-	"os"
 	"strconv"
 	"sync"
 	"testing"
@@ -13,38 +10,11 @@ import (
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/test/internal/reap"
+	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/lab"
 )
 
-func TestMain(m *testing.M) {
-	if reap.Child() {
-		return
-	}
-	os.Exit(run(m))
-}
-
-// run builds the binary once, where all files of the lab are.
-func run(m *testing.M) int {
-	flag.Parse()
-	dir, end, err := reap.Files()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer end.Close()
-	binary, err := fleet.Binary("../..", dir)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	if err := os.Setenv(fleet.BinaryVariable, binary); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	fmt.Printf("the lab's seed: %s=%d\n", lab.SeedVariable, lab.Seed())
-	return m.Run()
-}
+func TestMain(m *testing.M) { world.Main(m) }
 
 // play plays scenarios one after the other on one world. Another world is played beside
 // it if the machine has room for it, and else after it.
@@ -54,7 +24,8 @@ func play(t *testing.T, o lab.Options, scenarios []lab.Scenario) {
 	free := sync.OnceFunc(first.Unlock)
 	defer free()
 	o.Seed = lab.Seed()
-	w := lab.NewWorld(t, os.Getenv(fleet.BinaryVariable), o)
+	t.Logf("%s=%d", lab.SeedVariable, o.Seed)
+	w := lab.NewWorld(t, fleet.Program(t), o)
 	w.Settle(60 * time.Second)
 	defer room(t, free)()
 	whole := true

@@ -38,7 +38,8 @@ func TestSoak(t *testing.T) {
 	}
 	o := lab.Wide()
 	o.Name, o.Seed = "soak", lab.Seed()
-	w := lab.NewWorld(t, os.Getenv(fleet.BinaryVariable), o)
+	t.Logf("%s=%d", lab.SeedVariable, o.Seed)
+	w := lab.NewWorld(t, fleet.Program(t), o)
 	w.Settle(60 * time.Second)
 	began := time.Now()
 	for n := first; time.Since(began) < last; n++ {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/sandbox"
 )
 
 type prometheus struct {
@@ -23,8 +24,8 @@ func (d *discovery) startPrometheus() prometheus {
 	listen := d.fleet.Address() + ":9090"
 	resolvConf := d.write("resolv.conf", "nameserver "+strings.TrimSuffix(d.replica.DNS, ":53")+"\n")
 	config := d.write("prometheus.yml", d.block("yaml", listen))
-	cmd := exec.Command("unshare", "--mount", "--propagation", "private", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, resolvConf,
-		"prometheus", "--config.file", config, "--storage.tsdb.path", d.home+"/tsdb", "--web.listen-address", listen)
+	cmd := exec.Command("prometheus", "--config.file", config, "--storage.tsdb.path", d.home+"/tsdb", "--web.listen-address", listen)
+	sandbox.Sandbox{Files: map[string]string{"/etc/resolv.conf": resolvConf}}.Wrap(cmd)
 	d.start("prometheus", cmd)
 	return prometheus{d, "http://" + listen}
 }

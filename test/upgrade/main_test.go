@@ -3,27 +3,9 @@
 package upgrade
 
 import (
-	"fmt"
-	"os"
 	"testing"
 
-	"github.com/federator/federator/test/internal/reap"
+	harness "github.com/federator/federator/test/internal/world"
 )
 
-func TestMain(m *testing.M) {
-	if reap.Child() {
-		return
-	}
-	os.Exit(reaped(m))
-}
-
-// reaped has the files of a run removed however it ends.
-func reaped(m *testing.M) int {
-	_, end, err := reap.Files()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer end.Close()
-	return m.Run()
-}
+func TestMain(m *testing.M) { harness.Main(m) }

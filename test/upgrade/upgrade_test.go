@@ -35,11 +35,7 @@ func TestUpgrades(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	current, err := fleet.Binary(root, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := builds{current: current, next: filepath.Join(dir, "next")}
+	b := builds{current: fleet.Program(t), next: filepath.Join(dir, "next")}
 	b.nextProtocol = buildNext(t, dir, b.next)
 	for _, r := range releases {
 		b := b.from(t, r.commit)

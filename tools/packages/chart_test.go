@@ -3,19 +3,21 @@ package main
 import (
 	"cmp"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
 func TestHelmRendersThePackedChart(t *testing.T) {
-	helm, err := exec.LookPath(cmp.Or(os.Getenv("FEDERATOR_HELM"), "helm"))
-	if err != nil && os.Getenv("FEDERATOR_HELM") == "" {
-		t.Skip("set FEDERATOR_HELM to the path that make helm prints")
+	// This module cannot import internal/test/installed.
+	cache := cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache"))
+	installed, _ := filepath.Glob(filepath.Join(cache, "federator", "helm-*", "bin", "helm"))
+	if len(installed) == 0 {
+		t.Skip(`Helm is not installed: run "make tools"`)
 	}
+	helm := installed[len(installed)-1]
 	b := builder{source: "../..", out: t.TempDir(), version: "1.2.3"}
-	if err := cmp.Or(err, b.writeChart()); err != nil {
+	if err := b.writeChart(); err != nil {
 		t.Fatal(err)
 	}
 	out, err := output(t.Context(), ".", nil, helm, "template", filepath.Join(b.out, b.written[0]), "--kube-version", "1.34.0", "--set", "region=west")

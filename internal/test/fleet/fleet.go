@@ -158,11 +158,6 @@ func (f *Fleet) Until(within time.Duration, what string, try func() error) {
 	await.Until(f, within, what, try)
 }
 
-// Await is [await.Poll] without a context.
-func Await(within time.Duration, try func() error) error {
-	return await.Poll(context.Background(), within, try)
-}
-
 // Write writes a file into the fleet's directory and returns its path.
 func (f *Fleet) Write(name, text string) string {
 	f.Helper()

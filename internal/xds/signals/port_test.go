@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/ir"
 )
@@ -53,7 +53,7 @@ func TestThePortNamesTheCallerAndLimitsItsMessages(t *testing.T) {
 	}
 
 	send = connect("shop/frontend")
-	err := fleet.Await(xdsserver.Patience, func() error { // until the server has read the catalog
+	err := await.Poll(t.Context(), xdsserver.Patience, func() error { // until the server has read the catalog
 		if err := send(xdsserver.Metrics(requests(inWest+"2||-", 1))); err != nil || len(s.Received.Lines("shop/web")) > 0 {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/cpuwait"
+	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
@@ -56,7 +57,7 @@ func (f *federation) answered(within time.Duration) error {
 		}
 		for _, region := range f.net.Regions() {
 			want := fleet.Addresses(f.endpoints[region])
-			err := fleet.Await(within, func() error {
+			err := await.Poll(f.Context(), within, func() error {
 				found, err := fleet.LookupFrom(client, r.DNS, fleet.PinnedName(service, region))
 				if err == nil && !slices.Equal(found, want) {
 					err = fmt.Errorf("found %v", found)
@@ -80,7 +81,7 @@ func (f *federation) sees(within time.Duration, from, of string, words ...string
 
 func (f *federation) seen(within time.Duration, from, of string, words ...string) error {
 	for _, r := range f.Replicas(from) {
-		err := fleet.Await(within, func() error {
+		err := await.Poll(f.Context(), within, func() error {
 			s, err := r.RegionStatus(of)
 			if err == nil && !slices.Contains(words, s.GetReach()) {
 				err = fmt.Errorf("found %s", s)

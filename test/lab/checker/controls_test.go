@@ -101,7 +101,7 @@ func TestReadsThatMayBeOldAreNotLinearizableAndThereIsAPictureOfIt(t *testing.T)
 		}
 		return report
 	}
-	report := plays(t, trueBuild(), pictured, func(r checker.Report) bool { return r.Total > 0 })
+	report := plays(t, fleet.Program(t), pictured, func(r checker.Report) bool { return r.Total > 0 })
 	if (report.Total == 0 || len(report.Artefacts) != 1) && !t.Failed() {
 		t.Errorf("expected a violation with a picture, found %v", report)
 	}
@@ -132,7 +132,7 @@ func kept(t *testing.T, f *fleet.Fleet) checker.Report {
 	// A stream that failed is tried again after up to six seconds. A mutant's may stay
 	// broken: what is missing is for the audit to say.
 	whole, there := time.Minute, time.Minute
-	if f.Binary() != trueBuild() {
+	if f.Binary() != fleet.Program(t) {
 		whole, there = 20*time.Second, 8*time.Second
 	}
 	_ = await.Poll(context.Background(), whole, func() error {

@@ -4,7 +4,6 @@ package checker_test
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -74,7 +73,7 @@ func control(t *testing.T, play scenario, mutants ...caught) {
 // passes plays a scenario on the true build.
 func passes(t *testing.T, play scenario) {
 	t.Helper()
-	if report := plays(t, trueBuild(), play, func(r checker.Report) bool { return len(r.NotJudged) == 0 }); !report.OK() && !t.Failed() {
+	if report := plays(t, fleet.Program(t), play, func(r checker.Report) bool { return len(r.NotJudged) == 0 }); !report.OK() && !t.Failed() {
 		t.Errorf("expected no violation, and something checked, found %v", report)
 	}
 }
@@ -97,9 +96,6 @@ func (c caught) catch(t *testing.T, binary string, play scenario) {
 		t.Errorf("expected the checker to catch it (%s) and to say %q, found %v", c.Why, c.words, report)
 	}
 }
-
-// trueBuild is the path of the federator that is not broken.
-func trueBuild() string { return os.Getenv(fleet.BinaryVariable) }
 
 // maxPlays is how often a scenario is played at most.
 const maxPlays = 3

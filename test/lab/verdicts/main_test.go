@@ -10,26 +10,10 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/federator/federator/test/internal/reap"
+	"github.com/federator/federator/test/internal/world"
 )
 
-func TestMain(m *testing.M) {
-	if reap.Child() {
-		return
-	}
-	os.Exit(run(m))
-}
-
-// run has the files of a run removed however it ends.
-func run(m *testing.M) int {
-	_, end, err := reap.Files()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer end.Close()
-	return clean(m.Run())
-}
+func TestMain(m *testing.M) { os.Exit(clean(world.Main(m))) }
 
 // probesEnd is how long memberlist's last probes may take: it waits for them to
 // time out also after it was shut down, with its WAN defaults and on a bad network

@@ -30,10 +30,7 @@ func TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss(t *
 	if err != nil {
 		t.Fatal(err)
 	}
-	binary, err := fleet.Binary(root, t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := fleet.Program(t)
 	results := make([]verdicts.Result, len(verdicts.Worlds()))
 	var mu sync.Mutex
 	t.Run("worlds", func(t *testing.T) {
