@@ -26,8 +26,8 @@ func execute(ctx context.Context, s step, log io.Writer) error {
 			return fmt.Errorf("install %s: %w", strings.Join(packages, ", "), err)
 		}
 	}
-	// Without -v, go test does not say what it skipped.
-	return command(ctx, log, "make", append([]string{"--no-print-directory", "TESTFLAGS=-v " + s.flags}, s.makeArgs()...)...)
+	line := s.commandLine()
+	return command(ctx, log, line[0], line[1:]...)
 }
 
 func missingPackages(programs []string) (packages []string) {
@@ -62,7 +62,8 @@ func command(ctx context.Context, log io.Writer, program string, args ...string)
 // isOfTheCaller reports whether an environment variable would narrow a step. For example, make bench-report also reads ONLY.
 func isOfTheCaller(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
-	return slices.Contains([]string{"MAKEFLAGS", "MFLAGS", "MAKEOVERRIDES", "ONLY", "SKIP", "FLAGS", suite.Variable}, name)
+	narrowing := []string{"MAKEFLAGS", "MFLAGS", "MAKEOVERRIDES", "ONLY", "SKIP", "RUN", "PACKAGES", suite.Variable}
+	return slices.Contains(narrowing, name)
 }
 
 // currentCommit names the checked-out commit, with "-dirty" if files have changed other than those that steps write.
@@ -72,7 +73,7 @@ func currentCommit() (string, error) {
 		return "", fmt.Errorf("git rev-parse: %w; run the command in a clone", err)
 	}
 	changes, err := exec.Command("git", "status", "--porcelain", "--", ".",
-		":!"+pagePath, ":!README.md", ":!docs/reliability.md", ":!test/lab/controls.sum", ":!test/conformance/*/report.yaml").Output()
+		":!"+pagePath, ":!README.md", ":!docs/reliability.md", ":!test/conformance/*/report.yaml").Output()
 	if err != nil {
 		return "", fmt.Errorf("git status: %w", err)
 	}

@@ -15,8 +15,7 @@ import (
 var intendedSkips = regexp.MustCompile(strings.Join([]string{
 	// Another target runs the test.
 	`a measurement; run make bench-report`,
-	`run "make e2e-xds-languages"`,
-	`run make screenshot`,
+	`pass -screenshot FILE`,
 	`\(make soak\)`,
 	`runs only as a child process`,
 	// The case does not exist.
@@ -74,7 +73,7 @@ func checkOutput(output string, s step) error {
 
 func isIntended(test, reason string, s step) bool {
 	ofAnotherSuite := slices.ContainsFunc(suite.All(), func(name suite.Name) bool {
-		return reason == name.Hint() && !slices.Contains(s.makeArgs(), string(name))
+		return reason == name.Hint() && !s.selects(name)
 	})
 	rejectedSeed := strings.HasPrefix(test, "Fuzz") && reason == ""
 	return ofAnotherSuite || rejectedSeed || intendedSkips.MatchString(reason)

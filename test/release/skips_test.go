@@ -39,7 +39,7 @@ func TestOnlyIntendedSkipsPass(t *testing.T) {
 		{"a pattern without a match", "testing: warning: no tests to run\nPASS\n", "no test ran"},
 	} {
 		found := ""
-		if err := checkOutput(test.output, step{name: "full"}); err != nil {
+		if err := checkOutput(test.output, step{suites: "mesh"}); err != nil {
 			found = strings.TrimSpace(err.Error())
 		}
 		if found != test.want {

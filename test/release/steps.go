@@ -1,23 +1,60 @@
 package main
 
-import "slices"
+import (
+	"slices"
+	"strings"
 
-// step is one call of make that ends within stepLimit.
+	"github.com/federator/federator/internal/test/suite"
+)
+
+// step is a part of the release check that ends within stepLimit. It has either a command or suites.
 type step struct {
 	name string
-	// args are the targets and variables for make. Without them the step's name is the target.
-	args []string
-	// flags are added to those of go test.
-	flags string
+	// command is a program and its arguments, separated by spaces.
+	command string
+	// suites are those of "make e2e FULL=1", separated by spaces.
+	suites string
+	// run and skip select top-level tests of the suites, like the flags of go test.
+	run, skip string
+	// serial runs the suites one after another, because each needs most of the machine. Otherwise all run at once.
+	serial bool
+	// race runs what CI runs of the suites, under the race detector.
+	race bool
 	// needs are keys of debianPackages.
 	needs []string
 }
 
-func (s step) makeArgs() []string {
-	if len(s.args) == 0 {
-		return []string{s.name}
+// commandLine returns what the step runs. Without -v, go test does not say what it skipped.
+func (s step) commandLine() []string {
+	if s.command != "" {
+		line := strings.Fields(s.command)
+		if line[0] == "make" {
+			line = append(line, "TESTFLAGS=-v")
+		}
+		return line
 	}
-	return s.args
+	flags := "TESTFLAGS=-v -p 4"
+	if s.serial || s.race {
+		flags = "TESTFLAGS=-v -p 1"
+	}
+	if s.skip != "" {
+		flags += " -skip '" + s.skip + "'"
+	}
+	form := "FULL=1"
+	if s.race {
+		form = "RACE=1"
+	}
+	return []string{"make", "tools", "e2e", form, "SUITE=" + s.suites, "RUN=" + s.run, flags}
+}
+
+// selects reports whether the step is meant to run the tests of a suite.
+func (s step) selects(name suite.Name) bool {
+	if s.suites != "" {
+		return name == suite.Full && !s.race
+	}
+	_, list, _ := strings.Cut(s.command, "SUITES=")
+	list, _, _ = strings.Cut(list, " ")
+	return slices.Contains(names(list), string(name))
 }
 
 // debianPackages has the package of each program that a step needs. An absolute path may be a pattern.
@@ -51,64 +88,54 @@ var debianPackages = map[string]string{
 // steps returns the steps in the order in which they run.
 func steps() []step {
 	var (
-		envoy    = []string{"pip3"}
-		network  = []string{"pip3", "ip", "nft", "iptables", "curl"}
+		tools    = []string{"pip3", "npm"}
+		network  = slices.Concat(tools, []string{"ip", "nft", "iptables", "curl"})
 		nodes    = slices.Concat(network, []string{"containerd", "runc", "/usr/lib/cni/ptp", "pgrep"})
-		packages = slices.Concat(network, []string{"chromium", "openssl", "prometheus", "systemd-analyze"})
-		servers  = []string{"pip3", "curl", "openssl", "nginx", "haproxy", "prometheus", "javac", "/usr/lib/postgresql/*/bin/initdb"}
+		packages = slices.Concat(network, []string{"chromium", "openssl", "prometheus", "systemd-analyze", "javac"})
+		servers  = slices.Concat(network, []string{"openssl", "nginx", "haproxy", "prometheus", "javac", "mvn", "/usr/lib/postgresql/*/bin/initdb"})
+	)
+	const (
+		sharedClusters = "^Test(SidecarCluster|IngressCluster|IPv4Federation)"
+		ownClusters    = "^Test(Expose|Helm|Networks|Programs)"
+		fullPackages   = "./cmd/federator ./federation/drill ./federation/internal/errorfailover ./internal/spiffe/upstreamca"
 	)
 	return []step{
-		{name: "test", args: []string{"envoy", "helm", "test"}, needs: packages},
-		{name: "test-long", needs: []string{"ip"}},
-		{name: "e2e-constraints", needs: []string{"openssl", "javac"}},
-		{name: "e2e-dependencies", needs: []string{"ip"}},
-		{name: "e2e-global-failover", needs: envoy},
-		{name: "e2e-leases"},
-		{name: "e2e-machines", needs: network},
-		{name: "e2e-mesh", needs: network},
-		{name: "e2e-monitoring", needs: []string{"pip3", "prometheus"}},
-		{name: "e2e-percentiles", needs: envoy},
-		{name: "e2e-ui", needs: []string{"pip3", "npm", "chromium"}},
-		{name: "e2e-xds-timeouts", needs: network},
-		{name: "e2e-xds-languages", needs: []string{"pip3", "npm", "mvn", "javac"}},
-		{name: "e2e-servers", needs: servers},
-		{name: "e2e-java-spiffe", needs: slices.Concat(servers, []string{"mvn"})},
-		{name: "e2e-packages", needs: []string{"debootstrap", "rpm"}},
-		{name: "failing-versions", needs: envoy},
-		{name: "failover-time", needs: envoy},
+		// CI runs the package tests under the race detector, which leaves some out and shortens others.
+		{name: "test", command: "make tools test SUITES=long,simulations", needs: packages},
+		{name: "full-packages", suites: fullPackages, needs: packages},
+		{name: "agents", suites: "e2e leases", needs: network},
+		{name: "machines", suites: "machines mesh", needs: network},
+		{name: "servers", suites: "servers", needs: servers},
+		{name: "xds", suites: "xds", needs: slices.Concat(network, []string{"mvn", "javac"})},
+		{name: "traffic", suites: "traffic", needs: network},
+		{name: "global-failover", suites: "globalfailover", needs: network},
+		{name: "signals", suites: "monitoring percentiles", serial: true, needs: slices.Concat(tools, []string{"prometheus"})},
+		{name: "ui", suites: "ui", needs: slices.Concat(tools, []string{"chromium"})},
+		{name: "packages", suites: "packages", needs: slices.Concat(tools, []string{"debootstrap", "rpm"})},
+		{name: "image", command: "env FEDERATOR_SUITES=full go test -C tools -count=1 -timeout 30m -v ./image", needs: nodes},
 
-		{name: "e2e-expose", needs: nodes},
-		{name: "e2e-helm", needs: nodes},
-		{name: "e2e-ingress", needs: nodes},
-		{name: "e2e-sidecars", needs: nodes},
-		{name: "e2e-cni", needs: nodes},
-		{name: "e2e-programs", needs: nodes},
-		{name: "e2e-networks", flags: "-skip ^TestNetworksAreAdded", needs: nodes},
-		{name: "e2e-networks-added", args: []string{"e2e-networks"}, flags: "-run ^TestNetworksAreAdded", needs: nodes},
-		{name: "e2e-rotation", needs: nodes},
-		{name: "e2e-oldest", needs: nodes},
-		{name: "conformance-gateway", needs: nodes},
-		{name: "conformance-mesh", needs: nodes},
-		{name: "conformance-mcs", needs: nodes},
-		{name: "e2e-slow-pods", needs: nodes},
-		{name: "e2e-slow-kube", needs: nodes},
-		{name: "e2e-slow-harness", needs: nodes},
-		{name: "e2e-slow-agents"},
-		{name: "e2e-slow-image", needs: []string{"containerd", "runc"}},
-		{name: "e2e-kind"}, // the caller installs Docker and kind
+		{name: "clusters-federation", suites: "clusters", skip: sharedClusters + "|" + ownClusters, needs: nodes},
+		{name: "clusters-conformance", suites: "clusters", run: sharedClusters, needs: nodes},
+		{name: "clusters-installations", suites: "clusters", run: ownClusters, needs: nodes},
+		{name: "clusters-oldest", command: "make tools e2e SUITE=clusters FEDERATOR_KUBERNETES=oldest", needs: nodes},
+		{name: "kube", suites: "kube", needs: nodes},
+		{name: "kube-packages", suites: "./federation ./kube/imports", run: "RealAPIServer", needs: nodes},
+		{name: "controlplane", suites: "controlplane", needs: nodes},
+		{name: "kind", command: "go run ./test/kind"}, // the caller installs Docker and kind
 
-		{name: "lab-controls", args: []string{"envoy", "lab-controls"}, needs: network},
-		{name: "lab-upgrades"},
-		{name: "lab-schedule"},
-		{name: "lab-rollouts"},
-		{name: "lab-networks", needs: network},
-		{name: "soak"},
-		{name: "verdicts"},
+		{name: "lab", command: "make lab"},
+		{name: "lab-schedule", suites: "lab", run: "^TestAScheduledDrill", needs: tools},
+		{name: "lab-controls", suites: "lab/checker internal/network", serial: true, needs: tools},
+		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
+		{name: "lab-upgrades", suites: "upgrade", needs: tools},
+		{name: "lab-rollouts", suites: "rollouts", needs: tools},
+		{name: "lab-networks", suites: "networks", needs: network},
+		{name: "soak", command: "make soak"},
+		{name: "verdicts", command: "make verdicts"},
 
-		{name: "race-packages", args: []string{"envoy", "helm", "race-packages"}, needs: slices.Concat(packages, []string{"gcc"})},
-		{name: "race-integration", needs: slices.Concat(network, []string{"gcc"})},
-		{name: "fuzz"},
-		{name: "bench-ui", needs: []string{"chromium"}},
-		{name: "bench-report", args: []string{"envoy", "bench-report", "SMALL=1"}, needs: slices.Concat(nodes, []string{"nsd", "dnsperf"})},
+		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(network, []string{"gcc"})},
+		{name: "fuzz", command: "make fuzz"},
+		{name: "bench", command: "make tools bench BENCHTIME=1x", needs: slices.Concat(network, []string{"chromium"})},
+		{name: "bench-report", command: "make bench-report SMALL=1", needs: slices.Concat(nodes, []string{"nsd", "dnsperf"})},
 	}
 }

@@ -1,92 +1,68 @@
 package main
 
 import (
+	"os/exec"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/federator/federator/internal/test/suite"
 )
 
-// otherTargets need no step.
-var otherTargets = strings.Fields(`
-	help build pkcs11 image packages dev clusters lab-table headlines screenshot controlplane ci release-check
-	lint story
-	figures
-`) // The first line tests nothing. Of the second, .ci/run has the commands themselves. The third only calls other targets.
+// ofOtherTargets matches the tests that make lab, soak and bench-report select, and TestMain.
+var ofOtherTargets = regexp.MustCompile(`^Test(FederatorKeepsItsPromises|Soak$|Performance|Main$)`)
 
-var (
-	makeRule = regexp.MustCompile(`(?m)^([a-z0-9-]+):([^#\n]*).*\n((?:\t.*\n)*)`)
-	makeCall = regexp.MustCompile(`(?:make|\$\(MAKE\)) --no-print-directory (.*)`)
-	makeWord = regexp.MustCompile(`[a-z][a-z0-9-]*`)
-)
+var testFunction = regexp.MustCompile(`(?m)^func (Test\w*)\(`)
 
-type rule struct {
-	prerequisites []string
-	recipe        string
+// hasSuite reports whether a list in the form of make's SUITE names a folder.
+func hasSuite(list, folder string) bool {
+	return slices.ContainsFunc(strings.Fields(list), func(name string) bool { return name == "./"+folder || "test/"+name == folder })
 }
 
-func makeRules(t *testing.T) map[string]rule {
-	rules := map[string]rule{}
-	for _, match := range makeRule.FindAllStringSubmatch(read(t, "../../Makefile"), -1) {
-		rules[match[1]] = rule{strings.Fields(match[2]), match[3]}
-	}
-	return rules
+// runs reports whether the step runs all cases of a top-level test.
+func (s step) runs(folder, test string) bool {
+	skipped := s.skip != "" && regexp.MustCompile(s.skip).MatchString(test)
+	return !s.race && hasSuite(s.suites, folder) && regexp.MustCompile(s.run).MatchString(test) && !skipped
 }
 
-// calledBy returns the words of a script's calls of make, among which are the targets.
-func calledBy(script string) (words []string) {
-	for _, match := range makeCall.FindAllStringSubmatch(script, -1) {
-		words = append(words, makeWord.FindAllString(match[1], -1)...)
+// "go test ./..." leaves out the files with the tag e2e, and the cases of the suite full.
+func TestEveryTestThatIsLeftOutRunsInCIOrInAStep(t *testing.T) {
+	grep := exec.Command("git", "grep", "--untracked", "-lE", `^//go:build e2e|suite\.Full\.`, "--", "*_test.go", ":!test/release")
+	grep.Dir = "../.."
+	files, err := grep.Output()
+	if err != nil {
+		t.Skipf("git grep: %v; this test requires a clone", err)
 	}
-	return words
-}
-
-func TestEveryTargetThatTestsRunsInCIOrInAStep(t *testing.T) {
-	rules := makeRules(t)
-	pending := calledBy(read(t, "../../.ci/run"))
-	for _, s := range steps() {
-		pending = append(pending, s.makeArgs()...)
+	var suitesOfCI string
+	for _, match := range regexp.MustCompile(`(?m)^\s*(?:\w+=\S+ )?suites (.*)$`).FindAllStringSubmatch(read(t, "../../.ci/run"), -1) {
+		suitesOfCI += " " + match[1]
 	}
-	runs := map[string]bool{}
-	for ; len(pending) > 0; pending = pending[1:] {
-		if target := pending[0]; !runs[target] {
-			runs[target] = true
-			pending = slices.Concat(pending, rules[target].prerequisites, calledBy(rules[target].recipe))
-		}
-	}
-	for target, r := range rules {
-		allPartsRun := r.recipe == "" && !slices.ContainsFunc(r.prerequisites, func(part string) bool { return !runs[part] })
-		if !runs[target] && !allPartsRun && !slices.Contains(otherTargets, target) {
-			t.Errorf("neither .ci/run nor a step runs make %s: add a step, or add it to otherTargets if it tests nothing", target)
+	for _, file := range strings.Fields(string(files)) {
+		source, folder := read(t, "../../"+file), path.Dir(file)
+		for _, match := range testFunction.FindAllStringSubmatch(source, -1) {
+			test := match[1]
+			inCI := hasSuite(suitesOfCI, folder) && !strings.Contains(source, "suite.Full.")
+			inAStep := slices.ContainsFunc(steps(), func(s step) bool { return s.runs(folder, test) })
+			if !inCI && !inAStep && !ofOtherTargets.MatchString(test) {
+				t.Errorf("neither .ci/run nor a step runs all of %s in %s: add its folder to a step in steps.go", test, file)
+			}
 		}
 	}
 }
 
-func TestSuitesAndStepsNameWhatExists(t *testing.T) {
-	rules := makeRules(t)
-	targets := slices.Clone(otherTargets)
-	for _, name := range suite.All() {
-		targets = append(targets, string(name))
-	}
+func TestStepsNameWhatExists(t *testing.T) {
+	makefile := read(t, "../../Makefile")
 	for _, s := range steps() {
-		targets = append(targets, s.makeArgs()...)
 		for _, program := range s.needs {
 			if debianPackages[program] == "" {
 				t.Errorf("step %s needs %s, which is not in debianPackages", s.name, program)
 			}
 		}
-	}
-	for _, target := range targets {
-		if _, exists := rules[target]; !exists && !strings.Contains(target, "=") {
-			t.Errorf("the Makefile has no target %s", target)
-		}
-	}
-	for target, r := range rules {
-		selectsItself := strings.Contains(r.recipe, "SUITE)") || strings.Contains(r.recipe, ",$@")
-		if selectsItself && !slices.Contains(suite.All(), suite.Name(target)) {
-			t.Errorf("make %s selects a suite of its name, which package suite lacks", target)
+		line := s.commandLine()
+		for _, word := range line[1:] {
+			if line[0] == "make" && !strings.Contains(word, "=") && !strings.Contains(makefile, "\n"+word+":") {
+				t.Errorf("step %s runs make %s, which the Makefile lacks", s.name, word)
+			}
 		}
 	}
 }
