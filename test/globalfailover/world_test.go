@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
 )
@@ -78,7 +78,7 @@ func newSite(t *testing.T) *site {
 	w.Apply(w.sample("kind: Gateway"))
 	for _, r := range w.regions() {
 		for range 2 {
-			ingress := world.Ingress{Gateway: "shop/web", EnvoyFlags: bootstrap.IngressFlags()}
+			ingress := world.Ingress{Gateway: "shop/web", EnvoyFlags: envoyprocess.IngressFlags()}
 			r.gateways = append(r.gateways, w.NewMachine(r.name).IngressGateway(ingress))
 		}
 	}

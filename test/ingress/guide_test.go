@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // TestTheGuide follows docs/ingress.md with an agent, on ports that need no privilege.
@@ -24,8 +24,8 @@ func TestTheGuide(t *testing.T) {
 	page, err := os.ReadFile("../../docs/ingress.md")
 	ok(t, err)
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1)
-	if len(examples) != 2 || !strings.Contains(string(page), "envoy -c envoy.yaml "+strings.Join(bootstrap.IngressFlags(), " ")) {
-		t.Fatalf("expected examples for HTTP and HTTPS, and the flags %s", bootstrap.IngressFlags())
+	if len(examples) != 2 || !strings.Contains(string(page), "envoy -c envoy.yaml "+strings.Join(envoyprocess.IngressFlags(), " ")) {
+		t.Fatalf("expected examples for HTTP and HTTPS, and the flags %s", envoyprocess.IngressFlags())
 	}
 	f := fleet.New(t, fleet.Program(t))
 	checkout := newBackendAt(t, f.Address()+":8080", "checkout", nil)

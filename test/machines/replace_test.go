@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/internal/xds/inprocess"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
@@ -39,7 +39,7 @@ func get(client *http.Client, address string) load.Call {
 func (w site) throughEnvoy(r *fleet.Replica, svid string) load.Call {
 	m := w.NewMachine("west")
 	listen := m.Address() + ":15001"
-	m.Envoy("envoy", r.CLI("xds", "bootstrap", "--envoy", "--svid", svid, "--listen", listen).OK(w).Out, bootstrap.EnvoyFlags()...)
+	m.Envoy("envoy", r.CLI("xds", "bootstrap", "--envoy", "--svid", svid, "--listen", listen).OK(w).Out, envoyprocess.Flags()...)
 	client := &http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 4}}
 	return get(client, listen)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const patience = 2 * time.Minute
@@ -102,7 +102,7 @@ type proxy struct {
 func (f federation) startEnvoy(region, workload string, edit func(string) string) proxy {
 	e := proxy{address: f.Address() + ":15001", transport: &http.Transport{MaxIdleConnsPerHost: 100}}
 	config := f.run(region, "", "xds", "bootstrap", "--envoy", "--svid", f.svid(region, workload), "--listen", e.address, "-o", "json")
-	flags := append(bootstrap.EnvoyFlags(), "--concurrency", "2", "-l", "error")
+	flags := append(envoyprocess.Flags(), "--concurrency", "2", "-l", "error")
 	process := envoy.Start(f, envoy.Options{Name: "in " + region, Bootstrap: edit(config), Flags: flags})
 	f.Cleanup(func() {
 		e.transport.CloseIdleConnections()

@@ -97,6 +97,7 @@ func steps() []step {
 	const (
 		sharedClusters = "^Test(SidecarCluster|IngressCluster|IPv4Federation)"
 		ownClusters    = "^Test(Expose|Helm|Networks|Programs)"
+		simulations    = "./federation/gossip/verdict ./federation/internal/ca/rotation ./federation/internal/rollout"
 		fullPackages   = "./cmd/federator ./federation/drill ./federation/internal/errorfailover ./internal/spiffe/upstreamca"
 	)
 	return []step{
@@ -133,6 +134,7 @@ func steps() []step {
 		{name: "soak", command: "make soak"},
 		{name: "verdicts", command: "make verdicts"},
 
+		{name: "race-simulations", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v " + simulations, needs: []string{"gcc"}},
 		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(network, []string{"gcc"})},
 		{name: "fuzz", command: "make fuzz"},
 		{name: "bench", command: "make tools bench BENCHTIME=1x", needs: slices.Concat(network, []string{"chromium"})},

@@ -36,6 +36,7 @@ import (
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/internal/xds/lrs"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/internal/world"
@@ -183,7 +184,7 @@ func (p *pod) startEnvoy(config any) {
 	file := filepath.Join(p.dir, "envoy.json")
 	w.Must(os.WriteFile(file, text, 0o644))
 	w.Must(filepath.WalkDir(p.dir, func(path string, _ fs.DirEntry, _ error) error { return os.Lchown(path, sidecar.User, sidecar.User) }))
-	cmd := envoy.Command(w, file, append(bootstrap.EnvoyFlags(), "-l", "error", "--file-flush-interval-msec", "100")...)
+	cmd := envoy.Command(w, file, append(envoyprocess.Flags(), "-l", "error", "--file-flush-interval-msec", "100")...)
 	cmd.Path, err = publicEnvoy()
 	w.Must(err)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sidecar.User, Gid: sidecar.User}}

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // envoyProxy is a running Envoy.
@@ -43,7 +43,7 @@ func (s *scenario) startEnvoy(region, account, address string, flags ...string) 
 	e.Process = envoy.Start(s, envoy.Options{
 		Name:      e.node,
 		Bootstrap: config,
-		Flags:     append(bootstrap.EnvoyFlags(), "--file-flush-interval-msec", "100"),
+		Flags:     append(envoyprocess.Flags(), "--file-flush-interval-msec", "100"),
 	})
 	e.AwaitListening(address)
 	return e

@@ -23,19 +23,20 @@ import (
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 
 // runEnvoy starts Envoy with the documented flags, and returns when it listens at an address.
 func runEnvoy(t testing.TB, config string, listens netip.AddrPort) {
 	t.Helper()
-	runEnvoyWith(t, config, listens, bootstrap.EnvoyFlags()...)
+	runEnvoyWith(t, config, listens, envoyprocess.Flags()...)
 }
 
 // launchEnvoy is like [runEnvoy], and does not wait.
 func launchEnvoy(t testing.TB, config string) {
 	t.Helper()
-	testenvoy.Start(t, testenvoy.Options{Bootstrap: config, Flags: bootstrap.EnvoyFlags()})
+	testenvoy.Start(t, testenvoy.Options{Bootstrap: config, Flags: envoyprocess.Flags()})
 }
 
 func runEnvoyWith(t testing.TB, config string, listens netip.AddrPort, flags ...string) *testenvoy.Process {

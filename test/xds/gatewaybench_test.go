@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
 )
@@ -24,7 +24,7 @@ const gatewayTable = "gateways"
 func TestPerformanceGatewayTraffic(t *testing.T) {
 	result.Require(t)
 	n := newNetworks(t)
-	n.flags = bootstrap.GatewayFlags()
+	n.flags = envoyprocess.GatewayFlags()
 	west, east := n.pair()
 	echo := echoSet(t, "shop/echo", "hello")
 	sink := tcpService(t, "shop/sink", func(conn *net.TCPConn) { _, _ = io.Copy(io.Discard, conn) })
@@ -117,7 +117,7 @@ func TestPerformanceGatewayMemory(t *testing.T) {
 	const endpoints = 3
 	services := result.Size(1000, 50)
 	n := newNetworks(t)
-	n.flags = bootstrap.GatewayFlags()
+	n.flags = envoyprocess.GatewayFlags()
 	west, east := n.pair()
 	resident := func(g *gateway) float64 {
 		bytes, _ := performance.Memory(t, g.Cmd.Process.Pid)

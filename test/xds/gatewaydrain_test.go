@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/tunnel"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // tunnelsThrough opens some connections, all of which must work, and returns an error unless the
@@ -96,7 +96,7 @@ func TestAGatewayIsNotReadyWithAPartOfItsConfiguration(t *testing.T) {
 	taken, err := net.Listen("tcp", g.port(lanes[1]).String())
 	ok(t, err)
 	defer taken.Close()
-	g.launch(t, bootstrap.EnvoyFlags())
+	g.launch(t, envoyprocess.Flags())
 	awaitConnectStatus(t, http.StatusNotFound, g.port(catalog.GatewayProbePort), n.west.ReplicaTLS(), tunnel.PathAuthority)
 	if conn, err := net.Dial("tcp", g.port(catalog.GatewayStatusPort).String()); err == nil {
 		_ = conn.Close()

@@ -22,7 +22,7 @@ import (
 	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/tunnel"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/internal/xds/translate/eastwest"
 )
 
@@ -41,7 +41,7 @@ type networks struct {
 func newNetworks(t testing.TB) *networks { return newNetworksWith(t, xdsserver.New(t)) }
 
 func newNetworksWith(t testing.TB, west *xdsserver.Server) *networks {
-	n := &networks{t: t, west: west, flags: bootstrap.EnvoyFlags()}
+	n := &networks{t: t, west: west, flags: envoyprocess.Flags()}
 	n.east = xdsserver.In(t, n.west.Domain, catalog.New("east", "west"))
 	for _, region := range []string{"west", "east"} {
 		n.publish("west", catalog.Record{Region: &catalog.Region{Name: region, Epoch: 1, Clusters: []string{region + "-1", region + "-1b"}}})

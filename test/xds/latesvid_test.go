@@ -15,7 +15,7 @@ import (
 
 	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -44,7 +44,7 @@ func TestAnEnvoyThatStartsBeforeItsCertificateConnects(t *testing.T) {
 			if ok(t, err); tt.released {
 				config = regexp.MustCompile(`,"watched_directory":\{[^}]*\}`).ReplaceAll(config, nil)
 			}
-			e := runEnvoyWith(t, string(config), admin, bootstrap.EnvoyFlags()...)
+			e := runEnvoyWith(t, string(config), admin, envoyprocess.Flags()...)
 			rejects(e, "svid")
 			rejects(e, "bundle")
 			s.Renew(b.SVID, "shop/frontend", time.Now())

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // Envoy is an Envoy of a Gateway, on a loopback address of its own.
@@ -94,7 +94,7 @@ func (r *Replica) StartEnvoy(gateway string) *Envoy {
 // Start runs Envoy until the test ends, or until it is killed.
 func (e *Envoy) Start() {
 	e.t.Helper()
-	flags := append(bootstrap.IngressFlags(), "--file-flush-interval-msec", "50")
+	flags := append(envoyprocess.IngressFlags(), "--file-flush-interval-msec", "50")
 	e.Process = envoy.Start(e.t, envoy.Options{File: e.Config, Flags: flags})
 }
 
