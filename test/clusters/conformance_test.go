@@ -92,10 +92,11 @@ func moduleDir(t *testing.T, dir, module string) string {
 	return strings.TrimSpace(goIn(t, dir, "list", "-m", "-f", "{{.Dir}}", module))
 }
 
-// goIn runs the go command in a directory, and returns its output.
+// goIn runs the go command in a directory, and returns its output. Its priority is low, so that the compiler does not
+// starve the API servers of other tests.
 func goIn(t *testing.T, dir string, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", args...)
+	cmd := exec.CommandContext(t.Context(), "nice", append([]string{"go"}, args...)...)
 	cmd.Dir = dir
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

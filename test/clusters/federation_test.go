@@ -96,7 +96,9 @@ func (f *federation) start(ctx context.Context, options controlplane.Options, en
 	f.image = tars[0]
 	f.kubeconfig = f.world.Kubeconfig
 	for _, c := range f.world.Clusters {
-		f.clusters = append(f.clusters, &cluster{name: c.Name, context: c.Name, config: c.Config, Cluster: c.Clients, dynamic: c.Dynamic, real: c})
+		f.clusters = append(f.clusters, &cluster{
+			name: c.Name, context: c.Name, config: c.Config, Cluster: c.Clients, dynamic: c.Dynamic, real: c,
+		})
 	}
 	defer said("the images are loaded")
 	return f.each(ctx, func(ctx context.Context, c *cluster) error {

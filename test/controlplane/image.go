@@ -70,7 +70,8 @@ func BuildFederator(ctx context.Context, checkout, binary, tar string) error {
 	if err := lookAt(tools, filepath.Join(tools, "image")); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "run", "-C", tools, "-trimpath", "./image", "-arch", runtime.GOARCH, "-binary", binary, "-out", tar)
+	cmd := exec.CommandContext(ctx, "go", "run", "-C", tools, "-trimpath", "./image",
+		"-arch", runtime.GOARCH, "-binary", binary, "-out", tar)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // the flags of make build, whose compiled packages are reused
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the image of federator from the checkout %s: %w\n%s", checkout, err, text)

@@ -255,7 +255,8 @@ func (x *scene) domain(labels string) string { return labels + "." + x.ns + ".sv
 // records as "TYPE DATA" in order.
 func (x *scene) answers(region, name string, qtype uint16, code int, want ...string) {
 	x.Helper()
-	await.Until(x, soon, fmt.Sprintf("a pod of %s to be answered %s %s with %s %v", region, name, dns.TypeToString[qtype], dns.RcodeToString[code], want), func() error {
+	what := fmt.Sprintf("a pod of %s to be answered %s %s with %s %v", region, name, dns.TypeToString[qtype], dns.RcodeToString[code], want)
+	await.Until(x, soon, what, func() error {
 		reply, err := x.ask(region, name, qtype)
 		if err != nil {
 			return err
