@@ -95,8 +95,8 @@ func steps() []step {
 		servers  = slices.Concat(network, []string{"openssl", "nginx", "haproxy", "prometheus", "javac", "mvn", "/usr/lib/postgresql/*/bin/initdb"})
 	)
 	const (
-		sharedClusters = "^Test(SidecarCluster|IngressCluster|IPv4Federation)"
-		ownClusters    = "^Test(Expose|Helm|Networks|Programs)"
+		sharedClusters = "^Test(SidecarCluster|IngressCluster|IPv4Federation|Programs)"
+		ownClusters    = "^Test(Expose|Helm|Networks)"
 		simulations    = "./federation/gossip/verdict ./federation/internal/ca/rotation ./federation/internal/rollout"
 		fullPackages   = "./cmd/federator ./federation/drill ./federation/internal/errorfailover ./internal/spiffe/upstreamca"
 	)
@@ -119,6 +119,7 @@ func steps() []step {
 		{name: "clusters-conformance", suites: "clusters", run: sharedClusters, needs: nodes},
 		{name: "clusters-installations", suites: "clusters", run: ownClusters, needs: nodes},
 		{name: "clusters-oldest", command: "make tools e2e SUITE=clusters FEDERATOR_KUBERNETES=oldest", needs: nodes},
+		{name: "kube-oldest", command: "make e2e SUITE=kube RUN=WhatTheAPIServerSays|TwoEmptyClusters FEDERATOR_KUBERNETES=oldest", needs: nodes},
 		{name: "kube", suites: "kube", needs: nodes},
 		{name: "kube-packages", suites: "./federation ./kube/imports", run: "RealAPIServer", needs: nodes},
 		{name: "controlplane", suites: "controlplane", needs: nodes},
