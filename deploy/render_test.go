@@ -58,6 +58,7 @@ func kustomizeProgram(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "kustomize")
 	cmd := exec.Command("go", "run", "-modfile=../tools/go.mod", "-exec=cp", "sigs.k8s.io/kustomize/kustomize/v5", path)
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // as in test/clusters, so that it is compiled once
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", cmd, err, out)
 	}

@@ -126,7 +126,7 @@ func steps() []step {
 		{name: "kind", command: "go run ./test/kind"}, // the caller installs Docker and kind
 
 		{name: "lab", command: "make lab"},
-		{name: "lab-schedule", suites: "lab", run: "^TestAScheduledDrill", needs: tools},
+		{name: "lab-schedule", suites: "lab", skip: "^Test(FederatorKeepsItsPromises|Soak)", needs: tools},
 		{name: "lab-controls", suites: "lab/checker internal/network", serial: true, needs: tools},
 		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
 		{name: "lab-upgrades", suites: "upgrade", needs: tools},

@@ -37,11 +37,17 @@ func TestEveryTestThatIsLeftOutRunsInCIOrInAStep(t *testing.T) {
 	for _, match := range regexp.MustCompile(`(?m)^\s*(?:\w+=\S+ )?suites (.*)$`).FindAllStringSubmatch(read(t, "../../.ci/run"), -1) {
 		suitesOfCI += " " + match[1]
 	}
-	for _, file := range strings.Fields(string(files)) {
-		source, folder := read(t, "../../"+file), path.Dir(file)
-		for _, match := range testFunction.FindAllStringSubmatch(source, -1) {
+	hasFullCases := map[string]bool{}
+	for file := range strings.FieldsSeq(string(files)) {
+		if strings.Contains(read(t, "../../"+file), "suite.Full.") {
+			hasFullCases[path.Dir(file)] = true
+		}
+	}
+	for file := range strings.FieldsSeq(string(files)) {
+		folder := path.Dir(file)
+		for _, match := range testFunction.FindAllStringSubmatch(read(t, "../../"+file), -1) {
 			test := match[1]
-			inCI := hasSuite(suitesOfCI, folder) && !strings.Contains(source, "suite.Full.")
+			inCI := hasSuite(suitesOfCI, folder) && !hasFullCases[folder]
 			inAStep := slices.ContainsFunc(steps(), func(s step) bool { return s.runs(folder, test) })
 			if !inCI && !inAStep && !ofOtherTargets.MatchString(test) {
 				t.Errorf("neither .ci/run nor a step runs all of %s in %s: add its folder to a step in steps.go", test, file)
