@@ -125,7 +125,7 @@ internal/host/logqueue:
 internal/spiffe/reload:
 internal/host/systemd:
 internal/xds: internal/xds/ir internal/xds/lrs internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc locality internal/xds/translate/transparent internal/ingress internal/xds/translate/edgeproxy internal/api/meshpb internal/machinecatalog internal/external internal/golden internal/xds/signals internal/xds/tap internal/xds/plaintext/accesslog
-internal/xds/bootstrap: internal/xds/ir internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc peering/svid internal/ingress internal/xds/envoyprocess
+internal/xds/bootstrap: internal/xds/ir internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc peering/svid internal/ingress
 internal/xds/inprocess: internal/xds/translate/grpc
 internal/xds/ir: internal/follow internal/tunnel locality internal/external internal/golden
 internal/xds/lrs: internal/xds/ir internal/xds/translate internal/external
