@@ -48,6 +48,9 @@ func newUpstreamSelector(base, limit time.Duration) *upstreamSelector {
 // wait is how long until there is (0 if there are no candidates at all).
 func (l *upstreamSelector) pick(now time.Time, candidates []upstream, p preference, random func() float64) (best upstream, wait time.Duration, ok bool) {
 	l.keep(candidates, random)
+	if p == directFirst && l.relaysAreDue(candidates) {
+		p = siblingsFirst
+	}
 	wait = math.MaxInt64
 	for _, c := range candidates {
 		if p == directOnly && c.relays {
@@ -65,6 +68,24 @@ func (l *upstreamSelector) pick(now time.Time, candidates []upstream, p preferen
 		wait = 0
 	}
 	return best, wait, ok
+}
+
+// relaysAreDue reports whether every replica of the region has been tried and has failed since a relay was last tried.
+// The backoff alone does not give relays a turn: attempts that time out take so long that one of those replicas is
+// always ready again.
+func (l *upstreamSelector) relaysAreDue(candidates []upstream) bool {
+	var lastRelay time.Time
+	for _, c := range candidates {
+		if tried := l.entries[c.id()].tried; c.relays && tried.After(lastRelay) {
+			lastRelay = tried
+		}
+	}
+	for _, c := range candidates {
+		if a := l.entries[c.id()]; !c.relays && (a.failures == 0 || !a.tried.After(lastRelay)) {
+			return false
+		}
+	}
+	return true
 }
 
 // keep drops the entries of upstreams that are no longer candidates.

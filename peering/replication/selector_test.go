@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -65,5 +66,40 @@ func TestTheDelayAfterFailuresDoublesUpToItsLimit(t *testing.T) {
 	}
 	if _, wait, _ := l.pick(now, []upstream{u}, directFirst, nil); wait > 1500*time.Millisecond || wait <= 0 {
 		t.Fatalf("after many failures: wait %s", wait)
+	}
+}
+
+// An attempt that times out outlasts the backoff of the earlier ones, so some replica of the region may always be tried.
+func TestRelaysGetTheirTurnWhileEveryDirectAttemptTimesOut(t *testing.T) {
+	const timeout = 3 * time.Second
+	for replicas := 1; replicas <= 7; replicas++ {
+		var candidates []upstream
+		for i := range replicas {
+			candidates = append(candidates, upstream{Replica: catalog.Replica{Name: fmt.Sprint("d", i), Region: "eu"}})
+		}
+		for _, name := range []string{"s1", "s2"} {
+			candidates = append(candidates, upstream{Replica: catalog.Replica{Name: name, Region: "us"}, relays: true})
+		}
+		l := newUpstreamSelector(250*time.Millisecond, 4*time.Second)
+		now := time.Unix(1000, 0)
+		lastTried := map[string]int{}
+		for attempt := 1; attempt <= 100; attempt++ {
+			up, wait, ok := l.pick(now, candidates, directFirst, func() float64 { return 0 })
+			if !ok {
+				now = now.Add(wait)
+				continue
+			}
+			lastTried[up.Name] = attempt
+			l.tried(up, now)
+			if !up.relays {
+				now = now.Add(timeout)
+			}
+			l.failed(up, now, 0)
+			for _, c := range candidates {
+				if attempt-lastTried[c.Name] > 3*len(candidates) {
+					t.Fatalf("with %d replicas, %s was not tried between the attempts %d and %d", replicas, c.Name, lastTried[c.Name], attempt)
+				}
+			}
+		}
 	}
 }
