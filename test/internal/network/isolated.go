@@ -21,7 +21,13 @@ func Isolated(t *testing.T) bool {
 	if outer := flag.Arg(0); strings.HasPrefix(outer, "net:") && outer != own {
 		return true
 	}
-	h, err := Need(t, 1, "isolated").Host("isolated", "test")
+	// The other tests of this process start programs that would inherit a raised priority, and starve the replicas.
+	n, err := newNetwork(1, "isolated")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = n.Close() }()
+	h, err := n.Host("isolated", "test")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,6 +59,14 @@ type region struct {
 // All luck of the WAN follows from the seed. The network is gone after Close, and
 // when the process is.
 func New(seed uint64, regions ...string) (*Network, error) {
+	// A network does not wait for the machines that it joins, and here those take all
+	// of the CPU at times. Where it may not go first, it may be late: see Network.Late.
+	priority.Raise()
+	return newNetwork(seed, regions...)
+}
+
+// newNetwork is [New] without a change of this process's priority.
+func newNetwork(seed uint64, regions ...string) (*Network, error) {
 	if len(regions) > maxRegions {
 		return nil, fmt.Errorf("expected up to %d regions, found %d", maxRegions, len(regions))
 	}
@@ -67,9 +75,6 @@ func New(seed uint64, regions ...string) (*Network, error) {
 			return nil, fmt.Errorf("expected different names of regions, none empty, found %q", regions)
 		}
 	}
-	// A network does not wait for the machines that it joins, and here those take all
-	// of the CPU at times. Where it may not go first, it may be late: see Network.Late.
-	priority.Raise()
 	n := &Network{seed: seed, carrier: newCarrier(wan.New(seed, regions...))}
 	n.close = sync.OnceValue(n.shut)
 	for i, name := range regions {
