@@ -305,7 +305,7 @@ func TestASignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	west.writes(t, policyKey("behind"), `{}`, east)
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
 	settled(t, west, east)
-	await.True(t, patience, "the thief's policy is gone, and that of east is signed anew", func() bool {
+	await.True(t, patience, "the thief's policy is gone, and that of east is signed again", func() bool {
 		if west.catalog.Object(policyKey("genuine")) == nil {
 			t.Fatal("the policy of east was out of force meanwhile")
 		}

@@ -73,7 +73,7 @@ func TestWhatAnOlderBuildTookOverWithoutSomeFieldsIsFetchedAgain(t *testing.T) {
 			n.cut("us-1", "eu-0", true)
 			late := n.start("us", "us-1", options{epoch: 1})
 			late.found(1)
-			await.True(t, time.Minute, "a sibling has it, too", func() bool {
+			await.True(t, time.Minute, "another replica has it, too", func() bool {
 				return late.Version("eu") == eu.Version("eu") && late.Partial("eu")
 			})
 			n.cut("us-0", "eu-0", false)

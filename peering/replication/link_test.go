@@ -112,9 +112,9 @@ func TestASiblingRelaysWhileTheRegionCannotBeReachedAndIsLeftAfter(t *testing.T)
 	await.True(t, time.Minute, "synced", func() bool { return us[0].holds(eu) && us[1].holds(eu) })
 	n.cut("us-0", "eu-0", true)
 	relayed := func() bool { s := us[0].link("eu"); return s.Synced && !s.Direct && s.Upstream == "us-1" }
-	await.True(t, time.Minute, "the sibling relays", relayed)
+	await.True(t, time.Minute, "the other replica relays", relayed)
 	eu.publish(set("web", 2))
-	await.True(t, time.Minute, "a change came through the sibling", func() bool { return us[0].holds(eu) && relayed() })
+	await.True(t, time.Minute, "a change came through the other replica", func() bool { return us[0].holds(eu) && relayed() })
 	if time.Since(us[0].importer.Evidence("eu")) > 5*time.Second {
 		t.Fatal("no evidence through the sibling")
 	}
