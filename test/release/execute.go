@@ -9,14 +9,32 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/federator/federator/internal/test/suite"
 )
 
+// machine runs steps.
+type machine struct {
+	// installing is held during an installation, because apt-get refuses to run twice at the same time.
+	installing sync.Mutex
+}
+
 // execute installs what the step needs, and runs it.
-func execute(ctx context.Context, s step, log io.Writer) error {
+func (m *machine) execute(ctx context.Context, s step, log io.Writer) error {
+	if err := m.install(ctx, s, log); err != nil {
+		return err
+	}
+	line := s.commandLine()
+	return command(ctx, log, line[0], line[1:]...)
+}
+
+// install installs the Debian packages of a step, and the tools that its make command would install.
+func (m *machine) install(ctx context.Context, s step, log io.Writer) error {
+	m.installing.Lock()
+	defer m.installing.Unlock()
 	if packages := missingPackages(s.needs); len(packages) > 0 {
 		err := command(ctx, log, "apt-get", "update")
 		if err == nil {
@@ -26,8 +44,10 @@ func execute(ctx context.Context, s step, log io.Writer) error {
 			return fmt.Errorf("install %s: %w", strings.Join(packages, ", "), err)
 		}
 	}
-	line := s.commandLine()
-	return command(ctx, log, line[0], line[1:]...)
+	if strings.HasPrefix(strings.Join(s.commandLine(), " "), "make tools ") {
+		return command(ctx, log, "make", "tools")
+	}
+	return nil
 }
 
 func missingPackages(programs []string) (packages []string) {
@@ -44,7 +64,8 @@ func missingPackages(programs []string) (packages []string) {
 // command runs a program in a process group of its own. If ctx ends first, it ends the whole group.
 func command(ctx context.Context, log io.Writer, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), isOfTheCaller), "DEBIAN_FRONTEND=noninteractive")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }

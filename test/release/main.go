@@ -1,4 +1,4 @@
-// Command release is "make release-check". It runs the suites that CI does not run, one after another, and records their
+// Command release is "make release-check". It runs the suites that CI does not run, two steps at a time, and records their
 // results in docs/release-check.md. Run it at the top of the checkout.
 package main
 
@@ -12,8 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -28,7 +31,7 @@ func main() {
 	skip := flag.String("skip", "", "leave out these steps")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	c := check{steps: steps(), dir: logDir, page: pagePath, out: os.Stdout, commit: currentCommit, execute: execute}
+	c := check{steps: steps(), dir: logDir, page: pagePath, out: os.Stdout, commit: currentCommit, execute: new(machine).execute}
 	err := c.run(ctx, names(*only), names(*skip))
 	stop()
 	if err != nil {
@@ -43,7 +46,7 @@ func names(list string) []string { return strings.Fields(strings.ReplaceAll(list
 type check struct {
 	steps     []step
 	dir, page string
-	out       io.Writer
+	out       io.Writer // two steps may write at the same time
 	commit    func() (string, error)
 	execute   func(ctx context.Context, s step, log io.Writer) error
 }
@@ -65,7 +68,7 @@ func (c check) run(ctx context.Context, only, skip []string) error {
 	if err := os.MkdirAll(c.dir, 0o755); err != nil {
 		return err
 	}
-	var failures []string
+	var due []step
 	for _, s := range c.steps {
 		last := rec.of(s.name)
 		switch {
@@ -74,19 +77,19 @@ func (c check) run(ctx context.Context, only, skip []string) error {
 				rec.results[s.name] = result{outcome: skipped}
 			}
 		case slices.Contains(only, s.name), len(only) == 0 && last.outcome != passed:
-			r, err := c.runStep(ctx, s, last)
-			if err != nil {
-				return err
-			}
-			rec.results[s.name] = r
-			if r.outcome == failed {
-				failures = append(failures, s.name)
-			}
-		default:
-			continue
+			due = append(due, s)
 		}
-		if err := rec.save(c.page, c.steps); err != nil {
-			return err
+	}
+	if err := rec.save(c.page, c.steps); err != nil {
+		return err
+	}
+	if err := c.runQueues(ctx, due, rec); err != nil {
+		return err
+	}
+	var failures []string
+	for _, s := range due {
+		if rec.of(s.name).outcome == failed {
+			failures = append(failures, s.name)
 		}
 	}
 	fmt.Fprint(c.out, "\n", rec.table(c.steps), "\n", rec.summary(c.steps))
@@ -94,6 +97,34 @@ func (c check) run(ctx context.Context, only, skip []string) error {
 		return fmt.Errorf("these steps failed: %s; their logs are in %s", strings.Join(failures, ", "), c.dir)
 	}
 	return nil
+}
+
+// runQueues runs the queues of the steps at the same time, and saves the record after each step.
+func (c check) runQueues(ctx context.Context, steps []step, rec record) error {
+	var recording sync.Mutex
+	group, ctx := errgroup.WithContext(ctx)
+	for _, queue := range queues(steps) {
+		group.Go(func() error {
+			for _, s := range queue {
+				recording.Lock()
+				last := rec.of(s.name)
+				recording.Unlock()
+				r, err := c.runStep(ctx, s, last)
+				if err != nil {
+					return err
+				}
+				recording.Lock()
+				rec.results[s.name] = r
+				err = rec.save(c.page, c.steps)
+				recording.Unlock()
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
 }
 
 // runStep returns an error only if the check cannot go on. An interrupted step has no result.

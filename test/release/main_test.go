@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // call is one run of the check on the steps a, b and c.
@@ -60,6 +62,42 @@ func TestTheCheckResumesRepeatsAndSkips(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAStepThatWaitsRunsBesideTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		page := filepath.Join(t.TempDir(), "page.md")
+		if err := os.WriteFile(page, []byte(tableHeader), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		steps := []step{{name: "a"}, {name: "b", waits: true}, {name: "c"}, {name: "d", waits: true}, {name: "e", waits: true}}
+		began := time.Now()
+		err := check{
+			steps:  steps,
+			dir:    t.TempDir(),
+			page:   page,
+			out:    io.Discard,
+			commit: func() (string, error) { return "abc", nil },
+			execute: func(context.Context, step, io.Writer) error {
+				time.Sleep(time.Minute)
+				return nil
+			},
+		}.run(t.Context(), nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took != 3*time.Minute {
+			t.Errorf("queues of two and three steps of a minute took %s", took)
+		}
+		rec, err := loadRecord(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := "5 of 5 steps have passed\nthe recorded steps take 3m0s, which is the longer of the two queues\n"
+		if got := rec.summary(steps); got != want {
+			t.Errorf("got the summary %q, want %q", got, want)
+		}
+	})
 }
 
 func TestADamagedRecordIsRefused(t *testing.T) {

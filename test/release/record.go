@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -121,5 +122,17 @@ func (r record) summary(steps []step) string {
 			text += fmt.Sprintf("%s: %s\n", o, strings.Join(byOutcome[o], ", "))
 		}
 	}
-	return text
+	var durations []time.Duration
+	for _, queue := range queues(steps) {
+		durations = append(durations, r.duration(queue))
+	}
+	return text + fmt.Sprintf("the recorded steps take %s, which is the longer of the two queues\n", slices.Max(durations))
+}
+
+// duration returns how long the steps took together.
+func (r record) duration(steps []step) (sum time.Duration) {
+	for _, s := range steps {
+		sum += r.of(s.name).duration
+	}
+	return sum
 }

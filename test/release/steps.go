@@ -20,8 +20,23 @@ type step struct {
 	serial bool
 	// race runs what CI runs of the suites, under the race detector.
 	race bool
+	// waits says that the step spends most of its time waiting for timers, so that it can run beside another step.
+	waits bool
 	// needs are keys of debianPackages.
 	needs []string
+}
+
+// queues divides steps into those that wait and the others. The two queues run at the same time, each in its order.
+func queues(steps []step) [][]step {
+	var waiting, working []step
+	for _, s := range steps {
+		if s.waits {
+			waiting = append(waiting, s)
+		} else {
+			working = append(working, s)
+		}
+	}
+	return [][]step{working, waiting}
 }
 
 // commandLine returns what the step runs. Without -v, go test does not say what it skipped.
@@ -85,7 +100,7 @@ var debianPackages = map[string]string{
 	"systemd-analyze":                  "systemd",
 }
 
-// steps returns the steps in the order in which they run.
+// steps returns the steps in the order in which each queue runs them.
 func steps() []step {
 	var (
 		tools    = []string{"pip3", "npm"}
@@ -104,15 +119,15 @@ func steps() []step {
 		// CI runs the package tests under the race detector, which leaves some out and shortens others.
 		{name: "test", command: "make tools test SUITES=long,simulations", needs: packages},
 		{name: "full-packages", suites: fullPackages, needs: packages},
-		{name: "agents", suites: "e2e leases", needs: network},
-		{name: "machines", suites: "machines mesh", needs: network},
+		{name: "agents", suites: "e2e leases", waits: true, needs: network},
+		{name: "machines", suites: "machines mesh", waits: true, needs: network},
 		{name: "servers", suites: "servers", needs: servers},
-		{name: "xds", suites: "xds", needs: slices.Concat(network, []string{"mvn", "javac"})},
-		{name: "traffic", suites: "traffic", needs: network},
-		{name: "global-failover", suites: "globalfailover", needs: network},
+		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},
+		{name: "traffic", suites: "traffic", waits: true, needs: network},
+		{name: "global-failover", suites: "globalfailover", waits: true, needs: network},
 		{name: "signals", suites: "monitoring percentiles", serial: true, needs: slices.Concat(tools, []string{"prometheus"})},
 		{name: "ui", suites: "ui", needs: slices.Concat(tools, []string{"chromium"})},
-		{name: "packages", suites: "packages", needs: slices.Concat(tools, []string{"debootstrap", "rpm"})},
+		{name: "packages", suites: "packages", waits: true, needs: slices.Concat(tools, []string{"debootstrap", "rpm"})},
 		{name: "image", command: "env FEDERATOR_SUITES=full go test -C tools -count=1 -timeout 30m -v ./image", needs: nodes},
 
 		{name: "clusters-federation", suites: "clusters", skip: sharedClusters + "|" + ownClusters, needs: nodes},
@@ -125,15 +140,15 @@ func steps() []step {
 		{name: "controlplane", suites: "controlplane", needs: nodes},
 		{name: "kind", command: "go run ./test/kind"}, // the caller installs Docker and kind
 
-		{name: "lab", command: "make lab"},
-		{name: "lab-schedule", suites: "lab", skip: "^Test(FederatorKeepsItsPromises|Soak)", needs: tools},
-		{name: "lab-controls", suites: "lab/checker internal/network", serial: true, needs: tools},
-		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
-		{name: "lab-upgrades", suites: "upgrade", needs: tools},
-		{name: "lab-rollouts", suites: "rollouts", needs: tools},
-		{name: "lab-networks", suites: "networks", needs: network},
-		{name: "soak", command: "make soak"},
-		{name: "verdicts", command: "make verdicts"},
+		{name: "lab", command: "make lab", waits: true},
+		{name: "lab-schedule", suites: "lab", waits: true, skip: "^Test(FederatorKeepsItsPromises|Soak)", needs: tools},
+		{name: "lab-controls", suites: "lab/checker internal/network", waits: true, serial: true, needs: tools},
+		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", waits: true, needs: slices.Concat(tools, []string{"openssl"})},
+		{name: "lab-upgrades", suites: "upgrade", waits: true, needs: tools},
+		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
+		{name: "lab-networks", suites: "networks", waits: true, needs: network},
+		{name: "soak", command: "make soak", waits: true},
+		{name: "verdicts", command: "make verdicts", waits: true},
 
 		{name: "race-simulations", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v " + simulations, needs: []string{"gcc"}},
 		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(network, []string{"gcc"})},
