@@ -1,17 +1,20 @@
 package machines
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/internal/world"
 )
@@ -31,6 +34,7 @@ func TestMachinesRegisterTheirPrograms(t *testing.T) {
 	w.run("a program that does not stop is killed", func(w site) { killsInTheEnd(w, group) })
 	w.run("the first process of a container reaps orphans", func(w site) { reapsAsInit(w, group) })
 	w.run("register follows a directory", func(w site) { followsDirectory(w, group) })
+	w.run("a mistyped token file does not select another identity", refusesMistypedFile)
 	w.run("a token limits services and addresses", enforcesScope)
 	w.run("a token limits its machines, and can be revoked", enforcesMachines)
 }
@@ -147,6 +151,43 @@ func followsDirectory(w site, group string) {
 	m.Signal(syscall.SIGTERM)
 	m.AwaitExit("exit status 0")
 	w.answers("shop/cache")
+}
+
+func refusesMistypedFile(w site) {
+	// The default state directory of root is not the test's own.
+	asUser := []string{"unshare", "--user", "--map-user", "1000"}
+	if out, err := exec.Command(asUser[0], append(asUser[1:], "true")...).CombinedOutput(); err != nil {
+		w.Skipf("no user namespace here: %v %s", err, out)
+	}
+	home := w.Path("home")
+	run := func(file, service string, flags ...string) fleet.Result {
+		args := []string{"run", "--join", file, "--service", service, "--port", "80", "--ip", "127.0.0.1", "--check", "command:false"}
+		inner := w.Command(slices.Concat(args, flags, []string{"--", "true"})...)
+		cmd := exec.Command(asUser[0], append(asUser[1:], inner.Args...)...)
+		cmd.Env = append(inner.Env, "XDG_STATE_HOME="+home)
+		return w.Exec(cmd, "")
+	}
+	admin := w.token("--service", "shop/admin", "--cidr", loopback)
+	run(admin, "shop/admin").OK(w)
+	states, err := filepath.Glob(filepath.Join(home, "federator-machine", "*"))
+	w.Must(err)
+	run(admin+"x", "shop/admin").Fails(w, 2, "no file has that name")
+	run(admin+"x", "shop/admin", "--state", states[0]).Fails(w, 2, "no file has that name")
+
+	// Each deleted file still leads to its own identity.
+	other := w.token("--service", "shop/other", "--cidr", loopback)
+	run(other, "shop/other").OK(w)
+	w.Must(errors.Join(os.Remove(admin), os.Remove(other)))
+	run(admin, "shop/admin").OK(w)
+	run(admin, "shop/admin", "--state", states[0]).OK(w)
+	run(other, "shop/admin").Fails(w, 1, "but not shop/admin")
+
+	// Release 0.4.0 recorded no file.
+	w.Must(os.Remove(filepath.Join(states[0], "token-file")))
+	run(admin, "shop/admin").Fails(w, 2, "--state")
+	if got := run(admin, "shop/admin", "--state", states[0]).OK(w); !strings.Contains(got.Err, "does not exist") {
+		w.Errorf("expected a warning, found %q", got.Err)
+	}
 }
 
 func enforcesScope(w site) {

@@ -26,30 +26,12 @@ const atOneReplica = 8 * time.Second
 type Enrollment struct {
 	// Token is nil if the state directory has a credential already.
 	Token *token.Token
+	// TokenFile is the absolute path of the file that Token was read from, or "".
+	TokenFile string
 	// State is the directory of the machine's key.
 	State string
 	// Replicas are addresses to try before those in the token or in the state directory.
 	Replicas []string
-}
-
-// StateBelow returns the state directory for a token below a base directory. Each token has its own, so that
-// programs with different tokens can run on one machine. Without a token, there must be exactly one.
-func StateBelow(base string, t *token.Token) (string, error) {
-	if t != nil {
-		return filepath.Join(base, t.ID), nil
-	}
-	entries, err := os.ReadDir(base)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() || !token.ValidID(e.Name()) })
-	switch len(entries) {
-	case 0:
-		return "", fmt.Errorf("%s: %w", base, machinekey.ErrNoToken)
-	case 1:
-		return filepath.Join(base, entries[0].Name()), nil
-	}
-	return "", fmt.Errorf("%s has the keys of %d tokens; choose one with --join or --state", base, len(entries))
 }
 
 // Open loads the machine's credential, and redeems the token if it is new. It needs a replica only for that.
@@ -67,6 +49,9 @@ func (e Enrollment) Open(ctx context.Context) (*machinekey.Machine, error) {
 		t = &redeemed
 	}
 	m, err := machinekey.Open(ctx, e.State, t, &enroll.Joiner{Now: time.Now, Timeout: atOneReplica})
+	if err == nil && t != nil {
+		recordTokenFile(e.State, e.TokenFile)
+	}
 	if err == nil && len(e.Replicas) > 0 {
 		known := slices.DeleteFunc(slices.Clone(m.Replicas().Addresses), func(a string) bool { return slices.Contains(e.Replicas, a) })
 		m.Learn(slices.Concat(e.Replicas, known))

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -18,8 +15,6 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/machine/definition"
-	"github.com/federator/federator/internal/machine/registrar"
-	"github.com/federator/federator/internal/spiffe/machinekey"
 	"github.com/federator/federator/peering/token"
 )
 
@@ -121,41 +116,4 @@ func (f *sharedFlags) services(o definition.Options) ([]definition.Service, erro
 
 func (a *app) logger(f *sharedFlags, byDefault string) *slog.Logger {
 	return a.Logger(cli.Log{Level: cmp.Or(f.log.Level, byDefault), Format: f.log.Format})
-}
-
-// enrollment finds the token and the state directory. A token file may be deleted once the machine has redeemed it.
-func (a *app) enrollment(f *sharedFlags) (e registrar.Enrollment, err error) {
-	e = registrar.Enrollment{State: cmp.Or(f.state, a.Env(stateVariable)), Replicas: f.agents}
-	source := cmp.Or(f.join, strings.TrimSpace(a.Env(joinVariable)), defaultToken)
-	t, tokenErr := token.Load(source, a.In)
-	_, statErr := os.Stat(source)
-	isAbsent := source != cli.StandardStream && errors.Is(tokenErr, token.ErrGarbage) && errors.Is(statErr, fs.ErrNotExist)
-	switch {
-	case tokenErr == nil:
-		e.Token = &t
-	case !isAbsent:
-		return e, usage.Errorf("the machine's token: %w", tokenErr)
-	}
-	if e.State == "" {
-		e.State, err = registrar.StateBelow(a.stateBase(), e.Token)
-	}
-	return e, explainNoToken(err)
-}
-
-func (a *app) stateBase() string {
-	home := a.Env("HOME")
-	if os.Geteuid() == 0 || home == "" && a.Env("XDG_STATE_HOME") == "" {
-		return defaultState
-	}
-	return filepath.Join(cmp.Or(a.Env("XDG_STATE_HOME"), filepath.Join(home, ".local", "state")), "federator-machine")
-}
-
-// explainNoToken never prints the value of --join, which may be a mistyped secret.
-func explainNoToken(err error) error {
-	if !errors.Is(err, machinekey.ErrNoToken) {
-		return err
-	}
-	return usage.Errorf("this machine has no token (%w). Create one on a replica with "+
-		`"federator svid token create NAMESPACE/ACCOUNT --service NAMESPACE/NAME --cidr CIDR", and save it as %s, or pass its file with --join`,
-		err, defaultToken)
 }

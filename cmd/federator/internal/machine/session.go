@@ -59,7 +59,7 @@ type session struct {
 }
 
 func (a *app) newSession(f *sharedFlags, services []definition.Service, log *slog.Logger) (*session, error) {
-	enrollment, err := a.enrollment(f)
+	enrollment, err := a.enrollment(f, log)
 	s := &session{enrollment: enrollment, services: services, log: log, manager: systemd.Of(a.Env), refused: make(chan error, 1)}
 	// Programs and check commands get neither the token, nor the service manager's socket, which accepts only this process.
 	s.config.Checks.Env = program.Without(os.Environ(), joinVariable, stateVariable, "NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC")
