@@ -18,6 +18,8 @@ const (
 	Directory, BootstrapFile = "/run/federator-sidecar", "envoy.json"
 	// StartedPath, on the agent's port, answers once the pod's own containers may start.
 	StartedPath = "/started"
+	// FlushedPath answers once Envoy has delivered what those containers have sent.
+	FlushedPath = "/flushed"
 )
 
 // maxConfig is half of what Linux allows for one variable, in bytes.

@@ -100,10 +100,12 @@ func proxyContainer(pod *corev1.Pod, s Settings) (corev1.Container, error) {
 		TimeoutSeconds:   5,
 		FailureThreshold: 3,
 	}
+	// Envoy exits at once on SIGTERM, with whatever it has not passed on yet.
+	c.Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{HTTPGet: getFromAgent(FlushedPath)}}
 	// A hook holds back the next container without waiting for the period of a probe. But a kubelet that restarts
 	// forgets a running hook. That is harmless only if the agent has installed the capture rules itself.
 	if s.Capture == CaptureInit {
-		c.Lifecycle = &corev1.Lifecycle{PostStart: &corev1.LifecycleHandler{HTTPGet: getFromAgent(StartedPath)}}
+		c.Lifecycle.PostStart = &corev1.LifecycleHandler{HTTPGet: getFromAgent(StartedPath)}
 	} else {
 		c.StartupProbe = &corev1.Probe{
 			ProbeHandler:     corev1.ProbeHandler{HTTPGet: getFromAgent(StartedPath)},

@@ -110,6 +110,18 @@ func TestProbesAndHooksGoThroughTheAgent(t *testing.T) {
 	}
 }
 
+func TestEnvoyIsStoppedOnlyAfterItHasDeliveredItsData(t *testing.T) {
+	for _, capture := range []string{CaptureInit, CaptureCNI} {
+		s := testSettings()
+		s.Capture = capture
+		hooks := initContainer(injected(t, parsePod(t, probedPod), s), ProxyContainer).Lifecycle
+		if hooks == nil || hooks.PreStop == nil {
+			t.Fatalf("%s: Envoy has no preStop hook", capture)
+		}
+		expectSame(t, getFromAgent(FlushedPath), hooks.PreStop.HTTPGet)
+	}
+}
+
 func TestProbesThatAreNotCapturedStay(t *testing.T) {
 	for _, probe := range []string{
 		"exec: {command: [ok]}", "httpGet: {host: example.com, port: 80}", "tcpSocket: {host: 10.0.0.1, port: 80}",

@@ -152,6 +152,7 @@ func routes(start *start, probes *prober) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+preparedPath, start.servePrepared)
 	mux.HandleFunc("GET "+inject.StartedPath, start.serveStarted)
+	mux.HandleFunc("GET "+inject.FlushedPath, newStop(start.admin, start.log).serveFlushed)
 	mux.Handle("GET /", probes)
 	return mux
 }

@@ -1,0 +1,41 @@
+// Package sockets reads the state of the TCP connections in this network namespace, as ss(8) does.
+package sockets
+
+// State is the kernel's number for a state of TCP.
+type State uint8
+
+// The states that a socket with a file or with data can have.
+const (
+	Established State = 1
+	SynSent     State = 2
+	FinWait1    State = 4
+	FinWait2    State = 5
+	CloseWait   State = 8
+	LastAck     State = 9
+	Listen      State = 10
+	Closing     State = 11
+)
+
+// ID identifies a socket. It is the kernel's struct inet_diag_sockid, and its address family.
+type ID struct {
+	family uint8
+	kernel [48]byte
+}
+
+// TCP is a TCP socket of any process.
+type TCP struct {
+	ID    ID
+	State State
+	// Open is false once its process has closed it, and before a process has accepted it.
+	Open bool
+	// User is valid only if it is Open.
+	User uint32
+	// Cgroup is the ID of the cgroup of version 2 in which it was created.
+	Cgroup uint64
+	// Unread is the bytes that its process has not read yet, and Unsent those that its peer has not acknowledged.
+	Unread, Unsent uint64
+	// Moved is the bytes that its process has read, and that its peer has acknowledged.
+	Moved uint64
+	// Retries is how many retransmissions or probes in a row its peer has not answered.
+	Retries uint8
+}
