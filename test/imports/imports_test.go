@@ -176,7 +176,9 @@ federation/internal/setmerge:
 federation/internal/externalcheck: federation/internal/feature internal/external
 internal/api/meshpb:
 internal/external: internal/hostnames internal/hostnames/lookup internal/traffic/egress
-internal/machine/mesh: internal/api/meshpb internal/capture internal/host/files internal/machine/mesh/resolver internal/retry internal/spiffe/machinekey internal/version internal/xds/bootstrap internal/xds/relay peering/enroll peering/rpc peering/svid internal/xds/envoyprocess
+internal/flush: internal/host/sockets
+internal/host/sockets:
+internal/machine/mesh: internal/flush internal/host/sockets internal/api/meshpb internal/capture internal/host/files internal/machine/mesh/resolver internal/retry internal/spiffe/machinekey internal/version internal/xds/bootstrap internal/xds/relay peering/enroll peering/rpc peering/svid internal/xds/envoyprocess
 internal/machine/mesh/resolver: internal/api/meshpb
 internal/machinecatalog: internal/traffic/egress
 federation/internal/maintenancerun: federation/internal/feature federation/internal/reconcile federation/state

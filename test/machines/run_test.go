@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -32,6 +33,10 @@ func TestMachinesRegisterTheirPrograms(t *testing.T) {
 	w.run("a program is withdrawn before it is stopped", func(w site) { withdrawsFirst(w, group) })
 	w.run("a program gets signals, streams and its exit code, but not the token", func(w site) { passesOn(w, group) })
 	w.run("a program that does not stop is killed", func(w site) { killsInTheEnd(w, group) })
+	w.run("a server behind a wrapper script gets time to stop", func(w site) { waitsForWrapped(w, group) })
+	w.run("a program that starts a daemon gets a hint", func(w site) { hintsAtDaemon(w, group) })
+	w.run("a program ends with the command, whatever user it becomes", func(w site) { endsWithCommand(w, group) })
+	w.run("a server in a terminal is a job of the shell", func(w site) { isAJob(w, group) })
 	w.run("the first process of a container reaps orphans", func(w site) { reapsAsInit(w, group) })
 	w.run("register follows a directory", func(w site) { followsDirectory(w, group) })
 	w.run("a mistyped token file does not select another identity", refusesMistypedFile)
@@ -111,6 +116,86 @@ func killsInTheEnd(w site, group string) {
 	m.AwaitOutput("waiting for a check to pass")
 	m.Signal(syscall.SIGTERM) // it was never registered, so no client needs to move
 	m.AwaitExit("exit status 137")
+}
+
+func waitsForWrapped(w site, group string) {
+	const wrapper = `sh -c 'trap "sleep 0.5; echo finished; exit" TERM; echo started; while :; do sleep 0.05; done'; true`
+	flags := []string{"--check", "command:false"}
+	m := w.start("", runShell(w, group, "shop/wrapped", flags, wrapper))
+	m.AwaitOutput("started")
+	m.Signal(syscall.SIGTERM)
+	m.AwaitExit("signal: terminated")
+	w.Must(m.Says("finished"))
+
+	const stubborn = `sh -c 'trap "" TERM; echo $$ >"$0"; echo started; exec sleep 600' "$0"; true`
+	pidFile := w.Path("pid")
+	m = w.start("", runShell(w, group, "shop/wrapped", append(flags, "--stop-timeout", "100ms"), stubborn, pidFile))
+	m.AwaitOutput("started")
+	m.Signal(syscall.SIGTERM)
+	m.AwaitOutput("killing")
+	w.Await("the server to be killed", func() error { return hasState(pidFile, "Z") })
+}
+
+// hasState fails unless the process of a PID file is in a state of ps(1). One that is gone counts as a zombie.
+func hasState(pidFile, want string) error {
+	pid, err := os.ReadFile(pidFile)
+	if err != nil {
+		return err
+	}
+	stat, err := os.ReadFile("/proc/" + strings.TrimSpace(string(pid)) + "/stat")
+	if err != nil && want == "Z" || strings.Contains(string(stat), ") "+want+" ") {
+		return nil
+	}
+	return fmt.Errorf("expected the state %s, found %.40q", want, stat)
+}
+
+func hintsAtDaemon(w site, group string) {
+	got := w.Exec(runShell(w, group, "shop/daemon", []string{"--check", "command:false"}, "setsid true &"), "").OK(w)
+	if !strings.Contains(got.Err, "stay in the foreground") {
+		w.Errorf("expected a hint, found %q", got.Err)
+	}
+}
+
+func endsWithCommand(w site, group string) {
+	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
+		w.Skip("needs root on Linux")
+	}
+	program, child := w.Path("pid"), w.Path("pid")
+	m := w.start("", runShell(w, group, "shop/orphan", []string{"--check", "command:false"}, `
+		sleep 100 & echo $! >"$1"; echo $$ >"$0"
+		exec setpriv --reuid 65534 sh -c 'echo started; exec sleep 100'`, program, child))
+	m.AwaitOutput("started")
+	m.AwaitOutput("waiting for a check to pass")
+	m.Kill()
+	w.Await("the program and its child to end", func() error { return errors.Join(hasState(program, "Z"), hasState(child, "Z")) })
+}
+
+func isAJob(w site, group string) {
+	if runtime.GOOS != "linux" {
+		w.Skip("needs Linux")
+	}
+	pidFile := w.Path("pid")
+	run := runShell(w, group, "shop/job-control", []string{"--check", "none", "--drain", "0s"},
+		`echo $$ >"$0"; exec sleep 100`, pidFile)
+	sh := w.NewMachine("west").Terminal(run.Env...)
+	sh.Enter(run.Args...)
+	sh.AwaitOutput("msg=registered")
+	sh.Type(world.CtrlZ)
+	sh.AwaitOutput("Stopped")
+	w.Await("the program to stop", func() error { return hasState(pidFile, "T") })
+	sh.Enter("fg")
+	w.Await("the program to continue", func() error { return hasState(pidFile, "S") })
+	sh.Type(world.CtrlC)
+	sh.AwaitOutput("msg=withdrawn")
+	w.Await("the program to end", func() error { return hasState(pidFile, "Z") })
+
+	run = runShell(w, group, "shop/prompt", []string{"--check", "command:false"},
+		`echo pass"word:"; read -r word </dev/tty; echo "got $word"`)
+	sh = w.NewMachine("west").Terminal(run.Env...)
+	sh.Enter(run.Args...)
+	sh.AwaitOutput("password:")
+	sh.Type("secret\n")
+	sh.AwaitOutput("got secret")
 }
 
 func reapsAsInit(w site, group string) {

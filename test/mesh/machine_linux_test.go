@@ -98,8 +98,8 @@ func TestTheNextStartCleansUpAfterACrash(t *testing.T) {
 	s := newSite(t, west)
 	m, caller := s.machine("west", "server", "web"), s.Machine("west", "caller")
 	first := m.serve("first", 8080, "first")
-	// This server is not the child of federator, so it survives the crash.
-	script := strings.Join(s.webServer(8081, "second"), " ") + " & wait"
+	// This server leaves the program's process group, so it survives the crash.
+	script := "setsid " + strings.Join(s.webServer(8081, "second"), " ") + " & wait"
 	second := m.launch("--service", "shop/second", "--port", "http=8081", "--", "sh", "-c", script)
 	second.AwaitRegistration("shop/second")
 	s.Must(plainGet(caller, m.Machine, 8081, "second"))

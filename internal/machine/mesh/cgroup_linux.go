@@ -143,6 +143,23 @@ func (c cgroup) enter(attributes *syscall.SysProcAttr) {
 	attributes.UseCgroupFD, attributes.CgroupFD = true, int(c.dir.Fd())
 }
 
+// processes returns those of a cgroup, and of the cgroups that they have created.
+func (c *ownCgroup) processes(name string) (pids []int) {
+	text, _ := os.ReadFile(filepath.Join(c.child(name), "cgroup.procs")) // it may have been removed
+	for _, field := range strings.Fields(string(text)) {
+		if pid, _ := strconv.Atoi(field); pid > 0 { // one in another PID namespace is listed as 0
+			pids = append(pids, pid)
+		}
+	}
+	entries, _ := os.ReadDir(c.child(name))
+	for _, entry := range entries {
+		if entry.IsDir() {
+			pids = append(pids, c.processes(filepath.Join(name, entry.Name()))...)
+		}
+	}
+	return pids
+}
+
 // remove kills the processes of a cgroup, and removes it. It need not exist.
 func (c *ownCgroup) remove(name string) error {
 	path := c.child(name)

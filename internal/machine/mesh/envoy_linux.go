@@ -26,16 +26,23 @@ import (
 const (
 	// The pause before Envoy is started again doubles from firstRestart to lastRestart.
 	firstRestart, lastRestart = 100 * time.Millisecond, 5 * time.Second
-	// flushTimeout is how long Envoy may pass on what the program wrote before it ended.
-	flushTimeout = 2 * time.Second
+	// Envoy is killed if it does not answer maxMissed requests in a row. They are counted, and no time is measured,
+	// so that a machine which was suspended keeps its Envoy.
+	maxMissed     = 3
+	answerTimeout = 5 * time.Second
+	askEvery      = 2 * time.Second
 	// exitTimeout is how long Envoy may take to end.
 	exitTimeout = 5 * time.Second
 	pollEvery   = 20 * time.Millisecond
 )
 
+var errHangs = errors.New("its Envoy does not answer in time")
+
 // envoy runs the sidecar's Envoy as [sidecar.User]. The kernel kills it if this process crashes.
 type envoy struct {
-	path    string
+	path string
+	// link leads to the open file of path. The kernel names a process after the path that was executed.
+	link    string
 	args    []string
 	cgroup  cgroup
 	log     *slog.Logger
@@ -64,10 +71,11 @@ func newEnvoy(path string, concurrency int, at layout, in cgroup, log *slog.Logg
 	args := append(envoyprocess.Flags(), "-c", at.bootstrap(), "--concurrency", strconv.Itoa(concurrency))
 	return &envoy{
 		path:    path,
+		link:    at.envoyLink(),
 		args:    append(args, "--log-level", "warn", "--component-log-level", "misc:error,main:error", "--file-flush-interval-msec", "1000"),
 		cgroup:  in,
 		log:     log,
-		admin:   &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: 5 * time.Second},
+		admin:   &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: answerTimeout},
 		starter: child.NewStarter(),
 	}
 }
@@ -98,7 +106,7 @@ func (e *envoy) start() (*child.Process, error) {
 		var file *os.File
 		if file, err = os.Open(e.path); err == nil {
 			defer file.Close()
-			cmd = e.command("/proc/self/fd/3")
+			cmd = e.command(e.link)
 			cmd.ExtraFiles = []*os.File{file}
 			err = e.starter.Start(cmd)
 		}
@@ -125,14 +133,32 @@ func (e *envoy) command(path string) *exec.Cmd {
 	return cmd
 }
 
+// watch returns when Envoy has ended, or when ctx has. It kills an Envoy that hangs.
+func (e *envoy) watch(ctx context.Context, p *child.Process) {
+	for missed := 0; missed < maxMissed; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.Gone:
+			return
+		case <-time.After(askEvery):
+		}
+		missed++
+		if _, err := e.get(ctx, sidecar.ReadyPath); !errors.Is(err, errHangs) {
+			missed = 0
+		}
+	}
+	e.log.Error("Envoy does not answer; killing it")
+	p.Kill()
+}
+
 // keepRunning starts Envoy again whenever it ends, and stops it when ctx does.
 func (e *envoy) keepRunning(ctx context.Context, p *child.Process) {
 	for pause, started := firstRestart, time.Now(); ; {
-		select {
-		case <-ctx.Done():
+		e.watch(ctx, p)
+		if ctx.Err() != nil {
 			p.End(syscall.SIGTERM, exitTimeout)
 			return
-		case <-p.Gone:
 		}
 		if time.Since(started) > time.Minute {
 			pause = firstRestart
@@ -173,24 +199,15 @@ func (e *envoy) listens(ctx context.Context, ports ...uint16) error {
 	return nil
 }
 
-// flush waits for Envoy's connections to end. It still holds data that the program has written and then exited.
-func (e *envoy) flush() {
-	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
-	defer cancel()
-	for {
-		stats, err := e.get(ctx, `/stats?filter=^server.total_connections$`)
-		if err != nil || strings.HasSuffix(stats, ": 0\n") || !wait.For(ctx, pollEvery) {
-			return
-		}
-	}
-}
-
 func (e *envoy) get(ctx context.Context, path string) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy"+path, nil)
 	if err != nil {
 		return "", err
 	}
 	response, err := e.admin.Do(request)
+	if os.IsTimeout(err) {
+		return "", errHangs
+	}
 	if err != nil {
 		return "", errors.New("its Envoy does not answer")
 	}

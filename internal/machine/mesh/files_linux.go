@@ -17,12 +17,16 @@ type layout string
 
 func (l layout) svid() string        { return filepath.Join(string(l), "svid") }
 func (l layout) bootstrap() string   { return filepath.Join(string(l), "envoy.json") }
+func (l layout) envoyLink() string   { return filepath.Join(string(l), "bin", "envoy") }
 func (l layout) relaySocket() string { return filepath.Join(string(l), "replicas.sock") }
 func (l layout) adminSocket() string { return filepath.Join(string(l), "envoy", "admin.sock") }
 
 func (l layout) create() error {
 	envoyDir := filepath.Dir(l.adminSocket())
 	if err := errors.Join(files.MakePublicDir(l.svid()), files.MakePublicDir(envoyDir)); err != nil {
+		return err
+	}
+	if err := errors.Join(files.MakePublicDir(filepath.Dir(l.envoyLink())), os.Symlink("/proc/self/fd/3", l.envoyLink())); err != nil {
 		return err
 	}
 	return errors.Join(os.Chown(string(l), 0, sidecar.User), os.Chmod(string(l), 0o750), os.Chown(envoyDir, sidecar.User, sidecar.User))

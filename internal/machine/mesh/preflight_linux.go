@@ -76,7 +76,8 @@ func checkPrivileges() error {
 func findEnvoy(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if err != nil {
-		return "", fmt.Errorf("--mesh needs Envoy, and cannot run %.200q: %w; install Envoy 1.40, or pass its path with --envoy",
+		return "", fmt.Errorf("--mesh needs Envoy, and cannot run %.200q: %w; install Envoy 1.40 as docs/machines-mesh.md describes, "+
+			"or pass its path with --envoy",
 			name, errors.Unwrap(err))
 	}
 	return path, nil

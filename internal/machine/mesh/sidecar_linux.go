@@ -345,6 +345,9 @@ func (s *Sidecar) StartProgram(cmd *exec.Cmd) error {
 	return <-started
 }
 
+// Processes returns the running processes of the program.
+func (s *Sidecar) Processes() []int { return s.parent.processes(s.slot.programCgroup()) }
+
 // Ready returns nil while Envoy runs and has its configuration.
 func (s *Sidecar) Ready(ctx context.Context) error { return s.envoy.ready(ctx) }
 
@@ -352,7 +355,6 @@ func (s *Sidecar) Ready(ctx context.Context) error { return s.envoy.ready(ctx) }
 func (s *Sidecar) Stop() (err error) {
 	if s.envoy != nil {
 		_ = s.parent.remove(s.slot.programCgroup()) // clearing the slot reports a failure
-		s.envoy.flush()
 		s.envoy.stop()
 	}
 	s.stop()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"time"
 )
 
 var errNotLinux = errors.New("--mesh requires Linux; run without it to register the program only")
@@ -20,6 +21,10 @@ func Preflight(Options) error { return errNotLinux }
 func Start(context.Context, Options) (*Sidecar, error) { return nil, errNotLinux }
 
 func (*Sidecar) StartProgram(*exec.Cmd) error { return errNotLinux }
+
+func (*Sidecar) Processes() []int { return nil }
+
+func (*Sidecar) Flush(context.Context, time.Duration) error { return errNotLinux }
 
 func (*Sidecar) Ready(context.Context) error { return errNotLinux }
 

@@ -23,11 +23,15 @@ func RunAsInit() (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("find this program, which needs /proc in the container: %w", err)
 	}
-	// In a session of its own, the child gets Ctrl-C once, and not from both the terminal and this process.
-	child, err := os.StartProcess(self, os.Args, &os.ProcAttr{
-		Files: []*os.File{os.Stdin, os.Stdout, os.Stderr},
-		Sys:   &syscall.SysProcAttr{Setsid: true},
-	})
+	// Ctrl-C must reach the child once, and not from both the terminal and this process.
+	attributes := &syscall.SysProcAttr{Setsid: true}
+	if t := openTerminal(); t != nil {
+		defer t.close()
+		if t.foreground() == os.Getpid() {
+			attributes = &syscall.SysProcAttr{Foreground: true, Ctty: t.fd}
+		}
+	}
+	child, err := os.StartProcess(self, os.Args, &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Sys: attributes})
 	if err != nil {
 		return 0, err
 	}

@@ -3,116 +3,206 @@
 package program
 
 import (
-	"errors"
-	"io/fs"
+	"context"
 	"os"
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
+
+// Options say how a program is run.
+type Options struct {
+	// Start starts the command. It is usually [exec.Cmd.Start].
+	Start    func(*exec.Cmd) error
+	Keyboard Keyboard
+	// Orphaned is the signal that the program's process group gets on Linux if this process is killed.
+	Orphaned syscall.Signal
+	// Processes returns the program's running processes, if they can be found beyond its process group. It may be nil.
+	Processes func() []int
+}
 
 // Program is a running or finished child process.
 type Program struct {
-	cmd  *exec.Cmd
+	options Options
+	cmd     *exec.Cmd
+	// pid is also the ID of its process group.
+	pid int
+	// terminal is nil if this process has none.
+	terminal *terminal
+	untether func()
+	job      sync.WaitGroup
+	// interrupted is set once this process has sent SIGINT.
+	interrupted atomic.Bool
+
 	done chan struct{}
+	exit Exit // valid once done is closed
 }
 
-// Command returns a command for [Start]. It gets a session of its own, so that a terminal sends Ctrl-C only to this
-// process. Unlike a background process group, it can still read that terminal.
+// Command returns a command for [Start].
 func Command(args, env []string, user *syscall.Credential) *exec.Cmd {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = env
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: user}
-	endWithParent(cmd.SysProcAttr)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: user}
+	cmd.WaitDelay = time.Second // applies only to streams that are not files
 	return cmd
 }
 
-// Start starts a command with start, which is usually [exec.Cmd.Start].
-func Start(cmd *exec.Cmd, start func(*exec.Cmd) error) (*Program, error) {
-	p := &Program{cmd: cmd, done: make(chan struct{})}
-	cmd.WaitDelay = time.Second // applies only to streams that are not files
+// Start starts a command. Call [Program.Close] after it has exited.
+func Start(cmd *exec.Cmd, o Options) (*Program, error) {
+	p := &Program{options: o, cmd: cmd, terminal: openTerminal(), untether: func() {}, done: make(chan struct{})}
+	attributes := cmd.SysProcAttr
+	endWithParent(attributes, o.Orphaned)
+	switch {
+	case p.terminal == nil || o.Keyboard == Never:
+		attributes.Setsid = true
+	case o.Keyboard == AtOnce && p.terminal.isOurs() && !inPipeline():
+		attributes.Foreground = true
+		attributes.Ctty = p.terminal.fd
+	default:
+		attributes.Setpgid = true
+	}
+	received := make(chan os.Signal, 4)
+	if p.terminal != nil && !signal.Ignored(syscall.SIGTSTP) {
+		signal.Notify(received, syscall.SIGTSTP)
+	}
 	started := make(chan error)
+	stops := make(chan syscall.Signal)
 	go func() {
 		// The kernel sends the parent-death signal when the thread that started the child exits.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		err := start(cmd)
-		started <- err
-		if err == nil {
-			_ = cmd.Wait() // ProcessState has the result
-			p.signalGroup(syscall.SIGTERM)
-			close(p.done)
+		defer signal.Stop(received)
+		if err := o.Start(cmd); err != nil {
+			started <- err
+			return
 		}
+		p.pid = cmd.Process.Pid
+		p.untether = tether(p.pid, o.Orphaned)
+		if p.terminal != nil {
+			signal.Notify(received, syscall.SIGCONT)
+			p.job.Go(func() { p.controlJob(stops, received) })
+		}
+		started <- nil
+		p.wait(stops)
 	}()
-	return p, <-started
+	if err := <-started; err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
 }
 
-// Done is closed when the program has exited. The processes that remain in its group then get SIGTERM.
+// wait reaps the program itself, because [exec.Cmd.Wait] does not report when it stops.
+func (p *Program) wait(stops chan<- syscall.Signal) {
+	defer close(p.done)
+	for {
+		var status syscall.WaitStatus
+		_, err := syscall.Wait4(p.pid, &status, syscall.WUNTRACED, nil)
+		switch {
+		case err == syscall.EINTR:
+			continue
+		case err != nil:
+			p.exit = Exit{Status: 1}
+		case status.Stopped():
+			if p.terminal != nil {
+				stops <- status.StopSignal()
+			}
+			continue
+		default:
+			p.exit = exitOf(status)
+			p.exit.typed = p.exit.Signal == syscall.SIGINT && p.hasTerminal() && !p.interrupted.Load()
+		}
+		_ = p.cmd.Wait() // it finds no process, but finishes copying the streams that are not files
+		return
+	}
+}
+
+// Done is closed when the program has exited. Other processes of it may still run.
 func (p *Program) Done() <-chan struct{} { return p.done }
-
-// Signal sends a signal to the program, unless it has exited.
-func (p *Program) Signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
-
-// Kill kills the program and the processes of its group.
-func (p *Program) Kill() {
-	p.signalGroup(syscall.SIGKILL)
-	p.Signal(syscall.SIGKILL)
-}
-
-func (p *Program) signalGroup(s syscall.Signal) { _ = syscall.Kill(-p.cmd.Process.Pid, s) } // it may be empty
 
 // Exit waits for the program, and returns how it ended.
 func (p *Program) Exit() Exit {
 	<-p.done
-	return exitOf(p.cmd.ProcessState.Sys().(syscall.WaitStatus))
+	return p.exit
 }
 
-// Exit is how a process ended: by a signal, or else with a status.
-type Exit struct {
-	Signal syscall.Signal
-	Status int
-}
+// OnTerminal reports whether this process has a controlling terminal.
+func (p *Program) OnTerminal() bool { return p.terminal != nil }
 
-func exitOf(status syscall.WaitStatus) Exit {
-	if status.Signaled() {
-		return Exit{Signal: status.Signal()}
+func (p *Program) hasTerminal() bool { return p.terminal != nil && p.terminal.foreground() == p.pid }
+
+// Signal passes a signal on to the program, unless it has exited.
+func (p *Program) Signal(s os.Signal) {
+	select {
+	case <-p.done:
+		return
+	default:
 	}
-	return Exit{Status: status.ExitStatus()}
-}
-
-// The exit codes that shells use.
-const (
-	exitNotExecutable = 126
-	exitNotFound      = 127
-	exitSignaled      = 128 // is added to the number of the signal
-)
-
-// Code returns the exit code that a shell would report.
-func (e Exit) Code() int {
-	if e.Signal != 0 {
-		return exitSignaled + int(e.Signal)
-	}
-	return e.Status
-}
-
-// Repeat ends this process by the same signal, if it is one that service managers and shells treat as a clean
-// stop. systemd would count the exit code 143 as a failure. Otherwise it returns.
-func (e Exit) Repeat() {
-	if (IsStop(e.Signal) || e.Signal == syscall.SIGHUP) && !signal.Ignored(e.Signal) {
-		signal.Reset(e.Signal)
-		_ = syscall.Kill(os.Getpid(), e.Signal)
-		time.Sleep(time.Second) // the signal arrives on any thread
+	switch {
+	case s == syscall.SIGINT && p.terminal != nil: // as Ctrl-C does; a shell script waits for its child to end by it
+		p.interrupted.Store(true)
+		p.signalGroup(syscall.SIGINT)
+	case (s == syscall.SIGTTIN || s == syscall.SIGTTOU) && p.hasTerminal(): // another command of the pipeline wants the terminal
+		p.terminal.takeBack(p.pid)
+		_ = syscall.Kill(0, syscall.SIGCONT)
+	default:
+		_ = p.cmd.Process.Signal(s) // it may have exited
 	}
 }
 
-// StartFailureCode returns the exit code of a shell that could not start a program for this reason.
-func StartFailureCode(err error) int {
-	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-		return exitNotFound
+// Kill kills the program and its other processes.
+func (p *Program) Kill() {
+	p.Signal(syscall.SIGKILL)
+	p.SignalOthers(syscall.SIGKILL)
+}
+
+func (p *Program) signalGroup(s syscall.Signal) { _ = syscall.Kill(-p.pid, s) } // it may be empty
+
+// processes returns the running processes of the program as arguments of kill(2).
+func (p *Program) processes() []int {
+	switch {
+	case p.options.Processes != nil:
+		return p.options.Processes()
+	case syscall.Kill(-p.pid, 0) == nil && groupRuns(p.pid):
+		return []int{-p.pid}
 	}
-	return exitNotExecutable
+	return nil
+}
+
+// SignalOthers sends a signal to the processes that the program has left behind, and reports whether there are any.
+func (p *Program) SignalOthers(s syscall.Signal) bool {
+	processes := p.processes()
+	for _, pid := range processes {
+		_ = syscall.Kill(pid, s) // it may have ended
+	}
+	return len(processes) > 0
+}
+
+// AwaitOthers waits for those processes to end. It returns false if ctx ends first.
+func (p *Program) AwaitOthers(ctx context.Context) bool {
+	for pause := time.Duration(0); len(p.processes()) > 0; {
+		pause = wait.Backoff(pause, 5*time.Millisecond, 100*time.Millisecond)
+		if !wait.For(ctx, pause) {
+			return false
+		}
+	}
+	return true
+}
+
+// Close takes the terminal back. The program's process group no longer ends with this process.
+func (p *Program) Close() {
+	p.untether()
+	if p.terminal != nil {
+		p.job.Wait()
+		p.terminal.takeBack(p.pid)
+		p.terminal.close()
+	}
 }
 
 // IsStop reports whether a signal asks the program to stop.

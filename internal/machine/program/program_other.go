@@ -2,10 +2,25 @@
 
 package program
 
-import "syscall"
+import (
+	"os/signal"
+	"syscall"
+)
 
 // endWithParent does nothing, because only Linux has a parent-death signal.
-func endWithParent(*syscall.SysProcAttr) {}
+func endWithParent(*syscall.SysProcAttr, syscall.Signal) {}
+
+// tether does nothing, because only Linux can choose the signal of a pipe.
+func tether(int, syscall.Signal) (release func()) { return func() {} }
+
+// groupRuns returns true, because zombies are reaped soon.
+func groupRuns(int) bool { return true }
+
+// withoutSIGTTOU runs a function that changes the terminal. SIGTTOU is no longer passed on afterwards.
+func withoutSIGTTOU(run func()) {
+	signal.Ignore(syscall.SIGTTOU)
+	run()
+}
 
 // HideMemory disables core dumps, which would contain private keys. The program can raise the limit again.
 func HideMemory() {

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"syscall"
@@ -9,24 +10,28 @@ import (
 	"github.com/federator/federator/internal/machine/program"
 )
 
-// crashPatience is how long the exit of a program that ended by itself is delayed to withdraw its endpoint.
-const crashPatience = 2 * time.Second
+const (
+	// crashPatience is how long the exit of a program that ended by itself is delayed to withdraw its endpoint.
+	crashPatience = 2 * time.Second
+	// daemonStart is the time within which a server that exits successfully has probably started a daemon.
+	daemonStart = 10 * time.Second
+)
 
-// follow passes signals on until the program has exited and its endpoint is withdrawn. It returns an error if it
-// stopped the program because the replicas refused it.
+// follow passes signals on until all processes of the program have exited and its endpoint is withdrawn. It returns an
+// error if it stopped the program because the replicas refused it.
 func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) (refusal error) {
+	// A program that only calls others has nothing to withdraw, and may use Ctrl-C to cancel a query.
+	interactive := len(s.services) == 0 && p.OnTerminal()
 	var stopWith os.Signal
 	for stopWith == nil {
 		select {
 		case <-p.Done():
-			ctx, cancel := context.WithTimeout(ctx, crashPatience)
-			s.withdraw(ctx, 0)
-			cancel()
+			f.afterExit(ctx, s, p, signals)
 			return nil
 		case refusal = <-s.refused:
 			stopWith = syscall.SIGTERM
 		case signal := <-signals:
-			if program.IsStop(signal) {
+			if program.IsStop(signal) && (signal != syscall.SIGINT || !interactive) {
 				stopWith = signal
 			} else {
 				p.Signal(signal)
@@ -41,19 +46,74 @@ func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, s
 		stopWith = f.stopSignal
 	}
 	drainWhileRunning(ctx, s, drain, p, signals)
+	f.stop(ctx, s, p, stopWith, signals)
+	return refusal
+}
+
+// afterExit cleans up after a program that has ended by itself.
+func (f *runFlags) afterExit(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) {
+	hasOthers := p.SignalOthers(syscall.SIGTERM)
+	isEarly := len(s.services) > 0 && time.Since(s.config.Checks.Since) < daemonStart
+	if p.Exit().Code() == 0 && (hasOthers || isEarly && !f.mesh.wanted) { // without a cgroup, a daemon cannot be found
+		s.log.Warn("the program has exited, which ends this command; if it starts a daemon, make that stay in the foreground")
+	}
+	withdrawing, cancel := context.WithTimeout(ctx, crashPatience)
+	defer cancel()
+	s.withdraw(withdrawing, 0)
+	stopping, cancel := context.WithTimeout(ctx, f.stopTimeout)
+	defer cancel()
+	awaitOthers(stopping, s, p, signals)
+}
+
+// stop signals the program and then its other processes, such as the server behind a wrapper script. All share one timeout.
+func (f *runFlags) stop(ctx context.Context, s *session, p *program.Program, stopWith os.Signal, signals <-chan os.Signal) {
+	ctx, cancel := context.WithTimeout(ctx, f.stopTimeout)
+	defer cancel()
 	p.Signal(stopWith)
-	timeout := time.After(f.stopTimeout)
-	for {
+	for timeout := ctx.Done(); ; {
 		select {
 		case <-p.Done():
-			return refusal
+			if timeout != nil {
+				p.SignalOthers(cmp.Or(f.stopSignal, syscall.SIGTERM))
+				awaitOthers(ctx, s, p, signals)
+			}
+			return
 		case signal := <-signals:
 			p.Signal(signal)
 		case <-timeout:
+			timeout = nil
 			s.log.Warn("killing the program, because it has not stopped in time", "timeout", f.stopTimeout)
 			p.Kill()
 		}
 	}
+}
+
+// awaitOthers waits for the processes that the program has left behind. It kills them when ctx ends, or at a stop signal.
+func awaitOthers(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) {
+	ctx, stop := untilStopSignal(ctx, signals)
+	defer stop()
+	if !p.AwaitOthers(ctx) {
+		s.log.Warn("killing the remaining processes of the program, because they have not stopped")
+		p.Kill()
+	}
+}
+
+// untilStopSignal returns a context that ends at the next stop signal. It discards all other signals until stop is called.
+func untilStopSignal(ctx context.Context, signals <-chan os.Signal) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	return ctx, inBackground(ctx, func(ctx context.Context) {
+		defer cancel()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case signal := <-signals:
+				if program.IsStop(signal) {
+					return
+				}
+			}
+		}
+	})
 }
 
 // drainWhileRunning withdraws the endpoint and waits for clients to move. A second stop signal ends the wait,

@@ -14,7 +14,6 @@ import (
 	"github.com/federator/federator/internal/capture"
 	"github.com/federator/federator/internal/machine/definition"
 	"github.com/federator/federator/internal/machine/mesh"
-	"github.com/federator/federator/internal/machine/registrar"
 )
 
 // meshFlags are those of "run --mesh".
@@ -84,7 +83,7 @@ func (f *meshFlags) start(ctx context.Context, s *session) (*mesh.Sidecar, error
 	options := f.options
 	options.Machine, options.Cluster, options.Log = s.machine, s.machine.Scope().Cluster, s.log
 	if len(s.services) == 1 {
-		address, err := registrar.Address(s.services[0], s.machine.Scope())
+		address, err := s.address(ctx, s.services[0])
 		if err != nil {
 			return nil, err
 		}

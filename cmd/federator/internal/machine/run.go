@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/machine/check"
 	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/machine/mesh"
 	"github.com/federator/federator/internal/machine/program"
 )
 
@@ -108,14 +109,15 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 	defer removeTTLFile()
 	cmd := program.Command(args, s.config.Checks.Env, s.config.Checks.User)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.In, a.Out, a.Err
-	start := (*exec.Cmd).Start
+	options := program.Options{Start: (*exec.Cmd).Start, Keyboard: f.keyboard(), Orphaned: syscall.SIGTERM}
+	var sidecar *mesh.Sidecar
 	if !f.mesh.wanted {
 		err = s.verify(ctx)
-	} else if sidecar, meshErr := f.mesh.start(ctx, s); meshErr != nil {
-		err = meshErr
-	} else {
+	} else if sidecar, err = f.mesh.start(ctx, s); err == nil {
 		defer stopSidecar(sidecar, s.log)
-		start = sidecar.StartProgram
+		options.Start = sidecar.StartProgram
+		options.Processes = sidecar.Processes
+		options.Orphaned = syscall.SIGKILL // as Envoy gets; no program may outlive its policies
 	}
 	if ctx.Err() != nil {
 		return program.Exit{Signal: syscall.SIGTERM}, nil
@@ -124,13 +126,43 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 		return program.Exit{}, err
 	}
 	s.config.Checks.Since = time.Now()
-	p, err := program.Start(cmd, start)
+	p, err := program.Start(cmd, options)
 	if err != nil {
 		return program.Exit{}, cannotStart(err)
 	}
+	ctx = context.WithoutCancel(ctx)
 	s.start(ctx)
-	err = f.follow(context.WithoutCancel(ctx), s, p, signals)
+	err = f.follow(ctx, s, p, signals)
+	p.Close()
+	if err == nil && sidecar != nil {
+		err = f.flush(ctx, sidecar, p.Exit(), signals)
+	}
 	return p.Exit(), err
+}
+
+// keyboard leaves Ctrl-C to this command if there is an endpoint to withdraw first.
+func (f *runFlags) keyboard() program.Keyboard {
+	switch {
+	case !f.definesService():
+		return program.AtOnce
+	case f.user != "":
+		return program.Never
+	}
+	return program.WhenUsed
+}
+
+// flush waits for the sidecar to deliver what the program has sent. A program that has failed keeps its exit code, and
+// gets less patience, because it has often given up on a receiver itself.
+func (f *runFlags) flush(ctx context.Context, sidecar *mesh.Sidecar, exit program.Exit, signals <-chan os.Signal) error {
+	ctx, stop := untilStopSignal(ctx, signals)
+	defer stop()
+	if terminated := (program.Exit{Signal: syscall.SIGTERM}); exit.Code() == 0 || exit.Code() == terminated.Code() {
+		return sidecar.Flush(ctx, f.stopTimeout)
+	}
+	if err := sidecar.Flush(ctx, min(f.stopTimeout, crashPatience)); err != nil {
+		return ExitError{Code: exit.Code(), Cause: err}
+	}
+	return nil
 }
 
 // prepareRun finds the mistakes that need no replica, before the token is spent.

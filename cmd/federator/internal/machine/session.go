@@ -5,7 +5,9 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"net/netip"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -41,6 +43,8 @@ type session struct {
 	directory *definition.Directory
 	log       *slog.Logger
 	manager   *systemd.Manager
+	// managed is set if there is a service manager.
+	managed bool
 
 	// machine is nil until the token is redeemed.
 	machine *machinekey.Machine
@@ -61,6 +65,7 @@ type session struct {
 func (a *app) newSession(f *sharedFlags, services []definition.Service, log *slog.Logger) (*session, error) {
 	enrollment, err := a.enrollment(f, log)
 	s := &session{enrollment: enrollment, services: services, log: log, manager: systemd.Of(a.Env), refused: make(chan error, 1)}
+	s.managed = a.Env("NOTIFY_SOCKET") != ""
 	// Programs and check commands get neither the token, nor the service manager's socket, which accepts only this process.
 	s.config.Checks.Env = program.Without(os.Environ(), joinVariable, stateVariable, "NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC")
 	return s, err
@@ -79,22 +84,35 @@ func (s *session) enroll(ctx context.Context) error {
 
 // verify fails if the token is refused, or does not allow the services. It does not fail if no replica answers soon.
 func (s *session) verify(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, replicaPatience)
+	patient, cancel := context.WithTimeout(ctx, replicaPatience)
 	defer cancel()
-	if s.machine == nil {
-		if err := s.enroll(ctx); err != nil && !registrar.IsTemporary(err) {
-			return err
+	if err := s.enroll(patient); err != nil {
+		if registrar.IsTemporary(err) {
+			return nil
 		}
+		return err
 	}
 	for _, service := range s.services {
-		if s.machine == nil {
-			break
-		}
-		if _, err := registrar.Address(service, s.machine.Scope()); errors.Is(err, machinetoken.ErrNotAllowed) {
+		if _, err := s.address(ctx, service); errors.Is(err, machinetoken.ErrNotAllowed) && ctx.Err() == nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// address returns the address of a service's endpoint. Under a service manager it waits until ctx ends for the machine to
+// get one, because a unit can start before DHCP has finished.
+func (s *session) address(ctx context.Context, service definition.Service) (address netip.Addr, err error) {
+	scope := s.machine.Scope()
+	mayCome := s.managed && !service.Address.IsValid() && scope.AllowsService(service.Name) == nil
+	err = retry.Do(ctx, s.log, "find the endpoint's address", func(error) bool { return mayCome }, func() error {
+		address, err = registrar.Address(service, scope)
+		if err != nil && mayCome {
+			_ = s.manager.Waiting([]string{"an address in " + strings.Join(scope.CIDRTexts(), ", ")}) // it is only shown
+		}
+		return err
+	})
+	return address, err
 }
 
 // start registers the services in the background, until withdraw is called.
