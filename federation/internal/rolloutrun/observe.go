@@ -141,7 +141,8 @@ func (r *Runner) observe(v *canary.View, now time.Time) rollout.Observation {
 	step, interval := b.Current(), time.Duration(v.Spec.Interval)
 	since, timedSince := step.Started, step.Started
 	if v.To() == v.Service && len(b.Steps) == 1 { // earlier reports under this name are about the stable version
-		since, timedSince = since.Add(reportDelay), since.Add(reportDelay+golden.ReportInterval)
+		since = since.Add(reportDelay)
+		timedSince = since.Add(golden.ReportInterval)
 	}
 	o := rollout.Observation{Now: now.UTC(), Percent: step.Percent, Elapsed: now.Sub(step.Started), Baseline: b.Baseline, Step: r.reports(v, since)}
 	if now.Sub(since) > interval {

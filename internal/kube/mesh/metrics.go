@@ -18,7 +18,9 @@ const (
 	adminVolume     = "federator-envoy"
 	metricsPortName = "envoy-metrics"
 
-	scrapeAnnotation, portAnnotation, pathAnnotation = "prometheus.io/scrape", "prometheus.io/port", "prometheus.io/path"
+	scrapeAnnotation = "prometheus.io/scrape"
+	portAnnotation   = "prometheus.io/port"
+	pathAnnotation   = "prometheus.io/path"
 )
 
 // exposeMetrics adds Envoy's metrics port to the parts of a patch.
@@ -35,7 +37,9 @@ func (w *Workload) exposeMetrics(a *Addition, pod, sidecar, annotations Object) 
 	}
 	sidecar["ports"] = []Object{{"name": metricsPortName, "containerPort": int64(a.Metrics.Port()), "protocol": "TCP"}}
 	if !w.hasOwnScrapeAnnotations() {
-		annotations[scrapeAnnotation], annotations[portAnnotation], annotations[pathAnnotation] = "true", strconv.Itoa(int(a.Metrics.Port())), envoyprocess.MetricsPath
+		annotations[scrapeAnnotation] = "true"
+		annotations[portAnnotation] = strconv.Itoa(int(a.Metrics.Port()))
+		annotations[pathAnnotation] = envoyprocess.MetricsPath
 	}
 }
 

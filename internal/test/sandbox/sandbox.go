@@ -42,7 +42,8 @@ func (s Sandbox) Wrap(cmd *exec.Cmd) {
 	}
 	// The script needs root, so the user changes after it. That would clear the parent-death signal.
 	if attributes := cmd.SysProcAttr; attributes != nil && attributes.Credential != nil {
-		user, group := fmt.Sprint(attributes.Credential.Uid), fmt.Sprint(attributes.Credential.Gid)
+		user := fmt.Sprint(attributes.Credential.Uid)
+		group := fmt.Sprint(attributes.Credential.Gid)
 		args = append(args, "setpriv", "--reuid", user, "--regid", group, "--clear-groups", "--pdeathsig", "keep")
 		attributes.Credential = nil
 	}

@@ -78,7 +78,8 @@ type setting struct {
 
 // settings returns what to write, in order.
 func (g *Group) settings(limits Limits) (all []setting) {
-	quota, memory := fmt.Sprint(limits.MilliCPU*period/1000), fmt.Sprint(limits.Memory)
+	quota := fmt.Sprint(limits.MilliCPU*period/1000)
+	memory := fmt.Sprint(limits.Memory)
 	switch {
 	case g.cpu != "" && g.unified:
 		all = append(all,

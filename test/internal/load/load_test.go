@@ -23,7 +23,8 @@ func outage() Call {
 func TestAnOutageFailsEveryCallThatWasDueInIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		open, serial := Start(t, 10*time.Millisecond, outage()), StartSerial(t, 10*time.Millisecond, outage())
+		open := Start(t, 10*time.Millisecond, outage())
+		serial := StartSerial(t, 10*time.Millisecond, outage())
 		time.Sleep(2995 * time.Millisecond)
 		all := open.Stop()
 		if len(all) != 300 || len(all.Failures()) != 100 {

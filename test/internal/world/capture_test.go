@@ -17,8 +17,11 @@ func TestACaptureFindsOnlyPlaintextOnItsLinks(t *testing.T) {
 	const marker = "the card number"
 	w := world.New(t, "west", "east")
 	everywhere := w.Capture(marker) // before there is a machine
-	client, server, bystander := w.Machine("west", "client"), w.Machine("east", "server"), w.Machine("east", "bystander")
-	atServer, atBystander := w.Capture(marker, server), w.Capture(marker, bystander)
+	client := w.Machine("west", "client")
+	server := w.Machine("east", "server")
+	bystander := w.Machine("east", "bystander")
+	atServer := w.Capture(marker, server)
+	atBystander := w.Capture(marker, bystander)
 	listen := func(address string) net.Listener {
 		l, err := server.Listen("tcp", address)
 		w.Must(err)

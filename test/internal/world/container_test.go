@@ -46,7 +46,8 @@ func asChild(role world.Role) []string {
 func TestAContainerLimitsTheCPUOfItsChildren(t *testing.T) {
 	t.Parallel()
 	m := world.New(t, "west").NewMachine("west")
-	small, large := m.Container(cgroup.Limits{MilliCPU: 100}), m.Container(cgroup.Limits{MilliCPU: 8000})
+	small := m.Container(cgroup.Limits{MilliCPU: 100})
+	large := m.Container(cgroup.Limits{MilliCPU: 8000})
 	began := time.Now()
 	small.Exec(asChild(burnRole)...).OK(t)
 	if took := time.Since(began); took < 2500*time.Millisecond || !small.Throttled() {
@@ -61,7 +62,8 @@ func TestAContainerLimitsTheCPUOfItsChildren(t *testing.T) {
 func TestAContainerLimitsTheMemoryOfItsChildren(t *testing.T) {
 	t.Parallel()
 	m := world.New(t, "west").NewMachine("west")
-	small, large := m.Container(cgroup.Limits{Memory: 32 << 20}), m.Container(cgroup.Limits{Memory: 256 << 20})
+	small := m.Container(cgroup.Limits{Memory: 32 << 20})
+	large := m.Container(cgroup.Limits{Memory: 256 << 20})
 	small.Exec(asChild(allocateRole)...).Fails(t, 137)
 	large.Exec(asChild(allocateRole)...).OK(t)
 	large.Exec("sh", "-c", "sh -c 'kill -KILL $$'; exit $?").Fails(t, 137)

@@ -14,7 +14,9 @@ import (
 func TestCallsStayEncryptedWhenTheyFailOverToAnotherRegion(t *testing.T) {
 	t.Parallel()
 	w := world.Start(t, world.Region{Name: "west"}, world.Region{Name: "east"})
-	near, far, caller := w.Machine("west", "near"), w.Machine("east", "far"), w.Machine("west", "caller")
+	near := w.Machine("west", "near")
+	far := w.Machine("east", "far")
+	caller := w.Machine("west", "caller")
 	w.Link(caller, far, wan.RTT(80*time.Millisecond))
 	near.As("shop/web").Serve("shop/web", 8080, "a secret from west", "--mesh")
 	far.As("shop/web").Serve("shop/web", 8080, "a secret from east", "--mesh")

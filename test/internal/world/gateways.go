@@ -58,7 +58,8 @@ func (m *Machine) EastWestGateway(g Gateway) *Process {
 	if g.SVID == "" {
 		g.SVID = m.SVID(GatewayIdentity)
 	}
-	ip, advertise := cmp.Or(g.IP, m.Address()), cmp.Or(g.Advertise, m.Address()+":7445")
+	ip := cmp.Or(g.IP, m.Address())
+	advertise := cmp.Or(g.Advertise, m.Address()+":7445")
 	args := []string{"gateway", "bootstrap", "--svid", g.SVID, "--ip", ip, "--advertise", advertise}
 	if g.Name != "" {
 		args = append(args, "--name", g.Name)

@@ -88,7 +88,9 @@ func TestALinkHasDelayLossAndABandwidth(t *testing.T) {
 		t.Run("from west to "+serversRegion, func(t *testing.T) {
 			t.Parallel()
 			w := world.New(t, "west", "east")
-			client, server, bystander := w.Machine("west", "client"), w.Machine(serversRegion, "server"), w.Machine(serversRegion, "other")
+			client := w.Machine("west", "client")
+			server := w.Machine(serversRegion, "server")
+			bystander := w.Machine(serversRegion, "other")
 			server.ServeText(80, "small")
 			server.ServeText(81, strings.Repeat("x", 200_000))
 
@@ -122,7 +124,9 @@ func TestALinkHasDelayLossAndABandwidth(t *testing.T) {
 func TestALinkSurvivesABootAndANewAddress(t *testing.T) {
 	t.Parallel()
 	w := world.New(t, "west")
-	client, server, heir := w.Machine("west", "client"), w.Machine("west", "server"), w.Machine("west", "heir")
+	client := w.Machine("west", "client")
+	server := w.Machine("west", "server")
+	heir := w.Machine("west", "heir")
 	w.Link(client, server, wan.RTT(200*time.Millisecond))
 	server.PowerOff()
 	server.PowerOn()

@@ -48,7 +48,8 @@ func read(conn net.Conn, limit time.Duration) error {
 func TestAMachineLosesItsPowerInSilence(t *testing.T) {
 	t.Parallel()
 	w := world.New(t, "west")
-	client, server := w.Machine("west", "client"), w.Machine("west", "server")
+	client := w.Machine("west", "client")
+	server := w.Machine("west", "server")
 
 	killed, conn := launchServer(w, client, server)
 	killed.Kill()
@@ -83,8 +84,10 @@ func TestAMachineLosesItsPowerInSilence(t *testing.T) {
 func TestAMachineGetsAnotherAddress(t *testing.T) {
 	t.Parallel()
 	w := world.New(t, "west", "east")
-	near, far := w.Machine("west", "near"), w.Machine("east", "far")
-	server, heir := w.Machine("west", "server"), w.Machine("west", "heir")
+	near := w.Machine("west", "near")
+	far := w.Machine("east", "far")
+	server := w.Machine("west", "server")
+	heir := w.Machine("west", "heir")
 	_, conn := launchServer(w, near, server)
 
 	old := server.ChangeAddress()

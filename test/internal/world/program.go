@@ -68,7 +68,8 @@ func (p *Program) open(ctx context.Context, verb, network, address string) (*os.
 	if _, err := fmt.Fprintln(conn, verb, network, address); err != nil {
 		return nil, err
 	}
-	text, rights := make([]byte, 1024), make([]byte, syscall.CmsgSpace(4))
+	text := make([]byte, 1024)
+	rights := make([]byte, syscall.CmsgSpace(4))
 	textSize, rightsSize, _, _, err := conn.ReadMsgUnix(text, rights)
 	if err != nil {
 		return nil, errors.Join(ctx.Err(), err)

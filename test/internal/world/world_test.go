@@ -69,7 +69,8 @@ func TestEveryPartOfAWorldCarriesCalls(t *testing.T) {
 		}
 	})
 	w.Step("a replica and a server return after a loss of power", func() {
-		replica, home := w.Replica("west"), w.Machine("west", "west-0")
+		replica := w.Replica("west")
+		home := w.Machine("west", "west-0")
 		for _, m := range []*world.Machine{home, plain.Machine} {
 			m.PowerOff()
 			m.PowerOn()

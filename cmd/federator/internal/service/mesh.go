@@ -105,7 +105,8 @@ func (f *meshFlags) register(cmd *cobra.Command) {
 	set.StringVar(&f.cpu, "sidecar-cpu", "", "the sidecar's CPU request and limit (default: by the pod's QoS class)")
 	set.StringVar(&f.memory, "sidecar-memory", "", "the sidecar's memory request and limit (default: by the pod's QoS class)")
 	set.DurationVar(&f.within, "within", 10*time.Minute, "how long --apply may take, including the wait for the new pods with --serve")
-	f.envoy.metrics, f.envoy.adminSocket = "0.0.0.0:15090", mesh.AdminSocket
+	f.envoy.metrics = "0.0.0.0:15090"
+	f.envoy.adminSocket = mesh.AdminSocket
 	f.kindFlags(cmd)
 	usage.Required(cmd, "namespace")
 	usage.Exclusive(cmd, "envoy", "container")
@@ -186,21 +187,26 @@ func (a *app) mesh(ctx context.Context, cluster *laptop.Cluster, w *mesh.Workloa
 
 // addition returns what to add to the pods for this kind of client.
 func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bootstrap.Config) (*mesh.Addition, error) {
-	out, document := &mesh.Addition{Files: map[string]string{}, GRPC: !f.envoy.wanted, Containers: f.containers, Image: f.image, Resources: f.resources}, b.GRPC()
+	out := &mesh.Addition{Files: map[string]string{}, GRPC: !f.envoy.wanted, Containers: f.containers, Image: f.image, Resources: f.resources}
+	document := b.GRPC()
 	switch {
 	case f.envoy.wanted:
 		proxy, admin, err := f.envoy.proxy(b.SVID)
 		if err != nil {
 			return nil, usage.Wrap(err)
 		}
-		out.Serve, out.Metrics = proxy.Serve, proxy.Metrics.Listen
+		out.Serve = proxy.Serve
+		out.Metrics = proxy.Metrics.Listen
 		for name, text := range b.EnvoySecrets() {
 			out.Files[name] = string(text)
 		}
 		// By default Envoy starts one worker, with its own connections, for each core of the node.
-		document, out.Image, out.Args = b.Envoy(proxy, admin), output.Or(f.image, envoyImage), append([]string{"-c", mesh.BootstrapPath, "--concurrency", "2"}, envoyprocess.Flags()...)
+		document = b.Envoy(proxy, admin)
+		out.Image = output.Or(f.image, envoyImage)
+		out.Args = append([]string{"-c", mesh.BootstrapPath, "--concurrency", "2"}, envoyprocess.Flags()...)
 	case f.needsRelay():
-		document, out.Args = b.GRPCByRelay(netip.MustParseAddrPort(defaultRelay)), []string{"xds", "relay", "--server", strings.Join(b.Addresses(), ",")}
+		document = b.GRPCByRelay(netip.MustParseAddrPort(defaultRelay))
+		out.Args = []string{"xds", "relay", "--server", strings.Join(b.Addresses(), ",")}
 		if out.Image == "" {
 			replicas, err := cluster.Core.AppsV1().StatefulSets(cluster.Namespace).Get(ctx, "federator", metav1.GetOptions{})
 			if err != nil {
