@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strconv"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -26,9 +27,36 @@ func Reset() error {
 	// A signal that has a handler gets its default action in a child. Nothing reads the channel.
 	discarded := make(chan os.Signal, 1)
 	for bit := range 64 {
-		if ignored&(1<<bit) != 0 {
-			signal.Notify(discarded, syscall.Signal(bit+1))
+		s := syscall.Signal(bit + 1)
+		switch {
+		case ignored&(1<<bit) == 0:
+		case s == libcCancel || s == libcSetID:
+			if err := setAction(s, defaultAction); err != nil {
+				return fmt.Errorf("reset signal %d: %w", s, err)
+			}
+		default:
+			signal.Notify(discarded, s)
 		}
+	}
+	return nil
+}
+
+// The C library reserves two signals, which package signal leaves alone. They are ignored in the children of posix_spawn,
+// which make uses.
+const (
+	libcCancel syscall.Signal = 32
+	libcSetID  syscall.Signal = 33
+)
+
+const defaultAction = 0 // SIG_DFL
+
+// setAction sets the action of a signal without the Go runtime.
+func setAction(s syscall.Signal, action uintptr) error {
+	const sizeOfMask = 8
+	sigaction := [8]uintptr{action}
+	_, _, errno := unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(s), uintptr(unsafe.Pointer(&sigaction)), 0, sizeOfMask, 0, 0)
+	if errno != 0 {
+		return errno
 	}
 	return nil
 }

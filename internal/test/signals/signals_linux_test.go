@@ -29,6 +29,10 @@ func TestMain(m *testing.M) {
 
 func launch(mode string) error {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGPIPE, syscall.SIGTSTP, syscall.SIGTTOU)
+	const ignore = 1 // SIG_IGN
+	if err := setAction(libcCancel, ignore); err != nil {
+		return err
+	}
 	runtime.LockOSThread()
 	var blocked unix.Sigset_t
 	blocked.Val[0] = 1<<(syscall.SIGUSR1-1) | 1<<(syscall.SIGTERM-1)
