@@ -61,13 +61,14 @@ func missingPackages(programs []string) (packages []string) {
 	return packages
 }
 
-// command runs a program in a process group of its own. If ctx ends first, it ends the whole group.
+// command runs a program in a session and process group of its own. If ctx ends first, it ends the whole group.
+// Where Linux shares the CPUs between sessions, a step with many processes then cannot starve the step beside it.
 func command(ctx context.Context, log io.Writer, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), isOfTheCaller), "DEBIAN_FRONTEND=noninteractive")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 20 * time.Second
 	err := cmd.Run()

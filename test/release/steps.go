@@ -123,7 +123,7 @@ func steps() []step {
 		{name: "machines", suites: "machines mesh", waits: true, needs: network},
 		{name: "servers", suites: "servers", needs: servers},
 		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},
-		{name: "traffic", suites: "traffic", waits: true, needs: network},
+		{name: "traffic", suites: "traffic", needs: network},
 		{name: "global-failover", suites: "globalfailover", waits: true, needs: network},
 		{name: "signals", suites: "monitoring percentiles", serial: true, needs: slices.Concat(tools, []string{"prometheus"})},
 		{name: "ui", suites: "ui", needs: slices.Concat(tools, []string{"chromium"})},
