@@ -142,8 +142,8 @@ func steps() []step {
 
 		{name: "lab", command: "make lab", waits: true},
 		{name: "lab-schedule", suites: "lab", waits: true, skip: "^Test(FederatorKeepsItsPromises|Soak)", needs: tools},
-		{name: "lab-controls", suites: "lab/checker internal/network", waits: true, serial: true, needs: tools},
-		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", waits: true, needs: slices.Concat(tools, []string{"openssl"})},
+		{name: "lab-controls", suites: "lab/checker internal/network", serial: true, needs: tools},
+		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
 		{name: "lab-upgrades", suites: "upgrade", waits: true, needs: tools},
 		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
 		{name: "lab-networks", suites: "networks", waits: true, needs: network},
