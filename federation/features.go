@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/internal/health"
 	"github.com/federator/federator/federation/internal/lanes"
 	"github.com/federator/federator/federation/internal/loadreport"
+	"github.com/federator/federator/federation/internal/lostclients"
 	"github.com/federator/federator/federation/internal/maintenancerun"
 	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/internal/external"
@@ -42,6 +43,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.machineLeases(),
 		externalcheck.Feature(r.external),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
+		lostclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
 		r.healthMonitor(),
 	}
 }

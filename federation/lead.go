@@ -134,6 +134,7 @@ func (r *Replica) voterHooks() state.VoterHooks {
 		Alive:        func(c catalog.Replica) bool { return r.gossip.Alive(c.Name) },
 		Applied:      r.region.AppliedBy,
 		Prove:        r.rotator.ProveUnsealed,
+		Leaving:      r.provenance.IsDeparting,
 		CleanUpAfter: time.Duration(r.cfg.Raft.DeadServerAfter),
 	}
 }

@@ -46,6 +46,12 @@ func (r *Replica) leave(ctx context.Context) error {
 	return errors.Join(ErrLeft, r.dir.MarkLeft())
 }
 
+// isRemoved reports whether this replica knows that it is no longer a member, and so gets no more changes.
+func (r *Replica) isRemoved() bool {
+	unknown, _, _ := r.region.Standing()
+	return unknown || r.members.IsRemoved()
+}
+
 // removalCommitted reports whether the region no longer needs this replica's vote, or has no other replicas.
 func (r *Replica) removalCommitted() bool {
 	unknown, _, _ := r.region.Standing()

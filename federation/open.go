@@ -209,7 +209,7 @@ func (r *Replica) openXDS() error {
 			GatewayNamespace: r.gatewayNamespace(), Local: r.kube.Directory(), Ingress: r.ingress, External: r.external, Signals: r.receiveGolden,
 		}),
 		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.xdsPort(), SharedName: r.xdsName(), InPod: r.pod != nil,
-		Advertised: r.xdsAddress(),
+		Advertised: r.xdsAddress(), Removed: r.isRemoved,
 	}
 	if r.kube != nil {
 		r.xds.Refused = r.kube.TellRefusal

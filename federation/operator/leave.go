@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,7 +12,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/rotation"
+	"github.com/federator/federator/federation/internal/lostclients"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -19,11 +22,18 @@ const (
 	// leaveWait limits how long Leave waits for the replica to be removed from Raft.
 	leaveWait = 10 * time.Second
 	leavePoll = 50 * time.Millisecond
+	// handoverWait limits how long Leave waits for other replicas to take over the leadership and the vote.
+	handoverWait = 15 * time.Second
+	// introduction is how long clients need to hear of a new replica.
+	introduction = 2 * time.Second
+	// dismissal is how long a removed replica needs to send its clients to the others.
+	dismissal = 600 * time.Millisecond
 )
 
-// Leave permanently removes a replica from this region. Its record is deleted, the leader removes it
-// from Raft, and the region's secrets are sealed again without it. For a compromised replica, Leave
-// first revokes its key, and then replaces every secret that it could read.
+// Leave permanently removes a replica from this region. It hands over the leadership and its vote, its
+// record is deleted, the leader removes it from Raft, and the region's secrets are sealed again without it.
+// Unless the request is forced, the region no longer needs the replica when Leave succeeds. For a
+// compromised replica, Leave also revokes its key, and then replaces every secret that it could read.
 func (s *Server) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveResponse, error) {
 	regionReplicas := s.regionReplicas()
 	leaver, removed, err := s.leaver(cmp.Or(r.GetName(), s.Self.Name), regionReplicas)
@@ -32,11 +42,13 @@ func (s *Server) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespon
 	}
 	self, votes := leaver.Name == s.Self.Name, roleOf(s.Raft.Stats(), leaver.RaftID()) != "standby"
 	heldCA, out := votes || s.Rotations.CouldOpen(leaver), &pb.LeaveResponse{}
+	servesClients := s.XDS != nil && len(regionReplicas) > 1 && s.answers(leaver)
 	if !removed {
 		if out.Warnings, err = s.remove(ctx, r, leaver, regionReplicas); err != nil {
 			return nil, err
 		}
 	}
+	dismissed := time.Now().Add(dismissal)
 	if self && s.removableWithoutVote(leaver) {
 		s.MarkLeft() // before waiting, because the process may be killed
 	}
@@ -49,10 +61,65 @@ func (s *Server) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespon
 	if r.GetCompromised() {
 		out.Warnings = append(out.Warnings, s.rekey(ctx, leaver, heldCA)...)
 	}
+	if !r.GetForce() && !r.GetCompromised() && s.isNeeded(leaver) {
+		return nil, unmet("STILL_NEEDED", "%s was removed, but region %s still needs its vote; keep it running until federator status "+
+			"no longer lists it as a voter", leaver.Name, s.Self.Region)
+	}
+	if servesClients { // its machine may be switched off as soon as the command returns
+		wait.For(ctx, time.Until(dismissed))
+	}
 	if self {
 		s.Left()
 	}
 	return out, nil
+}
+
+func (s *Server) answers(r catalog.Replica) bool {
+	return r.Name == s.Self.Name || s.Gossip.Alive(r.Name)
+}
+
+// isNeeded reports whether the region would lose its quorum with a replica.
+func (s *Server) isNeeded(leaver catalog.Replica) bool { return !s.removableWithoutVote(leaver) }
+
+// handOver announces a replica's departure, and waits until the region can do without it. That must precede the deletion of
+// its record, because the other replicas neither find nor trust a leader without one.
+func (s *Server) handOver(ctx context.Context, leaver catalog.Replica, compromised bool) error {
+	pending := func() bool {
+		// The revocation of a compromised leader must not depend on its help. The others elect a new one.
+		leader := s.Raft.Stats().Leader
+		return s.isNeeded(leaver) || !compromised && (leader == leaver.RaftID() || leader == "")
+	}
+	if !compromised || pending() {
+		if err := s.recordDeparture(ctx, leaver); err != nil {
+			return err
+		}
+	}
+	others := slices.DeleteFunc(s.regionReplicas(), func(r catalog.Replica) bool { return r.Name == leaver.Name || !s.answers(r) })
+	if s.Provenance == nil || len(others) == 0 {
+		return nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, handoverWait)
+	defer cancel()
+	for pending() {
+		if !wait.For(waiting, leavePoll) {
+			return errNoHandover
+		}
+	}
+	if !compromised && s.answers(leaver) {
+		oldest := slices.MinFunc(others, func(a, b catalog.Replica) int { return a.JoinedAt.Compare(b.JoinedAt) })
+		wait.For(ctx, min(introduction, introduction-s.Now().Sub(oldest.JoinedAt)))
+	}
+	return nil
+}
+
+var errNoHandover = errors.New("no other replica has taken over its leadership and its vote")
+
+// noteClients remembers the xDS clients of a replica, so that check can name those that find no other one.
+func (s *Server) noteClients(ctx context.Context, leaver catalog.Replica) error {
+	if s.XDS == nil || !s.answers(leaver) {
+		return nil
+	}
+	return lostclients.Region{Raft: s.Raft, Proposer: s.Proposer, XDS: s.XDS}.Expect(ctx, s.meta(ctx), leaver.Name, s.Now())
 }
 
 // leaver finds the replica that should leave. It sets removed if that is this replica, and an earlier
@@ -77,14 +144,23 @@ func (s *Server) remove(ctx context.Context, r *pb.LeaveRequest, leaver catalog.
 	if len(warnings) > 0 && !r.GetForce() {
 		return nil, unmet("NEEDS_FORCE", "%s; add another replica first, or pass --force to leave anyway", warnings[0])
 	}
+	switch err := s.handOver(ctx, leaver, r.GetCompromised()); {
+	case errors.Is(err, errNoHandover) && r.GetForce():
+		warnings = append(warnings, fmt.Sprintf("%s has left, although %v; check federator status before you stop it", leaver.Name, err))
+	case errors.Is(err, errNoHandover):
+		return nil, unmet("NEEDS_FORCE", "%s is still a member, because %v; see federator check and the leader's log, and upgrade the "+
+			"leader if it runs release 0.4 or earlier; then try again, or pass --force to leave anyway", leaver.Name, err)
+	case err != nil:
+		return nil, err
+	}
 	reason := "left"
 	if r.GetCompromised() {
 		if err := s.revoke(ctx, leaver); err != nil {
 			return nil, err
 		}
 		reason = "compromised"
-	} else if err := s.recordDeparture(ctx, leaver); err != nil {
-		return nil, err
+	} else if err := s.noteClients(ctx, leaver); err != nil {
+		s.Log.Warn("could not record the xDS clients of a leaving replica", "peer", leaver.Name, "error", err)
 	}
 	if leaver.Name == s.Self.Name {
 		s.removing.Store(true)
@@ -168,7 +244,7 @@ func (s *Server) afterLoss(leaver catalog.Replica, regionReplicas []catalog.Repl
 		}
 	}
 	for _, c := range regionReplicas {
-		if c.Name != leaver.Name && (c.Name == s.Self.Name || s.Gossip.Alive(c.Name)) {
+		if c.Name != leaver.Name && s.answers(c) {
 			usable++
 		}
 	}

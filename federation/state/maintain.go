@@ -32,7 +32,8 @@ type VoterHooks struct {
 	// Prove has the replica prove that it can unseal the region's secrets, which
 	// promotion requires; nil means that there is nothing to prove.
 	Prove func(context.Context, catalog.Replica) error
-	// Leaving reports whether the replica is about to leave; nil means none is.
+	// Leaving reports whether a registered replica is about to leave; nil means none is. It loses the
+	// leadership and its vote, and keeps receiving the log until its record is deleted.
 	Leaving func(catalog.Replica) bool
 	// Warn receives the warnings whenever they change; nil discards them.
 	Warn func([]string)
@@ -135,6 +136,9 @@ func (l *voterLoop) look(ctx context.Context) {
 		if plan.Action == ActNone || ctx.Err() != nil || l.holds(candidates, replicas, index) {
 			return
 		}
+		if _, registered := replicas[plan.ID]; registered && plan.Action == ActRemove && isVoter(candidates, plan.ID) {
+			plan.Action = ActDemote // it is only about to leave
+		}
 		if plan.Action == ActPromote && !l.has(replicas[plan.ID], index) {
 			return // it follows, and will have it soon
 		}
@@ -147,6 +151,10 @@ func (l *voterLoop) look(ctx context.Context) {
 			return
 		}
 	}
+}
+
+func isVoter(candidates []Candidate, id string) bool {
+	return slices.ContainsFunc(candidates, func(c Candidate) bool { return c.ID == id && c.Voter })
 }
 
 // candidates joins Raft's configuration with the registered replicas.
@@ -173,6 +181,9 @@ func (l *voterLoop) candidates() ([]Candidate, map[string]catalog.Replica, uint6
 		c := l.candidate(id, replicas)
 		c.Member, c.Voter = true, s.Suffrage == raft.Voter
 		c.Ready = c.Ready && l.follows(replicas[id], index)
+		if _, registered := replicas[id]; registered && c.Gone && !c.Voter {
+			c.Gone, c.Ready = false, false
+		}
 		out = append(out, c)
 	}
 	for id := range replicas {

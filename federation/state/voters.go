@@ -227,8 +227,9 @@ func (b *voterPlan) housekeepingStep() (Action, string) {
 	return ActNone, ""
 }
 
-// removeSurplusVoter returns the step that removes one surplus voter. Dead voters go first.
-// The leader goes last, after it has transferred the leadership.
+// removeSurplusVoter returns the step that removes one surplus voter. Dead voters go first, and
+// then those that leave, so that the quorum never comes to depend on them. A leader transfers the
+// leadership before it goes.
 func (b *voterPlan) removeSurplusVoter(wanted map[string]bool) (Action, string) {
 	surplus := slices.DeleteFunc(slices.Clone(b.voters), func(c Candidate) bool { return wanted[c.ID] })
 	slices.SortStableFunc(surplus, func(a, c Candidate) int {
@@ -258,17 +259,19 @@ func (b *voterPlan) dismiss(c Candidate, wanted map[string]bool) (Action, string
 	}
 }
 
-// order sorts surplus voters: dead, leaving, alive, leading.
+// order sorts surplus voters: dead, leaving, leaving and leading, alive, leading.
 func order(c Candidate) int {
 	switch {
 	case !c.Alive:
 		return 0
-	case c.Leader:
-		return 3
-	case c.Gone:
+	case c.Gone && !c.Leader:
 		return 1
-	default:
+	case c.Gone:
 		return 2
+	case !c.Leader:
+		return 3
+	default:
+		return 4
 	}
 }
 

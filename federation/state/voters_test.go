@@ -50,6 +50,7 @@ func TestWhoVotes(t *testing.T) {
 		"a removed voter is removed":                  {"a@1:VLA b@2:VA c@3:VAG d@3:VA", "a b d", "remove c"},
 		"a removed standby is removed":                {"a@1:VLA b@2:mG", "a", "remove b"},
 		"a leader that must go hands over first":      {"a@1:VLAG b@2:VA c@3:VA d@1:VA", "b c d", "transfer b"},
+		"also before another voter is demoted":        {"a@1:VLAG b@2:VA c@3:VA", "b", "transfer b"},
 		"unless nobody else can lead":                 {"a@1:VLAG b@2:m", "", " "},
 		"of two left one is demoted, not the leader":  {"b@2:VA a@1:VLA", "a", "demote b"},
 		"a live voter is not given up for the quorum": {"a@1:VLA b@2:VAG c@3:V", "a", "demote c"},

@@ -112,6 +112,16 @@ func (m *Members) Siblings() []catalog.Replica {
 	})
 }
 
+// IsRemoved reports whether the local region's records are known, and no longer include this replica.
+func (m *Members) IsRemoved() bool {
+	known, listed := false, false
+	m.Catalog.Records(m.Self.Region, catalog.RecordReplica, func(rec *catalog.Record) bool {
+		known, listed = true, rec.Replica.Name == m.Self.Name
+		return !listed
+	})
+	return known && !listed
+}
+
 // Registry returns the regions that are or were members, as the authority
 // region publishes them.
 func (m *Members) Registry() []*catalog.Region { return slices.Clone(m.currentRegistry().regions) }

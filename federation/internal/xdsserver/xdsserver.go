@@ -29,6 +29,8 @@ const (
 	maxConnections      = 16384
 	// reopenEvery is the delay between attempts to listen.
 	reopenEvery = 2 * time.Second
+	// followEvery is short, so that the clients of a leaving replica have moved when "federator leave" returns.
+	followEvery = 200 * time.Millisecond
 )
 
 // Number returns the xDS port, or 0 for none. A replica with a non-default peer port may share its machine
@@ -59,7 +61,10 @@ type Server struct {
 	InPod bool
 	// Advertised is the address for clients, if they cannot use the host of the peer address.
 	Advertised netip.Addr
+	// Removed reports whether the replica has left its region.
+	Removed func() bool
 
+	gate       gate
 	rejections rejections
 	obstacle   atomic.Pointer[string]
 	replicas   atomic.Pointer[[]netip.Addr]
@@ -77,7 +82,7 @@ func (p *Server) Run(ctx context.Context) error {
 	}
 	if open != nil {
 		g.Go(func() error { return open.Run(ctx) })
-		g.Go(func() error { return p.Serve(ctx, open.Listener(port.GRPC)) })
+		g.Go(func() error { return p.Serve(ctx, gatedListener{open.Listener(port.GRPC), &p.gate}) })
 	}
 	return g.Wait()
 }
@@ -153,7 +158,7 @@ func (p *Server) Replicas() []netip.Addr {
 }
 
 func (p *Server) followRegion(ctx context.Context, missing []string) error {
-	for wait.Poll(ctx, time.Second) {
+	for wait.Poll(ctx, followEvery) {
 		missing = p.updateFacts(missing)
 	}
 	return nil
@@ -167,6 +172,7 @@ func (p *Server) updateFacts(regions []string) (missing []string) {
 			missing = append(missing, region)
 		}
 	}
+	p.gate.set(p.Removed())
 	replicas := p.lookAtReplicas()
 	p.replicas.Store(&replicas)
 	facts := xds.RegionFacts{Missing: missing}
@@ -180,7 +186,11 @@ func (p *Server) updateFacts(regions []string) (missing []string) {
 }
 
 func (p *Server) lookAtReplicas() (out []netip.Addr) {
-	for _, r := range append(p.Members.Siblings(), p.Self) {
+	replicas := p.Members.Siblings()
+	if !p.Members.IsRemoved() {
+		replicas = append(replicas, p.Self)
+	}
+	for _, r := range replicas {
 		if at, err := netip.ParseAddrPort(r.PeerAddress); err == nil && !slices.Contains(out, at.Addr().Unmap()) {
 			out = append(out, at.Addr().Unmap())
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
@@ -88,8 +89,19 @@ func (t *Tracker) RecordDeparture(ctx context.Context, meta state.Meta, r catalo
 	key := departureKey(r.Region, r.Name)
 	old, _ := t.newest(key)
 	d, _ := specOf[departure](old)
-	keys := append(d.Keys, t.keysOf(r.Name)...)
+	own := t.keysOf(r.Name)
+	keys := append(slices.DeleteFunc(d.Keys, func(k identity.KeyID) bool { return slices.Contains(own, k) }), own...)
 	return t.replace(ctx, meta, key, old, departure{Keys: keys[max(0, len(keys)-maxDepartedKeys):], DiskID: r.DiskID})
+}
+
+// departureTakes is how long a recorded departure is in progress. A replica that is still registered then has stayed.
+const departureTakes = time.Minute
+
+// IsDeparting reports whether the removal of a registered replica of this region is in progress.
+func (t *Tracker) IsDeparting(r catalog.Replica) bool {
+	o, _ := t.newest(departureKey(r.Region, r.Name))
+	d, ok := specOf[departure](o)
+	return ok && o.Version.Region == r.Region && d.DiskID == r.DiskID && t.Now().Sub(time.Unix(0, o.Version.HLC)) < departureTakes
 }
 
 func (t *Tracker) departed(p rpc.Peer) bool {

@@ -1,0 +1,82 @@
+package xdsserver
+
+import (
+	"maps"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/federator/federator/peering/port"
+)
+
+// gate sends the clients of a removed replica to the other replicas. Such a replica gets no more changes, and its
+// clients would otherwise stay with it for as long as it runs. Ending their streams is not enough, because gRPC keeps
+// using a server that accepts its connection. The zero value is open.
+type gate struct {
+	mu     sync.Mutex
+	closed bool
+	conns  map[*gatedConn]bool
+}
+
+// set opens the gate, or closes it with all its connections.
+func (g *gate) set(closed bool) {
+	g.mu.Lock()
+	g.closed = closed
+	var conns []*gatedConn
+	if closed {
+		conns = slices.Collect(maps.Keys(g.conns))
+	}
+	g.mu.Unlock()
+	var closing sync.WaitGroup
+	for _, c := range conns {
+		closing.Go(func() { _ = c.Close() }) // TLS waits for a client that does not read
+	}
+	closing.Wait()
+}
+
+func (g *gate) admit(c *gatedConn) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.closed {
+		return false
+	}
+	if g.conns == nil {
+		g.conns = map[*gatedConn]bool{}
+	}
+	g.conns[c] = true
+	return true
+}
+
+// gatedListener is a listener of package port, behind a gate.
+type gatedListener struct {
+	net.Listener
+	gate *gate
+}
+
+// Accept implements net.Listener.
+func (l gatedListener) Accept() (net.Conn, error) {
+	for {
+		accepted, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		c := &gatedConn{Conn: accepted.(*port.Conn), gate: l.gate}
+		if l.gate.admit(c) {
+			return c, nil
+		}
+		_ = accepted.Close()
+	}
+}
+
+type gatedConn struct {
+	*port.Conn
+	gate *gate
+}
+
+// Close implements net.Conn.
+func (c *gatedConn) Close() error {
+	c.gate.mu.Lock()
+	delete(c.gate.conns, c)
+	c.gate.mu.Unlock()
+	return c.Conn.Close()
+}
