@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/internal/registry"
 	"github.com/federator/federator/identity"
@@ -261,6 +262,10 @@ func (s *siblingsServer) Sign(ctx context.Context, req *pb.SignRequest) (*pb.Sig
 func (s *siblingsServer) Announce(ctx context.Context, req *pb.AnnounceRequest) (*pb.AnnounceResponse, error) {
 	id, _ := rpc.PeerID(ctx)
 	answer := s.r.region.Hear(id.Name, req.GetAppliedIndex())
+	// The record of a voter that has moved changes only with a quorum, which may need that voter.
+	if answer.GetLeader() == "" && addresses.ValidateHostPort("peer address", req.GetPeerAddress()) == nil {
+		s.r.peers.AlsoTry(id.Region, id.Name, req.GetPeerAddress())
+	}
 	if !answer.GetUnknown() {
 		answer.Trial = s.r.addrs.Trials.Hear(id.Name, req.GetPeerAddress(), req.GetGossipAddress(), time.Now())
 	}

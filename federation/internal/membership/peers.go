@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +32,7 @@ type Peers struct {
 
 	mu      sync.Mutex
 	clients map[string]*client // by region/name@address
+	claimed map[string]caller  // by region/name; see [Peers.AlsoTry]
 }
 
 // client is a shared connection.
@@ -45,7 +48,7 @@ const clientIdle = 5 * time.Minute
 // NewPeers returns peers that connect through the dialer. inner returns a replica's second
 // address, inside its cluster; "" if it has none.
 func NewPeers(trustDomain string, dialer *port.Dialer, inner func(region, name string) string) *Peers {
-	return &Peers{trustDomain: trustDomain, Dialer: dialer, inner: inner, clients: map[string]*client{}}
+	return &Peers{trustDomain: trustDomain, Dialer: dialer, inner: inner, clients: map[string]*client{}, claimed: map[string]caller{}}
 }
 
 // Dial opens a dedicated connection, which the caller must close.
@@ -84,10 +87,27 @@ func (p *Peers) addressesOf(region, name, advertised string) []string {
 			return only
 		}
 	}
+	addresses := []string{advertised}
 	if inner := p.inner(region, name); inner != "" && inner != advertised {
-		return []string{inner, advertised}
+		addresses = []string{inner, advertised}
 	}
-	return []string{advertised}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c := p.claimed[region+"/"+name]; time.Since(c.at) < claimValid && !slices.Contains(addresses, c.PeerAddress) {
+		addresses = append(addresses, c.PeerAddress)
+	}
+	return addresses
+}
+
+// claimValid is how long an address of [Peers.AlsoTry] is used.
+const claimValid = 10 * time.Second
+
+// AlsoTry adds for a while the address at which a replica says it is. The address on record keeps its precedence.
+func (p *Peers) AlsoTry(region, name, address string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.claimed, func(_ string, c caller) bool { return time.Since(c.at) >= claimValid })
+	p.claimed[region+"/"+name] = caller{catalog.Replica{PeerAddress: address}, time.Now()}
 }
 
 // race dials addresses, each one when the one before has failed or its head start

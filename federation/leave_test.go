@@ -1,0 +1,98 @@
+package federation
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/peering/pb"
+)
+
+func voterNames(a *agent) (names []string) {
+	for _, s := range a.region.Servers() {
+		if s.Voter {
+			names = append(names, catalog.ReplicaName(s.ID))
+		}
+	}
+	return names
+}
+
+// acceptsWrites waits until a replica's region has a quorum.
+func acceptsWrites(t *testing.T, a *agent) {
+	t.Helper()
+	await.Until(t, patience, "a write", func() error { return a.region.Write(t.Context(), &state.Audit{Action: "test", Target: "quorum"}) })
+}
+
+// regionOf returns running replicas, the leader first, once all of them know their region's voters.
+func regionOf(t *testing.T, voters int, names ...string) []*agent {
+	t.Helper()
+	all := []*agent{initialise(t, "west", names[0], "")}
+	for _, name := range names[1:] {
+		all = append(all, all[0].admit(t, "west", name, ""))
+	}
+	lags := func(a *agent) bool {
+		isSilent := func(s catalog.Replica) bool { return !a.gossip.Alive(s.Name) }
+		siblings := a.members.Siblings()
+		return len(voterNames(a)) != voters || len(a.region.Replicas()) != len(all) || len(siblings) != len(all)-1 ||
+			slices.ContainsFunc(siblings, isSilent)
+	}
+	await.True(t, patience, "all replicas to take part", func() bool {
+		leader := slices.IndexFunc(all, func(a *agent) bool { return a.region.IsLeader() })
+		if leader < 0 || slices.ContainsFunc(all, lags) {
+			return false
+		}
+		all[0], all[leader] = all[leader], all[0]
+		return true
+	})
+	return all
+}
+
+func TestALeaderIsNoLongerNeededWhenLeaveReturns(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		replicas []string
+		voters   int
+		// asked is the index of the replica that runs the command.
+		asked int
+	}{
+		"the only voter":                   {[]string{"a", "b"}, 1, 0},
+		"the only voter, from its standby": {[]string{"a", "b"}, 1, 1},
+		"the leader of three":              {[]string{"a", "b", "c"}, 3, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := regionOf(t, test.voters, test.replicas...)
+			leader := all[0].info.Replica.Name
+			answer := got(all[test.asked].local(t).Leave(t.Context(), &pb.LeaveRequest{Name: leader}))(t)
+			if slices.Contains(answer.GetVoters(), leader) || len(answer.GetWarnings()) > 0 {
+				t.Fatalf("found %v", answer)
+			}
+			_ = all[0].stop() // it may have ended by itself
+			acceptsWrites(t, all[1])
+		})
+	}
+}
+
+// The quorum needs every running voter here, as it does while a region grows from one voter to three. The voter
+// that moves has the shorter log, so only the other one can be elected.
+func TestAVoterThatTheQuorumNeedsIsFoundAtANewAddress(t *testing.T) {
+	t.Parallel()
+	all := regionOf(t, 3, "a", "b", "c")
+	leader, mover := all[0], all[1]
+	if err := errors.Join(all[2].stop(), mover.stop()); err != nil {
+		t.Fatal(err)
+	}
+	_ = leader.region.Write(deadline(t, 100*time.Millisecond), &state.Audit{Action: "test", Target: "uncommitted"})
+	await.True(t, patience, "the leader to step down", func() bool { return !leader.region.IsLeader() })
+
+	moved := Advertise{Peer: freeAddress(t), Gossip: freeAddress(t)}
+	startWith(t, Place{DataDir: mover.cfg.DataDir}, Config{Advertise: moved})
+	acceptsWrites(t, leader)
+	await.True(t, patience, "the new address to be on record", func() bool {
+		return slices.ContainsFunc(leader.members.Siblings(), func(r catalog.Replica) bool { return r.PeerAddress == moved.Peer })
+	})
+}
