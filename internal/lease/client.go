@@ -75,6 +75,8 @@ func (s Status) pending() error {
 type Client struct {
 	config   Config
 	instance uint64
+	// watches is true for the client of [Watch].
+	watches bool
 	// dirty tells the connection that update has changed.
 	dirty chan struct{}
 	// known has the replicas' addresses as last reported, with the health owner first. Only Run uses it.

@@ -211,7 +211,7 @@ func (c *Client) sayHello(conn *connection) error {
 	if err != nil {
 		return err
 	}
-	if err := Write(conn, Hello{Proof: proof, Instance: c.instance}); err != nil {
+	if err := Write(conn, Hello{Proof: proof, Instance: c.instance, Watch: c.watches}); err != nil {
 		return err
 	}
 	_, err = conn.frames.Read(&conn.welcome, MaxFrame)

@@ -34,6 +34,8 @@ type Hello struct {
 	// Instance is random, and the same on all connections of one client. It tells a client that has
 	// reconnected from another process with the same machine key.
 	Instance uint64 `json:"instance"`
+	// Watch asks only for the addresses of the replicas. Any replica serves that, to any machine; see [Watch].
+	Watch bool `json:"watch,omitempty"`
 }
 
 // Update has all registrations of a client. The replica answers with a [Report] at once, and with
@@ -54,6 +56,8 @@ type Report struct {
 	Owner   string   `json:"owner,omitempty"`
 	// Replicas are the peer addresses of the region. They are sent in the first report, and when they change.
 	Replicas []string `json:"replicas,omitempty"`
+	// Watching confirms [Hello.Watch], which release 0.4 does not know.
+	Watching bool `json:"watching,omitempty"`
 	// TTL is that of the replica's DNS answers.
 	TTL time.Duration `json:"ttl,omitempty"`
 	// RenewIn is when the client should renew next. Renewals that arrive together wake the replica only once.

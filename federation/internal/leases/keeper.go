@@ -56,6 +56,7 @@ type Keeper struct {
 	Config
 	started    time.Time
 	refusalLog rate.Sometimes
+	watchers   watchers
 
 	mu sync.Mutex
 	// table is nil unless [Keeper.Run] runs. wake tells that it has changes to pass on.
@@ -70,6 +71,7 @@ func New(c Config) *Keeper {
 		Config:     c,
 		started:    time.Now(),
 		refusalLog: rate.Sometimes{First: 10, Interval: 10 * time.Second},
+		watchers:   watchers{sessions: map[*session]bool{}, arrived: make(chan struct{}, 1)},
 		wake:       make(chan struct{}, 1),
 		counts:     counts{ended: map[string]uint64{}},
 	}

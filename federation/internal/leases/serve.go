@@ -38,6 +38,9 @@ func (k *Keeper) Serve(ctx context.Context, l net.Listener) error {
 	defer running.Wait()
 	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer stop()
+	telling, stopTelling := context.WithCancel(ctx)
+	defer stopTelling()
+	running.Go(func() { k.tellWatchers(telling) })
 	failures := throttle.New(failuresPerSecond, failureBurst, maxFailingPeers, time.Now)
 	for n := 0; ; n++ {
 		conn, err := l.Accept()
@@ -74,6 +77,10 @@ func (k *Keeper) serve(ctx context.Context, s *session, failures *throttle.Table
 		s.send(lease.Report{Refusal: &lease.Refusal{Reason: err.Error(), Permanent: permanent}})
 		return
 	}
+	if hello.Watch {
+		k.serveWatcher(s)
+		return
+	}
 	c := newClient(grant, hello.Instance, from.Addr().Unmap(), s.send, time.Now())
 	t := k.admit(c)
 	if t == nil {
@@ -105,7 +112,7 @@ func (k *Keeper) authenticate(ctx context.Context, s *session, mayAskLeader func
 	if errors.Is(err, enroll.ErrUnavailable) && mayAskLeader() {
 		grant, err = k.Tokens.Authenticate(ctx, hello.Proof, challenge)
 	}
-	if err == nil && grant.IsZero() {
+	if err == nil && grant.IsZero() && !hello.Watch {
 		err = fmt.Errorf("%w: it gives an identity, but no permission to register; create a token with --service and --cidr",
 			machinetoken.ErrNotAllowed)
 	}

@@ -60,10 +60,10 @@ func (t *table) attend(c *client, review bool, replicas []string, now time.Time)
 	if review && len(c.leases()) < len(c.update.Registrations) {
 		t.register(c, now)
 	}
-	if now.Sub(c.greeted) >= lease.ReportEvery {
+	if changed := !slices.Equal(c.replicas, replicas); changed || now.Sub(c.greeted) >= lease.ReportEvery {
 		c.greeted = now
 		var report lease.Report
-		if !slices.Equal(c.replicas, replicas) {
+		if changed {
 			c.replicas = replicas
 			report.Replicas = replicas
 		}

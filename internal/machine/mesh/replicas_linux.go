@@ -4,27 +4,19 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
-	"sync"
 	"time"
 
-	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/relay"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )
 
-const (
-	// dialTimeout limits the attempt at one replica, and dialStagger is the delay before the next one is tried as well.
-	dialTimeout = 10 * time.Second
-	dialStagger = 300 * time.Millisecond
-)
+// dialTimeout limits the attempt at one replica.
+const dialTimeout = 10 * time.Second
 
-// replicas connects to the xDS port of any replica of the machine's region. The machine knows only their peer ports,
-// and learns of new replicas with each certificate.
+// replicas connects to the xDS port of any replica of the machine's region. The machine knows only their peer ports.
 type replicas struct {
 	known func() enroll.Replicas
 	svid  string
@@ -32,35 +24,14 @@ type replicas struct {
 
 // dial returns a plain connection to the first replica that accepts one. They are tried in any order.
 func (r *replicas) dial(ctx context.Context) (net.Conn, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	known := r.known()
-	conns, errs := make([]net.Conn, len(known.Addresses)), make([]error, len(known.Addresses))
-	var attempts sync.WaitGroup
-	for turn, i := range rand.Perm(len(known.Addresses)) {
-		attempts.Go(func() {
-			if turn > 0 && !wait.For(ctx, time.Duration(turn)*dialStagger) {
-				errs[i] = ctx.Err()
-				return
-			}
-			if conns[i], errs[i] = dialReplica(ctx, known, known.Addresses[i]); errs[i] == nil {
-				cancel()
-			}
-		})
+	conn, err := relay.DialAny(ctx, known.Addresses, func(ctx context.Context, peer string) (net.Conn, error) {
+		return dialReplica(ctx, known, peer)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("no replica accepts the sidecar's connection: %w", err)
 	}
-	attempts.Wait()
-	var first net.Conn
-	for _, conn := range conns {
-		if first == nil {
-			first = conn
-		} else if conn != nil {
-			_ = conn.Close()
-		}
-	}
-	if first == nil {
-		return nil, fmt.Errorf("no replica accepts the sidecar's connection: %w", errors.Join(errs...))
-	}
-	return first, nil
+	return conn, nil
 }
 
 func dialReplica(ctx context.Context, known enroll.Replicas, peer string) (net.Conn, error) {

@@ -47,6 +47,7 @@ type Machine struct {
 
 	mu    sync.Mutex
 	known enroll.Machine
+	kept  []string // see [Machine.Keep]
 }
 
 // Open loads the credential in dir. If t is a token that dir has not used yet, Open redeems it
@@ -114,6 +115,7 @@ func (m *Machine) Refresh(ctx context.Context) error {
 func (m *Machine) update(known enroll.Machine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	known.Addresses = m.withKept(known.Addresses)
 	m.known = known
 	_ = m.save(known) // the pins on disk lead to later roots too, so a full disk stops no renewal
 }
@@ -132,8 +134,27 @@ func (m *Machine) Scope() (scope machinetoken.Scope) {
 func (m *Machine) Learn(addresses []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.known.Addresses = slices.Clone(addresses)
+	m.known.Addresses = m.withKept(addresses)
 	_ = m.save(m.known) // a full disk must not stop the machine
+}
+
+// Keep makes the machine remember addresses whatever the replicas report. An operator's DNS name may be all that
+// leads to them after they have moved.
+func (m *Machine) Keep(addresses []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.kept = slices.Clone(addresses)
+	m.known.Addresses = m.withKept(m.known.Addresses)
+}
+
+func (m *Machine) withKept(addresses []string) []string {
+	addresses = slices.Clone(addresses)
+	for _, address := range m.kept {
+		if !slices.Contains(addresses, address) {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
 }
 
 // Replicas returns the last known replicas of the machine's region.

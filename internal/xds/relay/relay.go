@@ -4,6 +4,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
@@ -29,8 +31,9 @@ import (
 
 const (
 	maxConnections = 1024
-	// dialTimeout limits the attempt at one replica, so that a silent one leaves time for others.
+	// dialTimeout limits the attempt at one replica, and headStart is the delay before the next one is tried as well.
 	dialTimeout = 3 * time.Second
+	headStart   = 300 * time.Millisecond
 )
 
 // Relay forwards the xDS connections of one workload.
@@ -40,6 +43,9 @@ type Relay struct {
 	Log     *slog.Logger
 	// Dial replaces the connection to one of Servers, for a client that has a certificate of its own. It may be nil.
 	Dial func(context.Context) (net.Conn, error)
+
+	// learned are the region's replicas, as one of them last listed them.
+	learned atomic.Pointer[[]string]
 }
 
 // Listen opens the relay's port.
@@ -59,6 +65,9 @@ func (r *Relay) Serve(ctx context.Context, l net.Listener) {
 	var open sync.WaitGroup
 	defer open.Wait()
 	context.AfterFunc(ctx, func() { _ = l.Close() })
+	if r.Dial == nil {
+		open.Go(func() { r.followReplicas(ctx) })
+	}
 	warn := rate.Sometimes{Interval: 10 * time.Second}
 	for {
 		local, err := l.Accept()
@@ -115,15 +124,52 @@ func (r *Relay) dial(ctx context.Context) (net.Conn, error) {
 	dialer := tls.Dialer{Config: config, NetDialer: &net.Dialer{
 		Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 2 * time.Second, Count: 3},
 	}}
-	errs := []error{errors.New("no replica answers")}
-	for _, i := range rand.Perm(len(r.Servers)) {
-		conn, err := dialer.DialContext(ctx, "tcp", r.Servers[i])
-		if err == nil {
-			return conn, nil
+	conn, err := DialAny(ctx, r.addresses(), func(ctx context.Context, server string) (net.Conn, error) {
+		conn, err := dialer.DialContext(ctx, "tcp", server)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", server, err)
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", r.Servers[i], err))
+		return conn, nil
+	})
+	if err != nil {
+		return nil, errors.Join(errors.New("no replica answers"), err)
 	}
-	return nil, errors.Join(errs...)
+	return conn, nil
+}
+
+// DialAny returns the first connection to one of the addresses. It tries them in any order, each one when the one
+// before has failed or has had its head start.
+func DialAny(ctx context.Context, addresses []string, dial func(context.Context, string) (net.Conn, error)) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	conns, errs := make([]net.Conn, len(addresses)), make([]error, len(addresses))
+	var attempts sync.WaitGroup
+	for _, i := range rand.Perm(len(addresses)) {
+		turn, endTurn := context.WithTimeout(ctx, headStart)
+		attempts.Go(func() {
+			defer endTurn()
+			if conns[i], errs[i] = dial(ctx, addresses[i]); errs[i] == nil {
+				cancel()
+			}
+		})
+		<-turn.Done()
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	attempts.Wait()
+	var first net.Conn
+	for _, conn := range conns {
+		if first == nil {
+			first = conn
+		} else if conn != nil {
+			_ = conn.Close()
+		}
+	}
+	if first == nil {
+		return nil, cmp.Or(errors.Join(errs...), errors.New("the address of no replica is known"))
+	}
+	return first, nil
 }
 
 // ClientTLS presents the SVID in a directory. It accepts any replica of its trust domain, under whatever name it is dialled.

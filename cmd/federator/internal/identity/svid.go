@@ -129,9 +129,12 @@ On a machine, pass --state, and --join with a token from "federator svid token c
 			if err != nil {
 				return err
 			}
-			own, err := a.authenticate(cmd.Context(), auth, startup{keeper.Log, output.renew})
+			own, machine, err := a.authenticate(cmd.Context(), auth, startup{keeper.Log, output.renew})
 			if err != nil {
 				return ignoreStop(cmd.Context(), output.renew, err)
+			}
+			if output.renew {
+				defer followReplicas(cmd.Context(), machine, keeper.Log)()
 			}
 			keeper.ID, keeper.Fetch = own.id, own.fetch
 			return a.keepSVID(cmd.Context(), keeper, output.renew)

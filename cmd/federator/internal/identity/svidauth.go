@@ -6,8 +6,10 @@ import (
 	"crypto"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +17,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/connect"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/lease"
 	"github.com/federator/federator/internal/spiffe/machinekey"
 	"github.com/federator/federator/internal/spiffe/workloadapi"
 	"github.com/federator/federator/peering/enroll"
@@ -48,24 +51,42 @@ type workloadClient struct {
 	timeout time.Duration
 }
 
+// followReplicas keeps the addresses that a machine has of the replicas current, until the returned function is called.
+func followReplicas(ctx context.Context, m *machinekey.Machine, log *slog.Logger) (stop func()) {
+	if m == nil {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() { lease.Watch(ctx, lease.Config{Machine: m, Log: log, Learned: m.Learn}) })
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}
+
 func newJoiner() *enroll.Joiner { return &enroll.Joiner{Now: time.Now, Timeout: connect.AtOneReplica} }
 
-// authenticate identifies the workload from the pod's token or from the machine's state.
-func (a *app) authenticate(ctx context.Context, p authFlags, start startup) (own workloadClient, err error) {
+// authenticate identifies the workload from the pod's token or from the machine's state. m is nil in a pod.
+func (a *app) authenticate(ctx context.Context, p authFlags, start startup) (own workloadClient, m *machinekey.Machine, err error) {
 	if p.onMachine() {
-		return a.authenticateMachine(ctx, p, start)
+		if m, err = a.authenticateMachine(ctx, p, start); err != nil {
+			return own, nil, err
+		}
+		replicas := func(context.Context) (enroll.Replicas, error) { return m.Replicas(), nil }
+		return workloadClient{m.ID, m.Fetch, replicas, m.Rotate, a.Timeout}, m, nil
 	}
 	err = start.await(ctx, "read the pod's token", func() error {
 		f, id, err := p.fetcher()
 		own = workloadClient{id, f.certify, f.replicas, func() { f.failures.Add(1) }, a.Timeout}
 		return err
 	})
-	return own, err
+	return own, nil, err
 }
 
-func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startup) (workloadClient, error) {
+func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startup) (*machinekey.Machine, error) {
 	if p.state == "" {
-		return workloadClient{}, usage.Errorf("--join needs --state DIR: the directory that stores the machine's key")
+		return nil, usage.Errorf("--join needs --state DIR: the directory that stores the machine's key")
 	}
 	var m *machinekey.Machine
 	var given *token.Token
@@ -86,10 +107,7 @@ func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startu
 		}
 		return err
 	})
-	if err != nil {
-		return workloadClient{}, err
-	}
-	return workloadClient{m.ID, m.Fetch, func(context.Context) (enroll.Replicas, error) { return m.Replicas(), nil }, m.Rotate, a.Timeout}, nil
+	return m, err
 }
 
 // loadMachineToken reads the argument of --join. The error is [pendingFileError] for a file that is missing

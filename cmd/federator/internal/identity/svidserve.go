@@ -20,6 +20,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/spiffe/machinekey"
 	"github.com/federator/federator/internal/spiffe/workloadapi"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
@@ -36,6 +37,9 @@ const signingPoll = 2 * time.Second
 
 // svidSource provides the certificates that "svid serve" hands out.
 type svidSource struct {
+	// machine is nil unless the workload has a machine's token.
+	machine *machinekey.Machine
+
 	trustDomain string
 	entries     []workloadapi.Entry
 	fetch       func(context.Context, identity.ID, crypto.Signer) (svid.Fetched, error)
@@ -73,6 +77,7 @@ socket's directory gets the pod's identity.`,
 			if err != nil {
 				return ignoreStop(cmd.Context(), true, err)
 			}
+			defer followReplicas(cmd.Context(), from.machine, log)()
 			return from.serve(cmd.Context(), path, log)
 		},
 	}
@@ -99,7 +104,7 @@ func (a *app) svidSource(ctx context.Context, auth authFlags, file string, start
 	case auth.trustDomain == "" && len(auth.pins) == 0:
 		return s, usage.Errorf("no identity to serve: expected --file or --state on a machine, or in a pod the environment that \"federator svid trust\" prints")
 	}
-	own, err := a.authenticate(ctx, auth, start)
+	own, machine, err := a.authenticate(ctx, auth, start)
 	if err != nil {
 		return s, err
 	}
@@ -113,6 +118,7 @@ func (a *app) svidSource(ctx context.Context, auth authFlags, file string, start
 		return s, usage.Errorf("%s: expected only %s/%s, for which the token was issued, but the file lists other workloads; give each workload its own token and socket", file, entry.Namespace, entry.Account)
 	}
 	s.trustDomain, s.agent = own.id.TrustDomain, own.agent()
+	s.machine = machine
 	s.fetch = func(ctx context.Context, _ identity.ID, key crypto.Signer) (svid.Fetched, error) {
 		return own.fetch(ctx, key)
 	}
