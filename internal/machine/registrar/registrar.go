@@ -16,13 +16,14 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/lease"
 	"github.com/federator/federator/internal/machine/check"
 	"github.com/federator/federator/internal/machine/definition"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 )
 
-// addressInterval is how often a machine that has no allowed address looks again, as it must while it boots.
+// addressInterval is how often the machine's addresses are read. It has none while it boots, and DHCP may change them.
 const addressInterval = time.Second
 
 // Leases is the part of a [lease.Client] that a registrar uses.
@@ -42,6 +43,10 @@ type Config struct {
 	Log          *slog.Logger
 	// Report is called with the status whenever it may have changed. It may be nil.
 	Report func(Status)
+	// Located is called with the address of each new endpoint, before its checks start. It may be nil.
+	Located func(netip.Addr)
+	// Look reads the machine's addresses. The default is [interfaces.Look].
+	Look func() (interfaces.Machine, error)
 }
 
 // Status is what keeps the endpoints from getting traffic. It is empty if nothing does.
@@ -66,6 +71,8 @@ type Registrar struct {
 	// Only Run uses these.
 	endpoints map[string]*endpoint // by the key of the service
 	problems  map[string]error     // of the services that have no endpoint
+	locations map[string]*location // of all services
+	machine   interfaces.Machine   // as last seen
 	sent      []lease.Registration
 	announced bool // sent was logged as published
 	refusal   string
@@ -83,6 +90,9 @@ type endpoint struct {
 
 // New returns a registrar without services.
 func New(c Config) *Registrar {
+	if c.Look == nil {
+		c.Look = interfaces.Look
+	}
 	return &Registrar{config: c, wake: make(chan struct{}, 1), endpoints: map[string]*endpoint{}}
 }
 
@@ -104,24 +114,49 @@ func (r *Registrar) notify() {
 // Run runs the checks until ctx ends. It does not withdraw the endpoints then. It reports whether it has ever registered one.
 func (r *Registrar) Run(ctx context.Context) (registered bool) {
 	defer r.checks.Wait()
+	looks := time.NewTicker(addressInterval)
+	defer looks.Stop()
+	r.look()
 	for {
 		r.reconcile(ctx)
 		status := r.send()
 		registered = registered || len(r.sent) > 0
 		leases, leasesChanged := r.config.Leases.Status()
 		r.report(status, leases)
-		var lookAgain <-chan time.Time
-		if len(r.problems) > 0 {
-			lookAgain = time.After(addressInterval)
-		}
-		select {
-		case <-ctx.Done():
+		if !r.awaitChange(ctx, leasesChanged, looks.C) {
 			return registered
-		case <-r.wake:
-		case <-leasesChanged:
-		case <-lookAgain:
 		}
 	}
+}
+
+// awaitChange returns false when ctx ends.
+func (r *Registrar) awaitChange(ctx context.Context, leasesChanged <-chan struct{}, looks <-chan time.Time) bool {
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-r.wake:
+			return true
+		case <-leasesChanged:
+			return true
+		case <-looks:
+			if r.look() || len(r.problems) > 0 {
+				return true
+			}
+		}
+	}
+}
+
+// look reads the machine's addresses, and reports whether they have changed. After an error the last ones stay.
+func (r *Registrar) look() (changed bool) {
+	m, err := r.config.Look()
+	if err != nil {
+		r.config.Log.Debug("could not list the addresses of this machine", "error", err)
+		return false
+	}
+	changed = !reflect.DeepEqual(m, r.machine)
+	r.machine = m
+	return changed
 }
 
 // reconcile starts and stops checks, so that the endpoints match the services.
@@ -131,8 +166,11 @@ func (r *Registrar) reconcile(ctx context.Context) {
 	r.mu.Unlock()
 	old, oldProblems := r.endpoints, r.problems
 	r.endpoints, r.problems = map[string]*endpoint{}, map[string]error{}
+	oldLocations := r.locations
+	r.locations = map[string]*location{}
 	taken := map[lease.Key]bool{}
 	for _, s := range services {
+		r.locations[s.Key()] = cmp.Or(oldLocations[s.Key()], &location{})
 		e, err := r.endpointOf(s, old[s.Key()], taken)
 		if err != nil {
 			if before := oldProblems[s.Key()]; before == nil || before.Error() != err.Error() {
@@ -146,22 +184,31 @@ func (r *Registrar) reconcile(ctx context.Context) {
 		}
 		e.Service = s
 		r.endpoints[s.Key()] = e
-		delete(old, s.Key())
 	}
-	for _, e := range old {
+	for key, e := range old {
+		if r.endpoints[key] == e {
+			continue
+		}
 		e.stopChecks()
-		r.config.Log.Info("withdrawing an endpoint that is no longer defined", "service", e.Name, "address", e.address)
+		if r.locations[key] == nil {
+			r.config.Log.Info("withdrawing an endpoint that is no longer defined", "service", e.Name, "address", e.address)
+		} else {
+			r.config.Log.Warn("withdrawing an endpoint, because the machine's address has changed", "service", e.Name, "address", e.address)
+		}
 	}
 }
 
-// endpointOf returns the existing endpoint of a service, or else a new one. An endpoint keeps its address.
+// endpointOf returns the existing endpoint of a service, or a new one if there is none at its current address.
 func (r *Registrar) endpointOf(s definition.Service, e *endpoint, taken map[lease.Key]bool) (*endpoint, error) {
-	if e == nil {
-		address, err := Address(s, r.config.Scope)
-		if err != nil {
-			return nil, err
-		}
+	address, err := r.locations[s.Key()].update(s, r.config.Scope, r.machine)
+	if err != nil {
+		return nil, err
+	}
+	if e == nil || e.address != address {
 		e = &endpoint{address: address}
+		if r.config.Located != nil {
+			r.config.Located(address)
+		}
 	}
 	key := lease.Registration{Service: s.Name, Address: e.address, Ports: s.Ports}.Key()
 	if taken[key] {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,5 +125,81 @@ func TestTheMachineChoosesAnAddressThatItsTokenAllows(t *testing.T) {
 		if got, err := chooseAddress(m, scope); got.String() != want || got.IsValid() != (err == nil) {
 			t.Errorf("%s: expected %s, found %s, %v", cidrs, want, got, err)
 		}
+	}
+}
+
+// having returns a machine with the addresses "LINK=IP". Its default route leads through eth0.
+func having(addresses string) interfaces.Machine {
+	m := interfaces.Machine{Default4: "eth0"}
+	for a := range strings.FieldsSeq(addresses) {
+		link, ip, _ := strings.Cut(a, "=")
+		m.Addresses = append(m.Addresses, interfaces.Address{Prefix: netip.MustParsePrefix(ip + "/16"), Link: link})
+	}
+	return m
+}
+
+// addressRecorder notes the addresses of the last registrations.
+type addressRecorder struct {
+	*lease.Client
+	last atomic.Value
+}
+
+func (r *addressRecorder) Set(all []lease.Registration) error {
+	var addresses []string
+	for _, one := range all {
+		addresses = append(addresses, one.Address.String())
+	}
+	r.last.Store(strings.Join(addresses, " "))
+	return r.Client.Set(all)
+}
+
+func TestAnEndpointFollowsTheAddressOfItsMachine(t *testing.T) {
+	type step struct{ machine, registered string }
+	for name, test := range map[string]struct {
+		ip    string
+		steps []step
+	}{
+		"a new lease":   {"", []step{{"eth0=10.0.0.1", "10.0.0.1"}, {"eth0=10.0.0.2", "10.0.0.2"}}},
+		"a gap":         {"", []step{{"eth0=10.0.0.1", "10.0.0.1"}, {"", ""}, {"eth0=10.0.0.2", "10.0.0.2"}}},
+		"a further one": {"", []step{{"eth1=10.1.0.1", "10.1.0.1"}, {"eth0=10.0.0.1 eth1=10.1.0.1", "10.1.0.1"}}},
+		"a bridge during the gap": {"", []step{
+			{"br0=10.9.0.1 eth0=10.0.0.1", "10.0.0.1"}, {"br0=10.9.0.1", "10.9.0.1"}, {"br0=10.9.0.1 eth0=10.0.0.2", "10.0.0.2"},
+		}},
+		"a named address": {"10.0.0.1", []step{{"eth0=10.0.0.1", "10.0.0.1"}, {"eth0=10.0.0.2", ""}, {"eth0=10.0.0.1", "10.0.0.1"}}},
+		"behind NAT":      {"10.5.0.1", []step{{"eth0=10.0.0.1", "10.5.0.1"}, {"eth0=10.0.0.2", "10.5.0.1"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				scope, err := machinetoken.ParseScope([]string{"shop/*"}, "c", []string{"10.0.0.0/8"})
+				ok(t, err)
+				flags := definition.Flags{Service: "shop/a", Address: test.ip, Ports: []string{"80"}, Checks: []string{"none"}}
+				service, err := flags.Parse(definition.Options{})
+				ok(t, err)
+				var machine atomic.Value
+				machine.Store(test.steps[0].machine)
+				leases := &addressRecorder{Client: lease.New(lease.Config{})}
+				r := New(Config{
+					Leases: leases,
+					Scope:  scope,
+					Log:    slog.New(slog.DiscardHandler),
+					Look:   func() (interfaces.Machine, error) { return having(machine.Load().(string)), nil },
+					Report: func(s Status) {
+						if s.Refused != nil {
+							t.Errorf("a refusal would stop the program: %v", s.Refused)
+						}
+					},
+				})
+				r.Define([]definition.Service{service})
+				go r.Run(t.Context())
+				for _, step := range test.steps {
+					machine.Store(step.machine)
+					time.Sleep(2 * addressInterval) // of the test's own clock
+					synctest.Wait()
+					if found := leases.last.Load(); found != step.registered {
+						t.Fatalf("with %q: expected %q, found %q", step.machine, step.registered, found)
+					}
+				}
+			})
+		})
 	}
 }

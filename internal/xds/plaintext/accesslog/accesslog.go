@@ -77,9 +77,12 @@ func (l *Log) Serve(stream alsv3.AccessLogService_StreamAccessLogsServer, sender
 func (l *Log) reporter(node *sidecar.Node, sender identity.ID) (pod *sidecar.Pod, serves func(netip.AddrPort) bool) {
 	switch {
 	case node.Machine != nil:
-		// Nothing but its registration shows that a machine belongs to a service. That may have an address behind NAT.
+		// Nothing but its registration shows that a machine belongs to a service. That may have an address behind NAT,
+		// or one that the machine got after its sidecar started.
 		machine := l.machines.Machine(node.Machine, sender.Namespace, sender.Name)
-		return machine.Pod("", ""), func(to netip.AddrPort) bool { return machine.Serves(netip.AddrPortFrom(node.Addresses[0], to.Port())) }
+		return machine.Pod("", ""), func(to netip.AddrPort) bool {
+			return machine.Serves(to) || machine.Serves(netip.AddrPortFrom(node.Addresses[0], to.Port()))
+		}
 	case l.directory == nil:
 		return nil, nil
 	}
