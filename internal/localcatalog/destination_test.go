@@ -161,7 +161,7 @@ func TestThePodsOfOtherClustersAreKnownByTheirHeadlessServices(t *testing.T) {
 	)
 	expect(t, w.call("10.2.0.1:5432", "shop"), "direct [shop/db]")
 	expect(t, w.call("10.2.0.2:5432", "shop"), "direct []")
-	expect(t, w.Ranges(), "[10.2.0.0/16]")
+	expect(t, w.Ranges(), "[10.2.0.0/24]")
 	w.federate()
 	expect(t, w.call("10.2.0.1:5432", "shop"), "outside")
 }
@@ -183,20 +183,21 @@ func TestRangesStayFewAndStable(t *testing.T) {
 	s.External = addresses("192.0.2.1")
 	w.SetService(s)
 	w.SetPod(aPod("shop/a", "web", "10.0.0.1", "fd00:0:0:1::1"))
-	expect(t, w.Ranges(), "[10.0.0.0/16 10.96.0.0/16 192.0.2.1/32 fd00::/56]")
+	expect(t, w.Ranges(), "[10.0.0.0/24 10.96.0.0/16 192.0.2.1/32 fd00:0:0:1::/80]")
 	w.SetServiceRanges([]netip.Prefix{netip.MustParsePrefix("10.96.0.0/20")})
 	nodes := []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.3.7.0/24")}, {Prefix: netip.MustParsePrefix("172.16.0.1/32")}}
 	w.federate(catalog.Record{Cluster: &catalog.Cluster{Name: "west-3", Prefixes: nodes}})
-	expect(t, w.Ranges(), "[10.0.0.0/16 10.3.0.0/16 10.96.0.0/20 192.0.2.1/32 fd00::/56]")
+	expect(t, w.Ranges(), "[10.0.0.0/24 10.3.7.0/24 10.96.0.0/20 192.0.2.1/32 fd00:0:0:1::/80]")
 
 	w.Take()
-	w.SetPod(aPod("shop/b", "web", "10.0.200.1"))
+	w.SetPod(aPod("shop/b", "web", "10.0.0.200"))
+	w.SetPod(aPod("shop/c", "web", "10.3.7.9"))
 	expect(t, w.Take().All, "false")
 	for i := range 2 * sidecar.MaxRanges {
 		s.External = append(s.External, netip.AddrFrom4([4]byte{198, 51, byte(i / 64), byte(i)}))
 	}
 	w.SetService(s)
-	expect(t, w.Ranges()[:5], "[10.0.0.0/16 10.3.0.0/16 10.96.0.0/20 192.0.2.0/28 198.51.0.0/28]")
+	expect(t, w.Ranges()[:5], "[10.0.0.0/24 10.3.7.0/24 10.96.0.0/20 192.0.2.0/28 198.51.0.0/28]")
 	expect(t, len(w.Ranges()), "21")
 }
 

@@ -9,9 +9,20 @@ import (
 	"github.com/federator/federator/internal/sidecar"
 )
 
-// The addresses of pods and Services are covered by networks of these sizes. A new node or pod then rarely
-// adds one, which would change the configuration of every sidecar.
-const coverIPv4, coverIPv6 = 16, 56
+// A sidecar asks a replica before its first call to an address in the ranges, and forwards all other calls at once. An
+// address that lies in no declared network is therefore covered by a network around it, whose size is a trade-off. A wide
+// one makes calls to its other addresses depend on a replica. A narrow one changes the configuration of every sidecar
+// more often, and a sidecar that has lost its replica would call a new neighbour in plaintext instead of waiting.
+type coverSize struct{ ipv4, ipv6 int }
+
+var (
+	// Cluster IPs are spread over a network of their own.
+	serviceCover = coverSize{16, 56}
+	// Pods without a declared network get their addresses from those of a cloud, which also has databases.
+	podCover = coverSize{24, 80}
+	// The neighbours of an external address are outside.
+	externalCover = coverSize{32, 128}
+)
 
 // ranges covers all known addresses with a few networks.
 type ranges struct {
@@ -23,11 +34,18 @@ type ranges struct {
 	list      []netip.Prefix
 }
 
-// coveredAddress is an address to cover. An external one covers only itself, because its neighbours are
-// outside, and calls to them should not depend on a replica.
+// coveredAddress is an address to cover.
 type coveredAddress struct {
-	address  netip.Addr
-	external bool
+	address netip.Addr
+	size    coverSize
+}
+
+func (a coveredAddress) cover() netip.Prefix {
+	bits := a.size.ipv6
+	if a.address.Is4() {
+		bits = a.size.ipv4
+	}
+	return netip.PrefixFrom(a.address, bits).Masked()
 }
 
 func newRanges() ranges {
@@ -52,19 +70,11 @@ func (r *ranges) setClientNetworks(byCluster map[string][]catalog.ClientPrefix) 
 	for _, prefixes := range byCluster {
 		for _, p := range prefixes {
 			if !p.Prefix.IsSingleIP() {
-				networks.add(cover(p.Prefix))
+				networks.add(p.Prefix)
 			}
 		}
 	}
 	r.declare(&r.clients, slices.Collect(maps.Keys(networks)))
-}
-
-func cover(p netip.Prefix) netip.Prefix {
-	bits := coverIPv6
-	if p.Addr().Is4() {
-		bits = coverIPv4
-	}
-	return netip.PrefixFrom(p.Addr(), min(bits, p.Bits())).Masked()
 }
 
 func (r *ranges) declare(list *[]netip.Prefix, networks []netip.Prefix) {
@@ -78,9 +88,17 @@ func (r *ranges) declare(list *[]netip.Prefix, networks []netip.Prefix) {
 	}
 }
 
-// count adds or removes one user of an address.
+// count adds or removes one user of the address of a pod, or of an external address.
 func (r *ranges) count(address netip.Addr, external, present bool) {
-	a, n := coveredAddress{address, external}, -1
+	a := coveredAddress{address, podCover}
+	if external {
+		a.size = externalCover
+	}
+	r.countAddress(a, present)
+}
+
+func (r *ranges) countAddress(a coveredAddress, present bool) {
+	n := -1
 	if present {
 		n = 1
 	}
@@ -89,17 +107,18 @@ func (r *ranges) count(address netip.Addr, external, present bool) {
 }
 
 func (r *ranges) countCover(a coveredAddress, n int) {
-	contains := func(p netip.Prefix) bool { return p.Contains(a.address) }
-	if slices.ContainsFunc(r.services, contains) || slices.ContainsFunc(r.clients, contains) {
+	if isWithin(r.services, a.address) || isWithin(r.clients, a.address) {
 		return
 	}
-	network := netip.PrefixFrom(a.address, a.address.BitLen())
-	if !a.external {
-		network = cover(network)
-	}
 	before := len(r.covers)
-	addCount(r.covers, network, n)
+	addCount(r.covers, a.cover(), n)
 	r.stale = r.stale || len(r.covers) != before
+}
+
+// isWithin searches the result of [sidecar.Outermost], which may have a network for each node.
+func isWithin(networks []netip.Prefix, address netip.Addr) bool {
+	i, found := slices.BinarySearchFunc(networks, address, func(p netip.Prefix, a netip.Addr) int { return p.Addr().Compare(a) })
+	return found || i > 0 && networks[i-1].Contains(address)
 }
 
 func addCount[K comparable](counts map[K]int, k K, n int) {

@@ -82,7 +82,11 @@ func (c *Catalog) replaceService(s *service, next Service) {
 func (c *Catalog) linkAddresses(s *service, present bool) {
 	for i, address := range slices.Concat(s.Addresses, s.External) {
 		c.byAddress.link(address, s, present)
-		c.ranges.count(address, i >= len(s.Addresses), present)
+		size := serviceCover
+		if i >= len(s.Addresses) {
+			size = externalCover
+		}
+		c.ranges.countAddress(coveredAddress{address, size}, present)
 		c.changes.addresses.add(address)
 	}
 	if s.Imports != "" {

@@ -97,17 +97,23 @@ func (c *client) watchDestinations() {
 	}
 }
 
-// rememberDialed records the service addresses among the names that a sidecar has requested.
+// rememberDialed records the service addresses among the names that a sidecar has requested. While there is room it also
+// records outside addresses, such as that of a database in the pods' subnet.
 func (s *Server) rememberDialed(id string, names []string) {
 	_, namespace := ir.WorkloadName(id)
 	for _, name := range names {
 		at := ir.ParseDestination(name)
-		if !at.IsValid() || s.Local.Destination(at, namespace).Service.Name == "" {
+		if !at.IsValid() {
 			continue
 		}
+		destination := s.Local.Destination(at, namespace)
 		s.mu.Lock()
-		if known := s.dialed[id]; !slices.Contains(known, name) {
+		switch known := s.dialed[id]; {
+		case slices.Contains(known, name):
+		case destination.Service.Name != "":
 			s.dialed[id] = append([]string{name}, known[:min(len(known), maxPreloaded-1)]...)
+		case destination.Kind == sidecar.Outside && len(known) < maxPreloaded/2:
+			s.dialed[id] = append(known, name)
 		}
 		s.mu.Unlock()
 	}

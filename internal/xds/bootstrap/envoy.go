@@ -41,7 +41,7 @@ func (b *Config) Envoy(p envoy.Proxy, admin netip.AddrPort) Document {
 	out := Document{
 		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{ir.MetadataKey: p}},
 		"dynamic_resources": Document{
-			"ads_config": Document{"api_type": "DELTA_GRPC", "set_node_on_first_message_only": true, "grpc_services": toReplicas},
+			"ads_config": adsConfig(),
 			"cds_config": translate.EnvoyJSON(translate.OverADS()), "lds_config": translate.EnvoyJSON(translate.OverADS()),
 		},
 		"cluster_manager": Document{"load_stats_config": Document{"api_type": "GRPC", "grpc_services": toReplicas}},
@@ -59,6 +59,17 @@ func (b *Config) Envoy(p envoy.Proxy, admin netip.AddrPort) Document {
 		out["admin"] = Document{"address": translate.EnvoyJSON(ir.SocketAt(admin))}
 	}
 	return b.withSignals(out)
+}
+
+// adsConfig describes the xDS stream. By default Envoy pauses for up to 30 s between its attempts, and would miss
+// a failover for that long after an outage of the replicas.
+func adsConfig() Document {
+	retries := Document{"retry_back_off": Document{"base_interval": "0.25s", "max_interval": "3s"}}
+	return Document{
+		"api_type":                       "DELTA_GRPC",
+		"set_node_on_first_message_only": true,
+		"grpc_services":                  []Document{{"envoy_grpc": Document{"cluster_name": ir.ReplicasCluster, "retry_policy": retries}}},
+	}
 }
 
 // replicasCluster returns the cluster for the xDS connection. It uses HTTP/2 pings, so that Envoy

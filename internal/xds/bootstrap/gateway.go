@@ -26,10 +26,7 @@ func (b *Config) Gateway(g eastwest.Gateway, secrets string, admin netip.AddrPor
 			ir.MetadataKey: Document{"secrets": "this replica is too old to serve a gateway"},
 		}},
 		"dynamic_resources": Document{
-			"ads_config": Document{
-				"api_type": "DELTA_GRPC", "set_node_on_first_message_only": true,
-				"grpc_services": []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}},
-			},
+			"ads_config": adsConfig(),
 			"cds_config": translate.EnvoyJSON(source), "lds_config": translate.EnvoyJSON(source),
 		},
 		"static_resources": Document{"clusters": []json.RawMessage{translate.EnvoyJSON(replicas), translate.EnvoyJSON(translate.StaticCluster(eastwest.AdminCluster, admin.String()))}},

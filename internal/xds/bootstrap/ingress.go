@@ -42,7 +42,7 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 			ir.MetadataKey: Document{"secrets": "this replica is too old to serve an ingress gateway"},
 		}},
 		"dynamic_resources": Document{
-			"ads_config": Document{"api_type": "DELTA_GRPC", "set_node_on_first_message_only": true, "grpc_services": toReplicas},
+			"ads_config": adsConfig(),
 			"cds_config": source,
 			"lds_config": source,
 		},
@@ -74,5 +74,6 @@ func ingressStatusListener(node ingress.Node) *listenerv3.Listener {
 	routes.ValidateClusters = wrapperspb.Bool(false)
 	l := envoy.SocketListener(statusName, netip.AddrPortFrom(node.Address, node.StatusPort), statusChain(routes))
 	l.IgnoreGlobalConnLimit = true
+	l.BypassOverloadManager = true
 	return l
 }
