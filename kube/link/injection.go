@@ -131,7 +131,12 @@ func (f *Facts) examineInjectedPods(l *problemList) {
 		l.note(warning, "sidecar-missing", "a sidecar in "+describePods(pods), "none, so mTLS and access policies do not protect it",
 			f.replacePods(namespace, pods))
 	})
-	stuck := slices.DeleteFunc(slices.Clone(f.injection.injected), func(p workloadPod) bool { return !p.stuck })
+	stranded := slices.DeleteFunc(slices.Clone(f.injection.injected), func(p workloadPod) bool { return f.whyStranded(p) == "" })
+	eachNamespace(stranded, func(namespace string, pods []workloadPod) {
+		l.note(severe, "sidecar-stranded", "a sidecar that reaches the replicas in "+describePods(pods),
+			f.whyStranded(pods[0])+", so it keeps its last endpoints and policies until its certificate expires", f.replacePods(namespace, pods))
+	})
+	stuck := slices.DeleteFunc(slices.Clone(f.injection.injected), func(p workloadPod) bool { return !p.stuck || f.whyStranded(p) != "" })
 	eachNamespace(stuck, func(namespace string, pods []workloadPod) {
 		at := commandTarget{f.Context, namespace}
 		l.note(severe, "sidecar", "a running sidecar in "+describePods(pods), "it is not ready",
@@ -147,6 +152,17 @@ func (f *Facts) examineInjectedPods(l *problemList) {
 		l.note(info, "sidecar-old", "the sidecar of release "+current+" in "+describePods(pods),
 			fmt.Sprintf("release %.60q, which keeps working until the pod is replaced", pods[0].release), f.replacePods(namespace, pods))
 	})
+}
+
+// whyStranded says why a pod that another installation injected cannot reach this one, or returns "".
+func (f *Facts) whyStranded(p workloadPod) string {
+	switch current := f.injection.replicasIP; {
+	case p.replicasIP != "" && current != "" && p.replicasIP != current:
+		return fmt.Sprintf("it dials %.60q, but the Service %s has the address %s now", p.replicasIP, inject.ServiceName, current)
+	case p.cluster != "" && f.Cluster != "" && p.cluster != f.Cluster:
+		return fmt.Sprintf("it was injected for cluster %.130q, but this is cluster %s", p.cluster, f.Cluster)
+	}
+	return ""
 }
 
 // eachNamespace visits the pods of the first namespaces, in order. The others are reported once these are fixed.

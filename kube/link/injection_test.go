@@ -62,6 +62,10 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 			"status: {conditions: [{type: ReplicaFailure, status: 'True', message: " + message + "}]}}"
 	}
 	healthy := injectedPod("new", true)
+	injectedWith := func(variable, value string) string {
+		return strings.Replace(healthy, "{name: federator-agent}", "{name: federator-agent, env: [{name: "+variable+", value: '"+value+"'}]}", 1)
+	}
+	replicas := "{apiVersion: v1, kind: Service, metadata: {name: federator-sidecars, namespace: federator-system}, spec: {clusterIP: 10.96.0.9}}"
 	for i, c := range []struct {
 		capture    string // "" disables sidecars
 		objects    []string
@@ -87,6 +91,9 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 		{"init", []string{webhook, shop, pod("", "spec: {hostNetwork: true}")}, "", ""},
 		{"init", []string{webhook, shop, pod("", "status: {phase: Succeeded}")}, "", ""},
 		{"init", []string{webhook, injectedPod("old", true)}, "sidecar-old", "rollout restart statefulset/db"},
+		{"init", []string{webhook, replicas, injectedWith("FEDERATOR_XDS", "10.96.0.9:7444")}, "", ""},
+		{"init", []string{webhook, replicas, injectedWith("FEDERATOR_XDS", "10.96.0.5:7444")}, "sidecar-stranded", "restart statefulset/db"},
+		{"init", []string{webhook, replicas, injectedWith("FEDERATOR_CLUSTER", "elsewhere")}, "sidecar-stranded", `cluster "elsewhere"`},
 		{"init", []string{webhook, injectedPod("new", false)}, "sidecar", "logs db-0 -c federator-agent"},
 		{"init", []string{webhook, healthy, service("db", "ports: [{name: http, port: 80}, {name: web, port: 81}]")}, "port-protocol", "on shop/db:81;"},
 		{"init", []string{webhook, healthy, service("db", "ports: [{name: https}, {appProtocol: x}, {protocol: UDP}, {name: tcp-a}]")}, "", ""},

@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -38,6 +39,8 @@ type injectionFacts struct {
 	webhook              *admissionv1.MutatingWebhookConfiguration
 	daemons              *appsv1.DaemonSet
 	noWebhook, noDaemons bool
+	// replicasIP is the cluster IP by which sidecars reach the replicas, or "" if it is unknown.
+	replicasIP string
 	// socketBalancer names a network plugin that replaces a Service's address when a program connects, and
 	// socketBalancerFix says how to end that.
 	socketBalancer, socketBalancerFix string
@@ -55,6 +58,8 @@ type workloadPod struct {
 	workload string
 	labels   map[string]string
 	release  string
+	// replicasIP and cluster are those with which it was injected.
+	replicasIP, cluster string
 	// stuck is true if its sidecar has not been ready for longer than a start takes.
 	stuck bool
 }
@@ -71,6 +76,10 @@ func (f *Facts) lookAtInjection(ctx context.Context, c *laptop.Cluster) {
 	webhook, err := c.Core.AdmissionregistrationV1().MutatingWebhookConfigurations().Get(ctx, inject.ConfigurationName, metav1.GetOptions{})
 	if in.found(err, &in.noWebhook) {
 		in.webhook = webhook
+	}
+	service, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, inject.ServiceName, metav1.GetOptions{})
+	if in.found(err, new(bool)) {
+		in.replicasIP = service.Spec.ClusterIP
 	}
 	if f.sidecarSettings.UsesCNI() {
 		daemons, err := c.Core.AppsV1().DaemonSets(sidecarsetup.DaemonSetNamespace).Get(ctx, sidecarsetup.DaemonSetName, metav1.GetOptions{})
@@ -150,6 +159,9 @@ func (in *injectionFacts) lookAtDeployments(ctx context.Context, c *laptop.Clust
 
 func workloadPodOf(p *corev1.Pod, now time.Time) workloadPod {
 	out := workloadPod{namespace: p.Namespace, name: p.Name, labels: p.Labels, release: p.Annotations[inject.ReleaseAnnotation]}
+	settings := inject.SettingsOf(p)
+	out.replicasIP, _, _ = net.SplitHostPort(settings.XDS) // it is empty without a sidecar
+	out.cluster = settings.Cluster
 	ready := slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool {
 		return s.Name == inject.ProxyContainer && s.Ready
 	})
