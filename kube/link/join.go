@@ -1,6 +1,7 @@
 package link
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,12 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 		purposes = append(purposes, ToInstall)
 		if j.Wanted.Network != "" {
 			purposes = append(purposes, ToInstallGateway)
+		}
+		if bytes.Contains(j.Manifests, []byte("kind: MutatingWebhookConfiguration")) {
+			purposes = append(purposes, ToInstallSidecars)
+		}
+		if bytes.Contains(j.Manifests, []byte("kind: DaemonSet")) {
+			purposes = append(purposes, ToInstallCNI)
 		}
 	}
 	to := Look(ctx, j.To, ToAsk)

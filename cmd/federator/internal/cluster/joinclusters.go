@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/peering/pb"
@@ -54,7 +55,12 @@ func (j *joinFlags) flags(f *pflag.FlagSet) []string {
 	for _, name := range installOnly() {
 		f.Lookup(name).Usage = "with --install: " + f.Lookup(name).Usage
 	}
-	usage.DescribeDefaults(f, map[string]string{"image": "as in --to", "expose": "as in --to, or shared-loadbalancer with --network", "gateway-image": "as in --to"})
+	usage.DescribeDefaults(f, map[string]string{
+		"image":         "as in --to",
+		"expose":        "as in --to, or shared-loadbalancer with --network",
+		"gateway-image": "as in --to",
+		"sidecars":      "as in --to",
+	})
 	return names
 }
 
@@ -120,6 +126,12 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 		if v.Ingress, err = unchangedIngress(ctx, task.Cluster, v.Ingress, given); err != nil {
 			return err
 		}
+	} else if like.Installed {
+		member, err := installed.Sidecars(ctx, task.To.Core, task.To.Namespace)
+		if err != nil {
+			return fmt.Errorf("%s: %w", task.To.Context, err)
+		}
+		v.Sidecars = withInstalledSidecars(v.Sidecars, member, given)
 	}
 	if !is.Installed || v.Network != "" && v.Network != is.Network {
 		v = withDefaultsOfMember(v, &like, given)

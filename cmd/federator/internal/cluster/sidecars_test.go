@@ -4,9 +4,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/kube/link"
 )
 
 func TestOmittedSidecarFlagsKeepTheInstalledValuesThatStillApply(t *testing.T) {
@@ -39,6 +46,35 @@ func TestSidecarFlagsThatCannotApplyAreRefused(t *testing.T) {
 	} {
 		if err := s.Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %q", s, err, want)
+		}
+	}
+}
+
+func TestAJoiningClusterGetsTheSidecarsOfTheMember(t *testing.T) {
+	const namespace = "federator-system"
+	member := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "federator"}}
+	member.Spec.Template.Spec.Containers = []corev1.Container{{Name: "federator", Image: "federator:1", Env: []corev1.EnvVar{
+		{Name: sidecarsetup.EnabledVariable, Value: "true"},
+		{Name: sidecarsetup.EnvoyImageVariable, Value: "mirror.example/envoy:1"},
+	}}}
+	for args, want := range map[string]bool{"": true, "--sidecars=false": false} {
+		var j joinFlags
+		cmd := &cobra.Command{}
+		j.flags(cmd.Flags())
+		if err := cmd.Flags().Parse(strings.Fields(args)); err != nil {
+			t.Fatal(err)
+		}
+		task := &link.Join{
+			Cluster: &laptop.Cluster{Context: "east", Namespace: namespace, Core: fake.NewClientset()},
+			To:      &laptop.Cluster{Context: "west", Namespace: namespace, Core: fake.NewClientset(member)},
+		}
+		if err := j.prepareInstall(t.Context(), cmd, task); err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range []string{"kind: MutatingWebhookConfiguration", "mirror.example/envoy:1"} {
+			if strings.Contains(string(task.Manifests), text) != want {
+				t.Errorf("%q: expected %t for %q in the manifests", args, want, text)
+			}
 		}
 	}
 }
