@@ -40,7 +40,7 @@ const (
 	ServiceName = "federator-sidecars"
 	// WebhookPort is where a replica serves [InjectPath] and [GuardPath].
 	WebhookPort = 7448
-	// InjectPath adds the sidecar. GuardPath refuses a wrong [InjectedLabel].
+	// InjectPath adds the sidecar. GuardPath refuses a wrong [InjectedLabel], and replaces the sidecar of another installation.
 	InjectPath, GuardPath = "/inject", "/guard"
 )
 

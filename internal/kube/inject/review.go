@@ -41,7 +41,7 @@ func (r Reviewer) review(path string, request *admissionv1.AdmissionRequest) *ad
 		err = fmt.Errorf("cannot read the pod: %w", err)
 	case request.Operation == admissionv1.Update:
 		err = checkUpdate(&pod, request.OldObject.Raw)
-	case path == GuardPath || request.Namespace == r.Namespace || request.Namespace == metav1.NamespaceSystem:
+	case request.Namespace == r.Namespace || request.Namespace == metav1.NamespaceSystem, path == GuardPath && !r.hasForeignSidecar(&pod):
 		err = checkLabel(&pod)
 	default:
 		err = r.inject(&pod, response)

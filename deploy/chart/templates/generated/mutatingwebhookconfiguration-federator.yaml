@@ -104,12 +104,9 @@ webhooks:
       port: 443
   failurePolicy: Fail
   matchConditions:
-  - expression: 'request.operation == ''CREATE'' ? (has(object.spec.hostNetwork) &&
-      object.spec.hostNetwork) || !has(object.spec.initContainers) || !object.spec.initContainers.exists(c,
-      c.name == ''federator-proxy'') || !object.spec.initContainers.exists(c, c.name
-      == ''federator-agent'') : object.metadata.?labels[?''federator.dev/injected'']
-      != oldObject.metadata.?labels[?''federator.dev/injected''] || object.metadata.?annotations[?''federator.dev/exclude-inbound-ports'']
-      != oldObject.metadata.?annotations[?''federator.dev/exclude-inbound-ports'']'
+  - expression: request.operation == 'CREATE' || object.metadata.?labels[?'federator.dev/injected']
+      != oldObject.metadata.?labels[?'federator.dev/injected'] || object.metadata.?annotations[?'federator.dev/exclude-inbound-ports']
+      != oldObject.metadata.?annotations[?'federator.dev/exclude-inbound-ports']
     name: label-may-be-wrong
   name: guard.inject.federator.dev
   namespaceSelector:

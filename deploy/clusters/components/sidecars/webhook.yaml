@@ -75,7 +75,7 @@ webhooks:
       - name: has-its-own-network
         expression: "!has(object.spec.hostNetwork) || !object.spec.hostNetwork"
   # Refuses the label federator.dev/injected on a pod without a sidecar, and any change of that
-  # label or of the excluded inbound ports.
+  # label or of the excluded inbound ports. Replaces the sidecar of a pod that another installation injected.
   - name: guard.inject.federator.dev
     admissionReviewVersions: [v1]
     sideEffects: None
@@ -105,10 +105,6 @@ webhooks:
       - name: label-may-be-wrong
         expression: >-
           request.operation == 'CREATE'
-          ? (has(object.spec.hostNetwork) && object.spec.hostNetwork)
-          || !has(object.spec.initContainers)
-          || !object.spec.initContainers.exists(c, c.name == 'federator-proxy')
-          || !object.spec.initContainers.exists(c, c.name == 'federator-agent')
-          : object.metadata.?labels[?'federator.dev/injected'] != oldObject.metadata.?labels[?'federator.dev/injected']
+          || object.metadata.?labels[?'federator.dev/injected'] != oldObject.metadata.?labels[?'federator.dev/injected']
           || object.metadata.?annotations[?'federator.dev/exclude-inbound-ports']
           != oldObject.metadata.?annotations[?'federator.dev/exclude-inbound-ports']
