@@ -64,7 +64,7 @@ func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *cluste
 			ir.MetadataKey: Document{"secrets": "this replica is too old to serve a sidecar"},
 		}},
 		"dynamic_resources": Document{
-			"ads_config": Document{"api_type": "DELTA_GRPC", "set_node_on_first_message_only": true, "grpc_services": toReplicas},
+			"ads_config": adsConfig(),
 			"cds_config": translate.EnvoyJSON(source),
 			"lds_config": translate.EnvoyJSON(source),
 		},
