@@ -14,6 +14,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -48,6 +49,8 @@ type Sidecar struct {
 	envoy   *envoy
 
 	programCgroup, envoyCgroup cgroup
+	// moved is the endpoint's address once [Sidecar.MoveTo] was called.
+	moved atomic.Pointer[netip.Addr]
 
 	// ctx ends at Stop, and with it all of loops.
 	ctx   context.Context

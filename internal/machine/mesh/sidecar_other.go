@@ -5,6 +5,7 @@ package mesh
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"os/exec"
 	"time"
 )
@@ -27,5 +28,7 @@ func (*Sidecar) Processes() []int { return nil }
 func (*Sidecar) Flush(context.Context, time.Duration) error { return errNotLinux }
 
 func (*Sidecar) Ready(context.Context) error { return errNotLinux }
+
+func (*Sidecar) MoveTo(netip.Addr) {}
 
 func (*Sidecar) Stop() error { return nil }

@@ -87,11 +87,12 @@ func (f *meshFlags) start(ctx context.Context, s *session) (*mesh.Sidecar, error
 		if err != nil {
 			return nil, err
 		}
-		options.Address, s.services[0].Address = address, address
+		options.Address = address
 	}
 	sidecar, err := mesh.Start(ctx, options)
 	if err == nil {
 		s.config.Sidecar, s.config.SidecarReady = s.machine.ID.Name, sidecar.Ready
+		s.config.Located = sidecar.MoveTo
 	}
 	return sidecar, err
 }

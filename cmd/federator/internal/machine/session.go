@@ -120,7 +120,9 @@ func (s *session) start(ctx context.Context) {
 	ctx = context.WithoutCancel(ctx)
 	s.stopLeases = func() {}
 	if len(s.services) == 0 && s.directory == nil { // the program only calls others
-		s.stopChecks = func() {}
+		s.stopChecks = inBackground(ctx, func(ctx context.Context) {
+			lease.Watch(ctx, lease.Config{Machine: s.machine, Log: s.log, Learned: s.machine.Learn})
+		})
 		s.report(registrar.Status{})
 		return
 	}
