@@ -61,7 +61,7 @@ func (s *Server) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespon
 	if r.GetCompromised() {
 		out.Warnings = append(out.Warnings, s.rekey(ctx, leaver, heldCA)...)
 	}
-	if !r.GetForce() && !r.GetCompromised() && s.isNeeded(leaver) {
+	if !r.GetForce() && !r.GetCompromised() && slices.Contains(out.GetVoters(), leaver.Name) && s.isNeeded(leaver) {
 		return nil, unmet("STILL_NEEDED", "%s was removed, but region %s still needs its vote; keep it running until federator status "+
 			"no longer lists it as a voter", leaver.Name, s.Self.Region)
 	}
@@ -272,8 +272,11 @@ func (s *Server) awaitGone(ctx context.Context, raftID string) []string {
 	defer tick.Stop()
 	for {
 		servers := s.Raft.Stats().Servers
-		gone := !slices.ContainsFunc(servers, func(m state.Server) bool { return m.ID == raftID })
-		if gone || ctx.Err() != nil {
+		isLeaver := func(m state.Server) bool { return m.ID == raftID }
+		if raftID == s.Self.RaftID() && s.isUnknown() { // it may never get the configuration without it
+			servers = slices.DeleteFunc(servers, isLeaver)
+		}
+		if !slices.ContainsFunc(servers, isLeaver) || ctx.Err() != nil {
 			return votersOf(servers)
 		}
 		select {
@@ -281,6 +284,16 @@ func (s *Server) awaitGone(ctx context.Context, raftID string) []string {
 		case <-tick.C:
 		}
 	}
+}
+
+// isUnknown reports whether the other replicas say that this one is neither registered nor in Raft.
+func (s *Server) isUnknown() bool {
+	region, ok := s.Raft.(interface{ Standing() (bool, bool, error) })
+	if !ok {
+		return false
+	}
+	unknown, _, _ := region.Standing()
+	return unknown
 }
 
 func votersOf(servers []state.Server) []string {

@@ -55,6 +55,14 @@ type voterLoop struct {
 	held   uint64    // the configuration that others are waited for to have,
 	since  time.Time // since when,
 	before uint64    // and the one before it; 0 if this replica did not lead then
+	notice notice
+}
+
+// notice is the log that a replica should have before it is removed from the configuration.
+type notice struct {
+	id    string
+	index uint64
+	since time.Time
 }
 
 // MaintainVoters keeps the Raft configuration by the rule of [Voters], while this
@@ -139,6 +147,9 @@ func (l *voterLoop) look(ctx context.Context) {
 		if _, registered := replicas[plan.ID]; registered && plan.Action == ActRemove && isVoter(candidates, plan.ID) {
 			plan.Action = ActDemote // it is only about to leave
 		}
+		if plan.Action == ActRemove && l.awaitsNotice(candidates, plan.ID) {
+			return
+		}
 		if plan.Action == ActPromote && !l.has(replicas[plan.ID], index) {
 			return // it follows, and will have it soon
 		}
@@ -151,6 +162,21 @@ func (l *voterLoop) look(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// noticeTime is how long the removal of a live replica waits for it to apply the deletion of its record.
+const noticeTime = time.Second
+
+// awaitsNotice reports whether a replica may not know yet that it has left. Raft's last message to a removed server
+// is often lost, and the replica would then keep its clients.
+func (l *voterLoop) awaitsNotice(candidates []Candidate, id string) bool {
+	c := candidates[slices.IndexFunc(candidates, func(c Candidate) bool { return c.ID == id })]
+	now := l.node.opts.Clock()
+	if l.notice.id != id {
+		l.notice = notice{id: id, index: l.node.AppliedIndex(), since: now}
+	}
+	_, diskID, _ := strings.Cut(id, ".")
+	return c.Alive && now.Sub(l.notice.since) < noticeTime && !l.has(catalog.Replica{Name: c.Name, DiskID: diskID}, l.notice.index)
 }
 
 func isVoter(candidates []Candidate, id string) bool {
