@@ -257,9 +257,10 @@ func (s *Sidecar) keepCaptured(node sidecar.Node, names *resolver.Resolver) erro
 		text, _ := os.ReadFile(resolvConf) // without it, resolvers use their default
 		next := rules
 		next.Nameservers = nameservers(string(text))
+		next.Address = s.address()
 		slots, err := capture.ProgramSlots()
 		present := slices.Contains(slots, rules.Slot)
-		if err != nil || present && slices.Equal(next.Nameservers, rules.Nameservers) {
+		if err != nil || present && slices.Equal(next.Nameservers, rules.Nameservers) && next.Address == rules.Address {
 			return err
 		}
 		if !present && rules.Nameservers != nil {
