@@ -5,6 +5,7 @@ package sidecars
 import (
 	"fmt"
 	"net/netip"
+	"sync"
 	"testing"
 	"time"
 
@@ -37,23 +38,29 @@ func TestWithoutAReplicaASidecarCallsTheOutsideNearItsPods(t *testing.T) {
 	w.is("an address that another pod of the account has called", second.connect(near.port(5432)).server, "near")
 }
 
-func TestAFirstCallOutlastsAnOutageOfSixteenSeconds(t *testing.T) {
+func TestAFirstCallOutlastsAnOutageOfTenSeconds(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
 	w := newSite(t)
 	server := w.meshed("shop/server")
 	server.serveHTTP(80)
 	web := w.service("shop/web", "http", 80, server)
-	clients := []*pod{w.meshed("team/client-1"), w.meshed("team/client-2"), w.meshed("team/client-3")}
+	var clients []*pod
+	for i := range 6 {
+		clients = append(clients, w.meshed(fmt.Sprint("team/client-", i)))
+	}
 	w.Stop()
-	answers := make(chan string, len(clients))
+	var calls sync.WaitGroup
 	for _, client := range clients {
-		go func() { answers <- client.get(web, "/") }()
+		calls.Go(func() {
+			began := time.Now()
+			if answer := client.get(web, "/"); answer != "200 server" {
+				t.Errorf("%s after %v: %s", client.spec.Name, time.Since(began), answer)
+			}
+		})
 	}
-	// That is longer than Envoy's default wait for a cluster, and its default backoff has grown to as much.
-	time.Sleep(16 * time.Second)
+	// Envoy's default backoff grows to more than the rest of the calls' wait in that time.
+	time.Sleep(10 * time.Second)
 	w.startReplica()
-	for i := range clients {
-		w.is(fmt.Sprint("answer ", i), <-answers, "200 server")
-	}
+	calls.Wait()
 }

@@ -965,71 +965,6 @@ listeners:
               access_log_options: {flush_access_log_on_connected: true}
               check_drain_close: true
         name: mesh
-      - filters:
-          - name: destination
-            typed_config:
-              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
-              on_new_connection:
-                - object_key: envoy.tcp_proxy.cluster
-                  format_string: {text_format_source: {inline_string: dst/%DOWNSTREAM_LOCAL_ADDRESS%}}
-          - name: federator
-            typed_config:
-              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
-              stat_prefix: mesh
-              cluster: mesh
-              on_demand:
-                odcds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
-                timeout: 20s
-              idle_timeout: 0s
-              access_log:
-                - name: signals
-                  filter: {log_type_filter: {types: [TcpUpstreamConnected]}}
-                  typed_config:
-                    '@type': envoy.extensions.access_loggers.stats.v3.Config
-                    stats_scope:
-                      max_counters: 2000
-                      max_gauges: 2000
-                      max_histograms: 2000
-                      enable_eviction: true
-                      prefix: golden
-                      sharing_name: golden
-                    counters:
-                      - stat:
-                          name: opened
-                          tags:
-                            - name: of
-                              value_format: '%CLUSTER_METADATA(federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%'
-                        value_fixed: "1"
-                    gauges:
-                      - stat:
-                          name: open
-                          tags:
-                            - name: of
-                              value_format: '%CLUSTER_METADATA(federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%'
-                        value_fixed: "1"
-                        add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
-                - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
-                  typed_config:
-                    '@type': envoy.extensions.access_loggers.stats.v3.Config
-                    stats_scope:
-                      max_counters: 2000
-                      max_gauges: 2000
-                      max_histograms: 2000
-                      enable_eviction: true
-                      prefix: golden
-                      sharing_name: golden
-                    counters:
-                      - stat:
-                          name: failed
-                          tags:
-                            - name: of
-                              value_format: '%CLUSTER_METADATA(federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%'
-                        value_fixed: "1"
-              max_connect_attempts: 6
-              access_log_options: {flush_access_log_on_connected: true}
-              check_drain_close: true
-        name: on demand
     filter_chain_matcher:
       matcher_tree:
         input:
@@ -1048,12 +983,10 @@ listeners:
                     name: chain
                     typed_config: {'@type': google.protobuf.StringValue, value: refused}
               - ranges:
-                  - {address_prefix: 10.1.0.0, prefix_len: 24}
+                  - {address_prefix: 10.1.0.0, prefix_len: 16}
                   - {address_prefix: 10.96.0.0, prefix_len: 16}
                 on_match:
-                  action:
-                    name: chain
-                    typed_config: {'@type': google.protobuf.StringValue, value: on demand}
+                  action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: mesh}}
       on_no_match:
         action:
           name: chain

@@ -558,25 +558,6 @@ listeners:
               max_connect_attempts: 6
               check_drain_close: true
         name: mesh
-      - filters:
-          - name: destination
-            typed_config:
-              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
-              on_new_connection:
-                - object_key: envoy.tcp_proxy.cluster
-                  format_string: {text_format_source: {inline_string: dst/%DOWNSTREAM_LOCAL_ADDRESS%}}
-          - name: federator
-            typed_config:
-              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
-              stat_prefix: mesh
-              cluster: mesh
-              on_demand:
-                odcds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
-                timeout: 20s
-              idle_timeout: 0s
-              max_connect_attempts: 6
-              check_drain_close: true
-        name: on demand
     filter_chain_matcher:
       matcher_tree:
         input:
@@ -595,12 +576,10 @@ listeners:
                     name: chain
                     typed_config: {'@type': google.protobuf.StringValue, value: refused}
               - ranges:
-                  - {address_prefix: 10.1.0.0, prefix_len: 24}
+                  - {address_prefix: 10.1.0.0, prefix_len: 16}
                   - {address_prefix: 10.96.0.0, prefix_len: 16}
                 on_match:
-                  action:
-                    name: chain
-                    typed_config: {'@type': google.protobuf.StringValue, value: on demand}
+                  action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: mesh}}
       on_no_match:
         matcher:
           matcher_tree:

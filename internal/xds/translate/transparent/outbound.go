@@ -26,13 +26,12 @@ const (
 	outboundName = "outbound"
 	// outsideName names the cluster and the filter chain of the connections that leave the mesh.
 	outsideName = "outside"
-	// meshChain carries the connections that need a cluster of their own. formerMeshChain did so in release 0.4. It takes
-	// no new connections, and stays unchanged because Envoy would otherwise close those that it has.
-	meshChain, formerMeshChain = "on demand", "mesh"
+	meshChain   = "mesh"
 	// dialedAddress is the format string of the original destination.
 	dialedAddress = "%DOWNSTREAM_LOCAL_ADDRESS%"
 
-	// onDemandTimeout is how long a connection waits for its cluster. Envoy needs 15 seconds to leave a replica that has vanished.
+	// onDemandTimeout is how long a connection waits for its cluster. Envoy itself ends the first wait for an address after
+	// 15 seconds, whatever the source says.
 	onDemandTimeout = 20 * time.Second
 	// outsideConnectTimeout is about how long Linux tries to connect.
 	outsideConnectTimeout = 2 * time.Minute
@@ -43,11 +42,7 @@ const (
 func outboundListener(f families, port uint16, ranges []netip.Prefix, x externals) *listenerv3.Listener {
 	loopback := f.loopback()
 	outside, chains := x.outsideChains()
-	// The default timeout of a source would end the wait for a cluster after 15 seconds.
-	chains = append(chains,
-		onDemandChain(formerMeshChain, translate.OverADS(), x.observer),
-		onDemandChain(meshChain, translate.AwaitedOverADS(), x.observer))
-	l := envoy.SocketListener(outboundName, netip.AddrPortFrom(loopback[0], port), chains)
+	l := envoy.SocketListener(outboundName, netip.AddrPortFrom(loopback[0], port), append(chains, onDemandChain(x.observer)))
 	for _, a := range loopback[1:] {
 		l.AdditionalAddresses = append(l.AdditionalAddresses, &listenerv3.AdditionalAddress{Address: ir.SocketAt(netip.AddrPortFrom(a, port))})
 	}
@@ -63,12 +58,12 @@ func outboundListener(f families, port uint16, ranges []netip.Prefix, x external
 }
 
 // onDemandChain forwards a connection to the cluster of its address, and requests that cluster first if necessary.
-func onDemandChain(name string, source *corev3.ConfigSource, observer envoy.Observer) *listenerv3.FilterChain {
-	proxy := envoy.TCPProxy(formerMeshChain) // it names the statistics
-	proxy.OnDemand = &tcpv3.TcpProxy_OnDemand{OdcdsConfig: source, Timeout: durationpb.New(onDemandTimeout)}
+func onDemandChain(observer envoy.Observer) *listenerv3.FilterChain {
+	proxy := envoy.TCPProxy(meshChain)
+	proxy.OnDemand = &tcpv3.TcpProxy_OnDemand{OdcdsConfig: translate.OverADS(), Timeout: durationpb.New(onDemandTimeout)}
 	observer.CountConnections(proxy, envoy.TargetOfCluster, false)
 	chooseCluster := setState(envoy.FilterState("envoy.tcp_proxy.cluster", ir.DestinationPrefix+dialedAddress))
-	return &listenerv3.FilterChain{Name: name, Filters: slices.Insert(envoy.NetworkFilters(proxy), 0, chooseCluster)}
+	return &listenerv3.FilterChain{Name: meshChain, Filters: slices.Insert(envoy.NetworkFilters(proxy), 0, chooseCluster)}
 }
 
 // egressChains returns the choice for the connections to the outside, and its filter chains. Each exception has its
