@@ -76,7 +76,7 @@ endpoints: [{addresses: [10.0.0.1]}]`)
 
 		expect("false", func() any { return s.Ready() })
 		s.SetObjects(localcatalog.Objects{})
-		expect("[10.0.0.0/16 10.96.0.0/12]", func() any { return s.Ranges() })
+		expect("[10.0.0.0/24 10.96.0.0/12]", func() any { return s.Ranges() })
 		expect("[{6379 []} {8080 [{shop/web { TCP 80 }}]}]", func() any { return s.Pod("shop", "web-0").Ports })
 		expect("{2 shop/web 80  { } []}", destination("10.96.0.1:80"))
 		expect("{1 / 0  {shop web-0} [shop/web]}", destination("10.0.0.1:8080"))

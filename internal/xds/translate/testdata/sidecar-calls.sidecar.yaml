@@ -983,7 +983,7 @@ listeners:
                     name: chain
                     typed_config: {'@type': google.protobuf.StringValue, value: refused}
               - ranges:
-                  - {address_prefix: 10.1.0.0, prefix_len: 16}
+                  - {address_prefix: 10.1.0.0, prefix_len: 24}
                   - {address_prefix: 10.96.0.0, prefix_len: 16}
                 on_match:
                   action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: mesh}}
