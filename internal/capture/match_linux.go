@@ -74,6 +74,26 @@ func toPort(port uint16) match {
 	return match{destinationPort(), equals(binaryutil.BigEndian.PutUint16(port)...)}
 }
 
+func fromPort(port uint16) match {
+	source := &expr.Payload{DestRegister: register, Base: expr.PayloadBaseTransportHeader, Offset: 0, Len: 2}
+	return match{source, equals(binaryutil.BigEndian.PutUint16(port)...)}
+}
+
+func loadFlags(mask byte) match {
+	flags := &expr.Payload{DestRegister: register, Base: expr.PayloadBaseTransportHeader, Offset: 13, Len: 1}
+	return match{flags, masked([]byte{mask})}
+}
+
+// withFlags matches a packet that has exactly the wanted ones of some flags of TCP.
+func withFlags(among, want byte) match { return append(loadFlags(among), equals(want)) }
+
+func withAnyFlag(flags byte) match { return append(loadFlags(flags), differs(0)) }
+
+// shorterThan matches by the length of a packet, which must be a power of two.
+func shorterThan(length uint32) match {
+	return match{&expr.Meta{Key: expr.MetaKeyLEN, Register: register}, masked(native(^(length - 1))), equals(native(0)...)}
+}
+
 // inState matches a packet in any of the given states of connection tracking.
 func inState(states uint32) match {
 	return match{&expr.Ct{Key: expr.CtKeySTATE, Register: register}, masked(native(states)), differs(native(0)...)}
@@ -126,6 +146,13 @@ func accept() match { return match{&expr.Verdict{Kind: expr.VerdictAccept}} }
 func drop() match { return match{&expr.Verdict{Kind: expr.VerdictDrop}} }
 
 func reset() match { return match{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}} }
+
+// back returns to the chain that has jumped to this one.
+func back() match { return match{&expr.Verdict{Kind: expr.VerdictReturn}} }
+
+func jumpTo(chain *nftables.Chain) match {
+	return match{&expr.Verdict{Kind: expr.VerdictJump, Chain: chain.Name}}
+}
 
 func goTo(chain *nftables.Chain) match {
 	return match{&expr.Verdict{Kind: expr.VerdictGoto, Chain: chain.Name}}

@@ -13,7 +13,7 @@ import (
 
 // features are the optional parts of nftables that a kernel has.
 type features struct {
-	// socket is the lookup of a listening socket, with a TCP reset in the prerouting hook.
+	// socket is the lookup of a listening socket, with a TCP reset in the prerouting hook, and sets that packets change.
 	socket bool
 	// rewrite is changing a packet, which some kernels forbid in a user namespace.
 	rewrite bool
@@ -40,10 +40,11 @@ func (r *ruleset) write(c Config, kernel features) error {
 	r.redirectOutbound(excludedInbound, excludedOutbound, c.ExcludeOutboundNetworks)
 	r.redirectInbound(excludedInbound)
 	r.guard()
-	if kernel.socket {
-		r.checkListeners(excludedInbound, kernel.rewrite)
+	if !kernel.socket {
+		return nil
 	}
-	return nil
+	r.checkListeners(excludedInbound, kernel.rewrite)
+	return r.orderOpenings(sidecar.InboundPort)
 }
 
 func (r *ruleset) redirectOutbound(excludedInbound, excludedOutbound match, excludedNetworks []netip.Prefix) {

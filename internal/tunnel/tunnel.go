@@ -21,6 +21,8 @@ import (
 const (
 	// SlotHeader holds a [catalog.Endpoint.Slot], in decimal.
 	SlotHeader = "federator-slot"
+	// ReceivedHeader holds the number of bytes that the caller had sent when its tunnel was opened. It may be missing.
+	ReceivedHeader = "federator-received"
 	// RegionHeader tells a local gateway to which region it should pass a probe.
 	RegionHeader = "federator-region"
 	// PathAuthority is answered by the remote gateway itself.

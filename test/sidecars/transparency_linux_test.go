@@ -8,45 +8,128 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/transparency"
 )
 
 func TestTransparency(t *testing.T) {
 	t.Parallel()
-	const http = transparency.ReadsHTTP
-	transparency.Run(t,
-		sidecarPath{protocol: "tcp"}.path(t, "TCP", 0),
-		sidecarPath{protocol: "tcp", denied: access.Rule{Callers: []access.Caller{"other/*"}}}.path(t, "TCP with access rules", transparency.TerminatesTLS),
-		sidecarPath{protocol: "http"}.path(t, "HTTP", http),
-		sidecarPath{protocol: "http", denied: access.Rule{Methods: []string{"PURGE"}}}.path(t, "HTTP with access rules", http),
+	runPaths(t, transparency.Condition{},
+		transparency.Sidecars{Protocol: "tcp"},
+		transparency.Sidecars{Protocol: "tcp", Rules: true},
+		transparency.Sidecars{Protocol: "http"},
+		transparency.Sidecars{Protocol: "http", Rules: true},
+		transparency.Sidecars{Protocol: "tcp", Strict: true},
+		transparency.Sidecars{Protocol: "tcp", PlainCaller: true},
 	)
 }
 
-type sidecarPath struct {
-	protocol string
-	denied   access.Rule
+func TestTransparencyOfTheOtherPaths(t *testing.T) {
+	suite.Full.Require(t)
+	t.Parallel()
+	runPaths(t, transparency.Condition{},
+		transparency.Sidecars{Protocol: "tcp", Strict: true, Rules: true},
+		transparency.Sidecars{Protocol: "http", Strict: true},
+		transparency.Sidecars{Protocol: "http", Strict: true, Rules: true},
+		transparency.Sidecars{Protocol: "tcp", PlainCaller: true, Rules: true},
+		transparency.Sidecars{Protocol: "tcp", Gateways: true},
+		transparency.Sidecars{Protocol: "http", Gateways: true},
+		transparency.Sidecars{Protocol: "tcp", Gateways: true, Strict: true},
+		transparency.Sidecars{Protocol: "http", Gateways: true, Strict: true},
+	)
 }
 
-func (p sidecarPath) path(t *testing.T, name string, traits transparency.Traits) transparency.Path {
-	w := newSite(t)
-	client, server := w.pod("shop/client"), w.pod(transparency.Namespace+"/server")
-	open := func(_ *testing.T, servers []transparency.Server) (addresses []netip.AddrPort) {
-		for _, s := range servers {
-			addresses = append(addresses, w.service(transparency.Namespace+"/"+s.Name, p.protocol, s.Address.Port(), server))
-			// All cases connect at once. A permissive port takes a handshake that begins 250 ms late for plaintext.
-			w.Object(catalog.KindMTLS, transparency.Namespace+"/"+s.Name, catalog.MTLS{})
+// The conditions take turns, so that one does not starve the sidecars of another.
+func TestTransparencyUnderSlowConditions(t *testing.T) {
+	suite.Full.Require(t)
+	for _, condition := range transparency.SlowConditions() {
+		t.Run(condition.Name, func(t *testing.T) {
+			runPaths(t, condition,
+				transparency.Sidecars{Protocol: "tcp"},
+				transparency.Sidecars{Protocol: "http"},
+				transparency.Sidecars{Protocol: "http", Strict: true, Rules: true},
+				transparency.Sidecars{Protocol: "tcp", PlainCaller: true},
+				transparency.Sidecars{Protocol: "tcp", Gateways: true},
+				transparency.Sidecars{Protocol: "http", Gateways: true, Strict: true},
+			)
+		})
+	}
+}
+
+func runPaths(t *testing.T, condition transparency.Condition, kinds ...transparency.Sidecars) {
+	var paths []transparency.Path
+	for _, kind := range kinds {
+		paths = append(paths, podPath{kind}.under(condition))
+	}
+	transparency.Run(t, paths...)
+}
+
+// podPath leads from one pod to the sidecar of another.
+type podPath struct{ transparency.Sidecars }
+
+func (p podPath) under(condition transparency.Condition) transparency.Path {
+	path := p.Path(condition)
+	path.Prepare = func(t *testing.T, path *transparency.Path) {
+		var n networks
+		if p.Gateways {
+			n = newNetworks(t)
+		} else {
+			n.west = newSite(t)
+			n.east = n.west
 		}
-		if p.denied.Callers != nil || p.denied.Methods != nil {
-			w.Object(catalog.KindAccessPolicy, transparency.Namespace+"/all", access.Policy{Deny: []access.Rule{p.denied}})
+		client, server := n.west.pod("shop/client"), n.east.pod(transparency.Namespace+"/server")
+		client.limits, server.limits = condition.Caller, condition.Server
+		if condition.Link != (wan.Link{}) {
+			n.west.Link(client.Machine, server.Machine, condition.Link)
 		}
-		server.inject()
+		path.Listen = func() (net.Listener, error) { return server.Listen("tcp", server.Address()+":0") }
+		path.Dial = client.DialContext
+		path.Open = func(_ *testing.T, servers []transparency.Server) []netip.AddrPort {
+			return p.open(n, client, server, servers)
+		}
+		path.Check = func(t *testing.T) {
+			if found := server.accepted("plaintext"); found > 0 && !p.PlainCaller {
+				t.Errorf("the server's sidecar took %d connections of a sidecar for plaintext", found)
+			}
+		}
+	}
+	return path
+}
+
+func (p podPath) open(n networks, client, server *pod, servers []transparency.Server) (addresses []netip.AddrPort) {
+	var names []string
+	var ports []uint16
+	for _, s := range servers {
+		names = append(names, s.Name)
+		ports = append(ports, s.Address.Port())
+		service := transparency.Namespace + "/" + s.Name
+		at := n.east.service(service, p.Protocol, s.Address.Port(), server)
+		if p.PlainCaller { // there is no kube-proxy
+			at = s.Address
+		}
+		addresses = append(addresses, at)
+		if p.Strict {
+			n.west.Object(catalog.KindMTLS, service, catalog.MTLS{})
+		}
+		if p.Strict && p.Gateways {
+			n.east.Object(catalog.KindMTLS, service, catalog.MTLS{})
+		}
+	}
+	if p.Gateways {
+		addresses = n.export(server, p.Protocol, names, ports)
+	}
+	if p.Rules {
+		denied := access.Rule{Callers: []access.Caller{"other/*"}}
+		if p.Protocol == "http" {
+			denied = access.Rule{Methods: []string{"PURGE"}}
+		}
+		n.east.Object(catalog.KindAccessPolicy, transparency.Namespace+"/all", access.Policy{Deny: []access.Rule{denied}})
+	}
+	server.inject()
+	if !p.PlainCaller {
 		client.inject()
-		return addresses
 	}
-	return transparency.Path{
-		Name: name, Traits: traits, Open: open,
-		Listen: func() (net.Listener, error) { return server.Listen("tcp", server.Address()+":0") },
-		Dial:   client.DialContext,
-	}
+	return addresses
 }

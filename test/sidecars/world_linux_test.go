@@ -39,6 +39,7 @@ import (
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/internal/xds/lrs"
 	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/test/internal/cgroup"
 	"github.com/federator/federator/test/internal/world"
 )
 
@@ -124,6 +125,9 @@ type pod struct {
 	process *world.Process
 	// editBootstrap, if set, changes the bootstrap of its sidecar.
 	editBootstrap func(bootstrap.Document)
+	// limits are those of its sidecar, which then runs in container.
+	limits    cgroup.Limits
+	container *world.Container
 }
 
 // pod starts a pod NAMESPACE/NAME without a sidecar. Its account is its name up to a hyphen, which is also its label app.
@@ -188,7 +192,12 @@ func (p *pod) startEnvoy(config any) {
 	cmd.Path, err = publicEnvoy()
 	w.Must(err)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sidecar.User, Gid: sidecar.User}}
-	p.process = p.Launch("envoy", cmd)
+	machine := p.Machine
+	if p.limits != (cgroup.Limits{}) {
+		p.container = p.Container(p.limits)
+		machine = p.container.Machine
+	}
+	p.process = machine.Launch("envoy", cmd)
 }
 
 // publicEnvoy returns a path of Envoy that the sidecar's user can reach. world.Main removes it.

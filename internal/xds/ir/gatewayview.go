@@ -31,6 +31,8 @@ type Export struct {
 	Port    catalog.Port
 	// Users counts the services that lead to it. The backend of a route can have several.
 	Users int
+	// HasSidecars is true if one of its endpoints has a sidecar.
+	HasSidecars bool
 }
 
 // GatewayPeers describes the gateways of the other networks. Values are immutable.
@@ -147,9 +149,10 @@ func exportsOfService(s *catalog.Service, t *catalog.Topology) map[string]Export
 			if b.Set.Headless || t.Networks[b.Region] != t.Network() {
 				continue
 			}
+			hasSidecars := slices.ContainsFunc(b.Set.Endpoints, func(e catalog.Endpoint) bool { return e.Sidecar != "" })
 			for _, p := range b.Set.Ports {
 				if p.Protocol == catalog.TCP {
-					exports[tunnel.Authority(b.Set.SetKey, p.Number)] = Export{Backend: b, Port: p}
+					exports[tunnel.Authority(b.Set.SetKey, p.Number)] = Export{Backend: b, Port: p, HasSidecars: hasSidecars}
 				}
 			}
 		}
@@ -160,7 +163,8 @@ func exportsOfService(s *catalog.Service, t *catalog.Topology) map[string]Export
 // updateExports replaces the exports that one service contributes.
 func (v *GatewayView) updateExports(name catalog.ServiceName, next map[string]Export, changed map[Topic]bool) {
 	for authority, e := range next {
-		if e.Users = v.exports[authority].Users + 1; e.Users == 1 {
+		e.Users = v.exports[authority].Users + 1
+		if e.Users == 1 || e.HasSidecars != v.exports[authority].HasSidecars {
 			changed[Topic{Aspect: AnyExport}] = true
 		}
 		v.exports[authority], changed[ExportTopic(authority)] = e, true
@@ -196,6 +200,19 @@ func (v *GatewayView) Authorities() []string {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	return slices.Collect(maps.Keys(v.exports))
+}
+
+// AuthoritiesWithSidecars returns, in order, those of the exports that have an endpoint with a sidecar.
+func (v *GatewayView) AuthoritiesWithSidecars() (authorities []string) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for authority, e := range v.exports {
+		if e.HasSidecars {
+			authorities = append(authorities, authority)
+		}
+	}
+	slices.Sort(authorities)
+	return authorities
 }
 
 func (v *GatewayView) Current() (GatewayPeers, GatewayLanes) {

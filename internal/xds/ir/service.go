@@ -42,7 +42,9 @@ type Config struct {
 	Servers []string
 	// Sidecars are the SPIFFE IDs of the endpoints that have a sidecar, in order.
 	Sidecars []string
-	Policy   traffic.Effective
+	// OnlySidecars is true if there are such endpoints, and no others.
+	OnlySidecars bool
+	Policy       traffic.Effective
 	// Telemetry is nil if Envoy records nothing.
 	Telemetry *traffic.TelemetrySettings
 	// LimitsCallers is true if access depends on the caller; see [envoy.lendsIdentity].
@@ -72,6 +74,7 @@ func newService(in locality.Input, scope, trustDomain string, now time.Time) *Se
 	s.limitEjection(trustDomain)
 	s.Telemetry, s.SeparateNetworks = telemetryOf(in.Service.Traffic), in.Conditions.Topology.Separate()
 	s.Sidecars = sidecarIdentities(in.Service, trustDomain)
+	s.OnlySidecars = len(s.Sidecars) > 0 && !hasEndpointWithoutSidecar(in.Service)
 	if s.MTLS != nil {
 		s.LimitsCallers = limitsCallers(in.Conditions.Access, in.Service)
 		s.Servers = SortedOrDenyAll(serverIdentities(in.Service, trustDomain), trustDomain)

@@ -68,6 +68,21 @@ func sidecarIdentities(s *catalog.Service, trustDomain string) (ids []string) {
 	return slices.Compact(ids)
 }
 
+// hasEndpointWithoutSidecar looks at a service and at its versions.
+func hasEndpointWithoutSidecar(s *catalog.Service) bool {
+	for _, version := range append(slices.Collect(maps.Values(s.Versions)), s) {
+		if version == nil {
+			continue
+		}
+		for _, b := range version.Backends {
+			if slices.ContainsFunc(b.Set.Endpoints, func(e catalog.Endpoint) bool { return e.Sidecar == "" }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // noteSidecar records whether an endpoint has a sidecar, for each address that leads to it. Endpoints can share a lane.
 func (l *PriorityList) noteSidecar(e *locality.Endpoint, targets []netip.AddrPort) {
 	for _, address := range targets {

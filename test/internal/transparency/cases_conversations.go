@@ -3,13 +3,13 @@ package transparency
 import (
 	"fmt"
 	"net/http"
-	"time"
 )
 
 // conversationCases are the HTTP/1 cases in which the order or the timing of both sides matters.
 func conversationCases() []testCase {
 	return []testCase{
 		expectContinue(), refusedExpectation(), earlyResponse(), pipelining(), eventStream(), pausedUpload(), halfClosedRequest(),
+		pausedDownloadOnAKeptConnection(),
 		pausedDownload(3_500_000), pausedDownload(4_500_000), pausedDownload(5_500_000),
 		upgrade("websocket"), upgrade("SPDY/3.1"), upgrade("tcp"), upgrade("DERP"), declinedUpgrade("websocket"), declinedUpgrade("tcp"),
 		closedWhileIdle(http.MethodGet), closedWhileIdle(http.MethodHead), closedWhileIdle(http.MethodPut),
@@ -99,7 +99,7 @@ func eventStream() testCase {
 			if c.readRequest() {
 				c.send("HTTP/1.1 200 OK\nContent-Type: text/event-stream\nTransfer-Encoding: chunked\n\n7\ndata: 1\n")
 				c.note("first event arrived", awaitClosed(received))
-				time.Sleep(pause)
+				c.pause()
 				c.send("7\ndata: 2\n0\n\n")
 			}
 		},
@@ -110,13 +110,13 @@ func eventStream() testCase {
 // proxy's buffer, whatever the kernel's buffers hold.
 func pausedDownload(size int64) testCase {
 	return testCase{
-		name: fmt.Sprintf("paused download of %d bytes", size),
+		name: fmt.Sprintf("paused download of %d bytes", size), orphans: true,
 		client: func(cl *client) {
 			c := cl.dial()
 			c.limitReceiveBuffer()
 			c.send(get("/", "Connection: close"))
 			h, _ := c.readResponseHead()
-			time.Sleep(pause)
+			c.pause()
 			c.readBody(h, true)
 		},
 		serve: func(c *conn) {
@@ -126,6 +126,19 @@ func pausedDownload(size int64) testCase {
 			}
 		},
 	}
+}
+
+// pausedDownloadOnAKeptConnection has a server that stays connected, so the pause may be of any length.
+func pausedDownloadOnAKeptConnection() testCase {
+	c := pausedDownload(5_500_000)
+	download := c.serve
+	c.name = "paused download on a kept connection"
+	c.orphans = false
+	c.serve = func(c *conn) {
+		download(c)
+		_, _ = c.in.Peek(1)
+	}
+	return c
 }
 
 func pausedUpload() testCase {
@@ -140,7 +153,7 @@ func pausedUpload() testCase {
 		},
 		serve: func(c *conn) {
 			if h, found := c.readRequestHead(); found {
-				time.Sleep(pause)
+				c.pause()
 				c.readBody(h, false)
 				c.send(okResponse)
 			}

@@ -5,9 +5,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
-
-	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 // http2Cases use HTTP/2 with prior knowledge, as gRPC does.
@@ -49,7 +46,7 @@ func (cl *client) post(fields []string, body io.Reader, read func(*http.Response
 	transport := &http.Transport{Protocols: new(http.Protocols), DisableCompression: true, DialContext: cl.path.Dial}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	defer transport.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(context.Background(), xdsserver.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), cl.patience())
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+cl.at.String()+"/shop.Orders/Get", body)
 	if err != nil {
@@ -107,7 +104,7 @@ func bidirectionalStream() testCase {
 		client: func(cl *client) {
 			body, upload := io.Pipe()
 			cl.post(nil, body, func(response *http.Response) {
-				time.Sleep(pause)
+				cl.pause()
 				_, _ = io.CopyN(upload, data(), 1000)
 				_ = upload.Close()
 				cl.readHTTP2Body(response)

@@ -1,6 +1,10 @@
 package transparency
 
-import "time"
+import (
+	"fmt"
+	"io"
+	"sync"
+)
 
 // tcpCases cover the ways in which TCP pauses and closes. A server records nothing before it has read
 // a line, because health checks connect too.
@@ -21,7 +25,7 @@ func tcpCases() []testCase {
 			},
 		},
 		afterHandshake("silence", func(c *conn) {
-			time.Sleep(pause)
+			c.pause()
 			c.send("still here\n")
 			c.readAll("download")
 		}, func(c *conn) {
@@ -32,10 +36,22 @@ func tcpCases() []testCase {
 			c.closeWrite()
 			c.readAll("download")
 		}, func(c *conn) {
-			time.Sleep(pause)
+			c.pause()
 			c.readAll("upload")
 			c.sendData(size)
 		}),
+		afterHandshake("late answer to a client that has half-closed", func(c *conn) {
+			c.closeWrite()
+			c.readAll("download")
+		}, func(c *conn) {
+			c.readAll("upload")
+			c.pause()
+			c.send("done\n")
+		}),
+		halfClosesAtOnce("a request", "a request\n"),
+		halfClosesAtOnce("one byte", "a"),
+		halfClosesAtOnce("nothing", ""),
+		burst(),
 		afterHandshake("server half-closes first", func(c *conn) {
 			c.readAll("download")
 			c.sendData(size)
@@ -44,19 +60,19 @@ func tcpCases() []testCase {
 			c.closeWrite()
 			c.readAll("upload")
 		}),
-		afterHandshake("client closes while the server pauses", func(c *conn) {
+		orphaning(afterHandshake("client closes while the server pauses", func(c *conn) {
 			c.sendData(size)
 			_ = c.tcp.Close()
 		}, func(c *conn) {
-			time.Sleep(pause)
+			c.pause()
 			c.readAll("upload")
-		}),
-		afterHandshake("server closes while the client pauses", func(c *conn) {
-			time.Sleep(pause)
+		})),
+		orphaning(afterHandshake("server closes while the client pauses", func(c *conn) {
+			c.pause()
 			c.readAll("download")
 		}, func(c *conn) {
 			c.sendData(size)
-		}),
+		})),
 		afterHandshake("client resets", func(c *conn) {
 			c.reset()
 		}, func(c *conn) {
@@ -92,6 +108,66 @@ func afterHandshake(name string, clientSide, serverSide func(*conn)) testCase {
 				serverSide(c)
 				c.finish()
 			}
+		},
+	}
+}
+
+// orphaning marks a case in which a side closes its socket before its data has been read.
+func orphaning(c testCase) testCase {
+	c.orphans = true
+	return c
+}
+
+// atOnce runs an exchange on several connections at the same time, and records how often each answer came.
+func (cl *client) atOnce(connections int, exchange func(*conn)) {
+	var mu sync.Mutex
+	answers := map[string]int{}
+	var running sync.WaitGroup
+	for range connections {
+		running.Go(func() {
+			c := cl.dial()
+			exchange(c)
+			answer, err := io.ReadAll(c.in)
+			mu.Lock()
+			defer mu.Unlock()
+			answers[fmt.Sprintf("%.20q, complete: %t", answer, err == nil)]++
+		})
+	}
+	running.Wait()
+	cl.note("answers", answers)
+}
+
+// halfClosesAtOnce does what netcat does at the end of its input. The end then arrives together with the connection.
+func halfClosesAtOnce(what, text string) testCase {
+	return testCase{
+		name: "client sends " + what + " and half-closes at once", tcp: true,
+		client: func(cl *client) {
+			cl.atOnce(10, func(c *conn) {
+				c.send(text)
+				c.closeWrite()
+			})
+		},
+		serve: func(c *conn) {
+			received, _ := io.ReadAll(c.in)
+			c.send(fmt.Sprintf("got %q", received))
+		},
+	}
+}
+
+// burst keeps the proxies so busy that their first bytes are late.
+func burst() testCase {
+	return testCase{
+		name: "burst of connections", tcp: true,
+		client: func(cl *client) {
+			cl.atOnce(100, func(c *conn) {
+				_, _ = c.in.Peek(1)
+				c.send("hello\n")
+			})
+		},
+		serve: func(c *conn) {
+			c.send("got ")
+			line, _ := c.in.ReadString('\n')
+			c.send(line)
 		},
 	}
 }

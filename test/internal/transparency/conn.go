@@ -8,20 +8,20 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
-// pause is how long a side stops reading or writing. It is longer than Envoy's shortest timeouts.
-const pause = 2500 * time.Millisecond
-
 // client opens the connections of a case.
 type client struct {
 	path Path
 	*record
-	at     netip.AddrPort
-	host   string
+	at   netip.AddrPort
+	host string
+
+	mu     sync.Mutex
 	opened []net.Conn
 }
 
@@ -34,6 +34,8 @@ func (c *client) dial() *conn {
 		c.note("connection", err)
 		opened = &net.TCPConn{}
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.opened = append(c.opened, opened)
 	return newConn(opened, c.record, c.host)
 }
@@ -53,7 +55,7 @@ type conn struct {
 }
 
 func newConn(c net.Conn, r *record, host string) *conn {
-	_ = c.SetDeadline(time.Now().Add(xdsserver.Patience))
+	_ = c.SetDeadline(time.Now().Add(r.patience()))
 	return &conn{record: r, tcp: c.(*net.TCPConn), in: bufio.NewReader(c), host: host}
 }
 

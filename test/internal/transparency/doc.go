@@ -5,5 +5,6 @@
 // only as the list in differences.go says, which docs/transparency.md prints.
 //
 // To test another kind of proxy, pass a [Path] to [Run]. TestTransparency in test/xds does that for the
-// ports of Envoy and for the gateways, and the one in test/sidecars for sidecars.
+// ports of Envoy and for the gateways, and those in test/sidecars and test/mesh for the sidecars of pods
+// and of machines. These also run under each [Condition].
 package transparency

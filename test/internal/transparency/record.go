@@ -8,6 +8,9 @@ import (
 	"maps"
 	"os"
 	"sync"
+	"time"
+
+	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 // observations holds a value for each aspect of an exchange, such as "response 1 status".
@@ -19,16 +22,31 @@ type record struct {
 	seen   observations
 	counts map[string]int
 
+	// pauseLength is how long a side of the case stops reading or writing.
+	pauseLength time.Duration
+
 	finished chan struct{}
 	// finish says that the server has recorded everything.
 	finish func()
 }
 
 func newRecord() *record {
-	r := &record{seen: observations{}, counts: map[string]int{}, finished: make(chan struct{})}
+	r := &record{seen: observations{}, counts: map[string]int{}, pauseLength: shortPause, finished: make(chan struct{})}
 	r.finish = sync.OnceFunc(func() { close(r.finished) })
 	return r
 }
+
+const (
+	// shortPause is longer than Envoy's shortest timeouts.
+	shortPause = 2500 * time.Millisecond
+	// longPause is also longer than those of keepalive, and than the two minutes for which Linux tracks a half-closed connection.
+	longPause = 130 * time.Second
+)
+
+func (r *record) pause() { time.Sleep(r.pauseLength) }
+
+// patience bounds a case.
+func (r *record) patience() time.Duration { return xdsserver.Patience + r.pauseLength }
 
 func (r *record) note(aspect string, value any) {
 	r.mu.Lock()
@@ -51,7 +69,9 @@ func (r *record) snapshot() observations {
 }
 
 func (r *record) awaitServer() {
-	if !awaitClosed(r.finished) {
+	select {
+	case <-r.finished:
+	case <-time.After(r.patience()):
 		r.note("server", "did not finish")
 	}
 }

@@ -1,6 +1,7 @@
 package transparency
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -32,6 +33,9 @@ func startServer(t *testing.T, path Path, c testCase, name string) *server {
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	s := &server{Server: Server{name, netip.MustParseAddrPort(l.Addr().String()), c.handler != nil}, path: path, testCase: c, record: newRecord()}
+	if path.LongPauses && !c.orphans {
+		s.record.pauseLength = longPause
+	}
 	if c.handler == nil {
 		go s.accept(l)
 		return s
@@ -75,8 +79,8 @@ func (s *server) accept(l net.Listener) {
 }
 
 // awaitPath waits until a request to an address reaches the server.
-func (s *server) awaitPath(t *testing.T, at netip.AddrPort) {
-	err := await.Poll(t.Context(), xdsserver.Patience, func() error {
+func (s *server) awaitPath(ctx context.Context, at netip.AddrPort) error {
+	err := await.Poll(ctx, xdsserver.Patience, func() error {
 		probe := &client{path: s.path, at: at, host: s.host(), record: newRecord()}
 		defer probe.close()
 		c := probe.dial()
@@ -87,8 +91,9 @@ func (s *server) awaitPath(t *testing.T, at netip.AddrPort) {
 		return nil
 	})
 	if err != nil {
-		t.Fatalf("waiting for the path to %s: %v", s.host(), err)
+		return fmt.Errorf("waiting for the path to %s: %w", s.host(), err)
 	}
+	return nil
 }
 
 // play runs the client of the case.

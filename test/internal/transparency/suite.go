@@ -27,12 +27,18 @@ type Server struct {
 type Path struct {
 	Name   string
 	Traits Traits
+	// Prepare, if set, runs first in the path's subtest. It may fill in the fields below.
+	Prepare func(t *testing.T, path *Path)
 	// Open makes the servers reachable until the test ends, and returns the address at which a client
 	// reaches each of them. It need not wait until they work.
 	Open func(t *testing.T, servers []Server) []netip.AddrPort
 	// Listen and Dial open the sockets of servers and clients. By default both are on this machine's loopback.
 	Listen func() (net.Listener, error)
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
+	// LongPauses makes the pauses outlast every timer on the path.
+	LongPauses bool
+	// Check, if set, runs after all cases.
+	Check func(t *testing.T)
 }
 
 // testCase is one exchange. It has either serve or handler.
@@ -48,6 +54,8 @@ type testCase struct {
 	// awaitServer is true if the server records something after the client has finished. It then calls
 	// [record.finish].
 	awaitServer bool
+	// orphans is true if a closed socket has to hold data during the pause. Linux gives up on it before the end of a long one.
+	orphans bool
 }
 
 func allCases() []testCase {
@@ -65,6 +73,9 @@ func Run(t *testing.T, paths ...Path) {
 	for _, path := range paths {
 		t.Run(path.Name, func(t *testing.T) {
 			t.Parallel()
+			if path.Prepare != nil {
+				path.Prepare(t, &path)
+			}
 			found := play(t, path)
 			for _, c := range allCases() {
 				if seen, played := found[c.name]; played {
@@ -72,6 +83,9 @@ func Run(t *testing.T, paths ...Path) {
 						t.Errorf("%s: %s", c.name, problem)
 					}
 				}
+			}
+			if path.Check != nil {
+				path.Check(t)
 			}
 		})
 	}
@@ -96,11 +110,17 @@ func play(t *testing.T, path Path) map[string]observations {
 		}
 	}
 	addresses := path.Open(t, servers)
-	for i, s := range running {
-		s.awaitPath(t, addresses[i])
-	}
 	var clients errgroup.Group
 	clients.SetLimit(concurrentCases)
+	for i, s := range running {
+		clients.Go(func() error { return s.awaitPath(t.Context(), addresses[i]) })
+	}
+	if err := clients.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if path.LongPauses {
+		clients.SetLimit(len(running))
+	}
 	for i, s := range running {
 		clients.Go(func() error {
 			s.play(addresses[i])

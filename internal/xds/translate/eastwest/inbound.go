@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -37,6 +38,9 @@ const (
 
 	// exportPattern matches the names of the clusters of exports, and of no other cluster of a gateway.
 	exportPattern = `[a-z0-9.-]+\.export:[0-9]+`
+	// announcingSuffix ends the name of the second cluster of an export with sidecars. It takes the tunnels whose caller
+	// has spoken. Their first bytes come a round trip after the connection, which a sidecar would not wait for by itself.
+	announcingSuffix = "/announcing"
 	// Endpoints and requests have their slot under slotKey in the metadata for load balancing.
 	balancerMetadata, slotKey = "envoy.lb", "slot"
 	// exportConnectTimeout is short, because the caller's gateway tries [tunnelAttempts] times.
@@ -76,8 +80,8 @@ func regexMatcher(pattern string) *matcherv3.StringMatcher {
 }
 
 // tunnelRoutes lead to the cluster that has the name of the authority. So they do not change when
-// services come and go.
-func tunnelRoutes(peers ir.GatewayPeers, trustDomain string) *routev3.RouteConfiguration {
+// services come and go, except for those with sidecars.
+func tunnelRoutes(peers ir.GatewayPeers, withSidecars []string, trustDomain string) *routev3.RouteConfiguration {
 	degraded := envoy.DirectResponse(whileDraining(getMatch(tunnel.ReadyPath)), http.StatusOK, "draining")
 	degraded.ResponseHeadersToAdd = []*corev3.HeaderValueOption{{Header: &corev3.HeaderValue{Key: "x-envoy-degraded", Value: "true"}}}
 	routes := []*routev3.Route{degraded, envoy.DirectResponse(getMatch(tunnel.ReadyPath), http.StatusOK, "ready")}
@@ -86,14 +90,15 @@ func tunnelRoutes(peers ir.GatewayPeers, trustDomain string) *routev3.RouteConfi
 		routes = append(routes, &routev3.Route{Match: probe, Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{Status: http.StatusOK}}})
 	}
 	early := &routev3.HeaderMatcher{Name: tunnel.AttemptHeader, HeaderMatchSpecifier: &routev3.HeaderMatcher_RangeMatch{RangeMatch: &typev3.Int64Range{Start: 1, End: refusedAttempts + 1}}}
-	toExport := &routev3.RouteAction{
-		ClusterSpecifier: &routev3.RouteAction_ClusterHeader{ClusterHeader: ":authority"}, ClusterNotFoundResponseCode: routev3.RouteAction_NOT_FOUND,
-		UpgradeConfigs: []*routev3.RouteAction_UpgradeConfig{{UpgradeType: http.MethodConnect, ConnectConfig: &routev3.RouteAction_UpgradeConfig_ConnectConfig{}}},
-		Timeout:        durationpb.New(0),
+	routes = append(routes, envoy.DirectResponse(whileDraining(connectMatch(early)), http.StatusServiceUnavailable, "this gateway is draining"))
+	hasSpoken := translate.HasHeader(tunnel.ReceivedHeader, regexMatcher(`[1-9][0-9]*`))
+	for _, authority := range withSidecars {
+		match := connectMatch(translate.HasHeader(":authority", translate.Matcher(authority)), hasSpoken)
+		routes = append(routes, terminatingTunnels(match, translate.ToCluster(authority+announcingSuffix)))
 	}
+	toExport := &routev3.RouteAction{ClusterSpecifier: &routev3.RouteAction_ClusterHeader{ClusterHeader: ":authority"}}
 	config := translate.ForAnyHost(TunnelName, append(routes,
-		envoy.DirectResponse(whileDraining(connectMatch(early)), http.StatusServiceUnavailable, "this gateway is draining"),
-		&routev3.Route{Match: connectMatch(translate.HasHeader(":authority", regexMatcher(exportPattern))), Action: &routev3.Route_Route{Route: toExport}},
+		terminatingTunnels(connectMatch(translate.HasHeader(":authority", regexMatcher(exportPattern))), toExport),
 		envoy.DirectResponse(connectMatch(), http.StatusNotFound, "this gateway leads only to the exported services of its own network"))...)
 
 	var identities []string
@@ -108,9 +113,19 @@ func tunnelRoutes(peers ir.GatewayPeers, trustDomain string) *routev3.RouteConfi
 	return config
 }
 
+// terminatingTunnels returns a route that passes the data of a tunnel to a cluster.
+func terminatingTunnels(match *routev3.RouteMatch, to *routev3.RouteAction) *routev3.Route {
+	to.ClusterNotFoundResponseCode = routev3.RouteAction_NOT_FOUND
+	to.Timeout = durationpb.New(0)
+	to.UpgradeConfigs = []*routev3.RouteAction_UpgradeConfig{{
+		UpgradeType: http.MethodConnect, ConnectConfig: &routev3.RouteAction_UpgradeConfig_ConnectConfig{},
+	}}
+	return &routev3.Route{Match: match, Action: &routev3.Route_Route{Route: to}}
+}
+
 // exportCluster sends each tunnel to the endpoints in its slot, and to no others.
-func exportCluster(authority string) *clusterv3.Cluster {
-	c := translate.EDSCluster(authority)
+func exportCluster(name string) *clusterv3.Cluster {
+	c := translate.EDSCluster(name)
 	c.LrsServer, c.AltStatName, c.ConnectTimeout = nil, "export", durationpb.New(exportConnectTimeout)
 	c.LbSubsetConfig = &clusterv3.Cluster_LbSubsetConfig{
 		SubsetSelectors: []*clusterv3.Cluster_LbSubsetConfig_LbSubsetSelector{{Keys: []string{slotKey}}},
@@ -119,7 +134,10 @@ func exportCluster(authority string) *clusterv3.Cluster {
 	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{UpdateMergeWindow: durationpb.New(0)}
 	c.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: envoy.TCPKeepalive()}
 	// Envoy would otherwise close normally when a tunnel breaks, and a part of an upload would look complete.
-	c.UpstreamBindConfig = &corev3.BindConfig{SocketOptions: []*corev3.SocketOption{envoy.ResetOnClose()}}
+	envoy.AddSocketOptions(c, envoy.ResetOnClose())
+	if strings.HasSuffix(name, announcingSuffix) {
+		envoy.AnnounceFirstBytes(c)
+	}
 	return c
 }
 

@@ -77,6 +77,15 @@ func laneListener(address netip.Addr, lane ir.LaneSpec) *listenerv3.Listener {
 		},
 	}
 	l := envoy.SocketListener(lanePrefix+strconv.Itoa(int(lane.Number)), netip.AddrPortFrom(address, lane.Number), translate.Chain(proxy, nil))
+	// The first filter chain is that of release 0.4.0. It stays, so that an upgrade closes no tunnel. The second one reads
+	// what the caller has sent already, so that the remote gateway can announce it to a sidecar.
+	proxy.MaxEarlyDataBytes = wrapperspb.UInt32(1)
+	proxy.TunnelingConfig.HeadersToAdd = append(proxy.TunnelingConfig.HeadersToAdd, header(tunnel.ReceivedHeader, "%BYTES_RECEIVED%"))
+	l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{
+		Name:             "announcing",
+		FilterChainMatch: &listenerv3.FilterChainMatch{TransportProtocol: "raw_buffer"}, // every connection, without an inspector
+		Filters:          envoy.NetworkFilters(proxy),
+	})
 	l.AdditionalAddresses = []*listenerv3.AdditionalAddress{{Address: ir.Socket(address.String(), lane.Number+1)}}
 	l.StatPrefix, l.DrainType, l.TcpKeepalive = "lane", listenerv3.Listener_MODIFY_ONLY, envoy.TCPKeepalive()
 	return l

@@ -52,7 +52,7 @@ func (t Translator) Builder(c translate.Client, k translate.Kind, name string) t
 	case k == translate.CDS && name == ir.Wildcard:
 		return translate.Shared(clustersBuilder{host: t.Host})
 	case k == translate.EDS:
-		return translate.Shared(exportBuilder{authority: name, host: t.Host})
+		return translate.Shared(exportBuilder{name: name, host: t.Host})
 	case k == translate.LDS && name == ir.Wildcard:
 		return translate.Shared(listenersBuilder{host: t.Host, configured: c.Configured})
 	case k == translate.RDS && (name == TunnelName || name == ProbeName):
@@ -69,8 +69,9 @@ func (clustersBuilder) Topics() []ir.Topic {
 }
 
 func (b clustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
-	out := translate.Reuse(m, v.Gateways.Authorities(), translate.Itself, func(authority string) *translate.Resource {
-		return translate.Encode(authority, exportCluster(authority))
+	names := append(v.Gateways.Authorities(), announcingClusters(v.Gateways.AuthoritiesWithSidecars())...)
+	out := translate.Reuse(m, names, translate.Itself, func(name string) *translate.Resource {
+		return translate.Encode(name, exportCluster(name))
 	})
 	peers, _ := v.Gateways.Current()
 	for _, region := range slices.Sorted(maps.Keys(peers.Remote)) {
@@ -79,23 +80,34 @@ func (b clustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resou
 	return out
 }
 
-// exportBuilder builds the endpoints of one export.
-type exportBuilder struct {
-	authority string
-	host      Host
+// announcingClusters returns the sorted names of the second clusters of some exports.
+func announcingClusters(authorities []string) (names []string) {
+	for _, authority := range authorities {
+		names = append(names, authority+announcingSuffix)
+	}
+	slices.Sort(names)
+	return names
 }
 
+// exportBuilder builds the endpoints of one cluster of an export.
+type exportBuilder struct {
+	name string
+	host Host
+}
+
+func (b exportBuilder) authority() string { return strings.TrimSuffix(b.name, announcingSuffix) }
+
 func (b exportBuilder) Topics() []ir.Topic {
-	return []ir.Topic{ir.ExportTopic(b.authority), {Aspect: ir.AnyLane}}
+	return []ir.Topic{ir.ExportTopic(b.authority()), {Aspect: ir.AnyLane}}
 }
 
 func (b exportBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Resource {
-	out, e := &endpointv3.ClusterLoadAssignment{ClusterName: b.authority}, v.Gateways.Export(b.authority)
+	out, e := &endpointv3.ClusterLoadAssignment{ClusterName: b.name}, v.Gateways.Export(b.authority())
 	if e.Users > 0 {
 		_, lanes := v.Gateways.Current()
 		out.Endpoints = exportEndpoints(e, func(at netip.AddrPort) bool { return lanes.Forbids(b.host.Address, b.host.AdminPort, at) })
 	}
-	r := translate.Encode(b.authority, out)
+	r := translate.Encode(b.name, out)
 	r.Obsolete = e.Users == 0
 	return []*translate.Resource{r}
 }
@@ -128,12 +140,17 @@ func (b listenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Reso
 // routesBuilder builds the routes of the tunnel port or of the probe port.
 type routesBuilder struct{ name string }
 
-func (routesBuilder) Topics() []ir.Topic { return []ir.Topic{{Aspect: ir.AnyGatewayPeer}} }
+func (routesBuilder) Topics() []ir.Topic {
+	return []ir.Topic{{Aspect: ir.AnyGatewayPeer}, {Aspect: ir.AnyExport}}
+}
 
 func (b routesBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Resource {
 	peers, _ := v.Gateways.Current()
 	if b.name == TunnelName {
-		return []*translate.Resource{translate.Encode(b.name, tunnelRoutes(peers, v.TrustDomain))}
+		withSidecars := v.Gateways.AuthoritiesWithSidecars()
+		r := translate.Encode(b.name, tunnelRoutes(peers, withSidecars, v.TrustDomain))
+		r.Clusters = announcingClusters(withSidecars)
+		return []*translate.Resource{r}
 	}
 	return []*translate.Resource{translate.EncodeRoutes(probeRoutes(peers))}
 }

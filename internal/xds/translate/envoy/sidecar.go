@@ -33,22 +33,21 @@ func SidecarCluster(o *ir.Config, name string, spec ir.ClusterSpec, secrets stri
 	if len(o.Sidecars) > 0 {
 		c.ConnectTimeout = durationpb.New(shortened(mtlsConnectTimeout, o, name))
 		limitConnectionAge(c) // so that a dry run or telemetry soon sees every caller
-		c.TransportSocketMatches = []*clusterv3.Cluster_TransportSocketMatch{{
-			Name: "sidecar", Match: ir.HasSidecar(), TransportSocket: SidecarTLS(secrets, o.Sidecars),
-		}}
+		tls := offering(sidecar.Protocol, secrets, o.Sidecars)
+		if !o.MTLS.Covers(spec.Port) {
+			tls = permissiveTLS(secrets, o.Sidecars)
+			announceHandshake(c, o)
+		}
+		c.TransportSocketMatches = []*clusterv3.Cluster_TransportSocketMatch{{Name: "sidecar", Match: ir.HasSidecar(), TransportSocket: tls}}
 	}
 	return c
 }
 
-// SidecarTLS is the mTLS of a connection to another sidecar.
-func SidecarTLS(secrets string, servers []string) *corev3.TransportSocket {
-	return offering(sidecar.Protocol, secrets, servers)
-}
-
-// offering is [ClientTLS] with an ALPN value.
-func offering(protocol, secrets string, servers []string) *corev3.TransportSocket {
+// offering is [ClientTLS] with an ALPN value. Without curves it has Envoy's default.
+func offering(protocol, secrets string, servers []string, curves ...string) *corev3.TransportSocket {
 	common := CommonTLS(secrets, servers)
 	common.AlpnProtocols = []string{protocol}
+	common.TlsParams.EcdhCurves = curves
 	return translate.OverTLS(&tlsv3.UpstreamTlsContext{CommonTlsContext: common, MaxSessionKeys: wrapperspb.UInt32(0)})
 }
 

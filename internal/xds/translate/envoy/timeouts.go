@@ -59,15 +59,23 @@ func TCPKeepalive() *corev3.TcpKeepalive {
 func detectDeadPeers(c *clusterv3.Cluster, port catalog.Port) {
 	c.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: TCPKeepalive()}
 	if protocol := access.DeclaredProtocol(port.Name, port.AppProtocol); protocol == "grpc" || protocol == "http2" || protocol == "h2c" {
-		c.UpstreamBindConfig = &corev3.BindConfig{SocketOptions: []*corev3.SocketOption{userTimeout(DeadPeerTimeout)}}
+		AddSocketOptions(c, userTimeout(DeadPeerTimeout))
 	}
 }
 
 // The numbers of socket options on Linux, whatever system the replica runs on.
 const (
 	solSocket, soPriority, soLinger             = 1, 12, 13
+	ipprotoIP, ipTTL                            = 0, 2
+	ipprotoIPv6, ipv6UnicastHops                = 41, 16
+	tcpDeferAccept                              = 9
 	ipprotoTCP, tcpUserTimeout, tcpNotsentLowat = 6, 18, 25
 )
+
+// AddSocketOptions adds options to the connections of a cluster.
+func AddSocketOptions(c *clusterv3.Cluster, options ...*corev3.SocketOption) {
+	c.UpstreamBindConfig = &corev3.BindConfig{SocketOptions: append(c.GetUpstreamBindConfig().GetSocketOptions(), options...)}
+}
 
 // userTimeout closes a connection whose data stays unacknowledged or unsent.
 func userTimeout(d time.Duration) *corev3.SocketOption {

@@ -18,6 +18,23 @@ listeners:
                   - {header: {key: federator-slot, value: "1"}}
                   - {header: {key: federator-attempt, value: '%UPSTREAM_REQUEST_ATTEMPT_COUNT%'}}
         name: federator
+      - filter_chain_match: {transport_protocol: raw_buffer}
+        filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: lane
+              cluster: tunnel_east
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              tunneling_config:
+                hostname: checkout.shop.east-1.export:8080
+                headers_to_add:
+                  - {header: {key: federator-slot, value: "1"}}
+                  - {header: {key: federator-attempt, value: '%UPSTREAM_REQUEST_ATTEMPT_COUNT%'}}
+                  - {header: {key: federator-received, value: '%BYTES_RECEIVED%'}}
+              max_early_data_bytes: 1
+        name: announcing
     drain_type: MODIFY_ONLY
     enable_reuse_port: false
     tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}

@@ -1048,7 +1048,7 @@ clusters:
           typed_config:
             '@type': envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
             common_tls_context:
-              tls_params: {tls_maximum_protocol_version: TLSv1_3}
+              tls_params: {tls_maximum_protocol_version: TLSv1_3, ecdh_curves: [P-256]}
               tls_certificate_sds_secret_configs:
                 - name: svid
                   sds_config: {path_config_source: {path: /run/svid/envoy-svid.json}}
@@ -1100,6 +1100,18 @@ clusters:
       consecutive_local_origin_failure: 2
       enforcing_local_origin_success_rate: 0
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options:
+        - description: IP_TTL
+          name: "2"
+          int_value: "201"
+          ip_version: SOCKET_IP_VERSION_IPV4
+        - description: IPV6_UNICAST_HOPS
+          level: "41"
+          name: "16"
+          int_value: "201"
+          ip_version: SOCKET_IP_VERSION_IPV6
+        - {description: TCP_DEFER_ACCEPT, level: "6", name: "9", int_value: "1"}
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -1160,7 +1172,7 @@ clusters:
           typed_config:
             '@type': envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
             common_tls_context:
-              tls_params: {tls_maximum_protocol_version: TLSv1_3}
+              tls_params: {tls_maximum_protocol_version: TLSv1_3, ecdh_curves: [P-256]}
               tls_certificate_sds_secret_configs:
                 - name: svid
                   sds_config: {path_config_source: {path: /run/svid/envoy-svid.json}}
@@ -1213,6 +1225,18 @@ clusters:
       consecutive_local_origin_failure: 2
       enforcing_local_origin_success_rate: 0
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options:
+        - description: IP_TTL
+          name: "2"
+          int_value: "201"
+          ip_version: SOCKET_IP_VERSION_IPV4
+        - description: IPV6_UNICAST_HOPS
+          level: "41"
+          name: "16"
+          int_value: "201"
+          ip_version: SOCKET_IP_VERSION_IPV6
+        - {description: TCP_DEFER_ACCEPT, level: "6", name: "9", int_value: "1"}
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -1233,12 +1257,24 @@ clusters:
           max_requests: 2147483647
           max_retries: 2147483647
     cleanup_interval: 60s
+    upstream_bind_config:
+      socket_options:
+        - description: IP_TTL
+          name: "2"
+          int_value: "201"
+          ip_version: SOCKET_IP_VERSION_IPV4
+        - description: IPV6_UNICAST_HOPS
+          level: "41"
+          name: "16"
+          int_value: "201"
+          ip_version: SOCKET_IP_VERSION_IPV6
+        - {description: TCP_DEFER_ACCEPT, level: "6", name: "9", int_value: "1"}
     transport_socket:
       name: envoy.transport_sockets.tls
       typed_config:
         '@type': envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
         common_tls_context:
-          tls_params: {tls_maximum_protocol_version: TLSv1_3}
+          tls_params: {tls_maximum_protocol_version: TLSv1_3, ecdh_curves: [P-256]}
           tls_certificate_sds_secret_configs:
             - name: svid
               sds_config: {path_config_source: {path: /run/svid/envoy-svid.json}}

@@ -151,7 +151,7 @@ func (b destinationClustersBuilder) withoutService(v *ir.View, found sidecar.Des
 		servers = append(servers, id)
 	}
 	if servers != nil {
-		c.TransportSocket = envoy.SidecarTLS(b.secrets, servers)
+		envoy.LeadToSidecars(c, b.secrets, servers)
 		c.ConnectTimeout = durationpb.New(envoy.HandshakeTimeout)
 	}
 	r := translate.Encode(b.name, c)

@@ -1,0 +1,170 @@
+package capture
+
+import (
+	"slices"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/sidecar"
+)
+
+// Envoy inspects the first bytes of an inbound connection to tell a sidecar from other callers. It takes a connection for
+// plaintext if those bytes are late, and closes it if the caller half-closes before they were inspected. The rules in this
+// file delay one packet in each case, by dropping it until TCP sends it again or replaces it.
+const (
+	// firstBytesTimeout is how long an announced connection is kept from Envoy. Every caller has given up by then.
+	firstBytesTimeout = 14 * time.Second
+	// acceptTimeout is how long a half-close waits for Envoy to accept the connection.
+	acceptTimeout = 5 * time.Second
+	// inspectionTime is how long it waits after that. It is above the timeout of the listener's filters.
+	inspectionTime = 300 * time.Millisecond
+
+	// leastDataLength is more than the headers of a packet can take.
+	leastDataLength = 128
+)
+
+// The flags of TCP.
+const flagFIN, flagSYN, flagRST, flagPSH, flagACK = 0x01, 0x02, 0x04, 0x08, 0x10
+
+// orderOpenings adds those rules for a sidecar. inboundPort is zero if it serves nothing. They require Linux 5.4.
+func (r *ruleset) orderOpenings(inboundPort uint16) error {
+	sent := r.chain("openings_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter)
+	var received func(...match)
+	if inboundPort != 0 {
+		received = r.chain("openings_input", nftables.ChainTypeFilter, nftables.ChainHookInput, nftables.ChainPriorityFilter)
+	}
+	for _, ip := range ipHeaders() {
+		announced, err := r.connectionSet("announced", ip, firstBytesTimeout)
+		if err != nil {
+			return err
+		}
+		await := r.awaitFirstBytes(announced)
+		certain := slices.Concat(ip.ttlBetween(sidecar.CertainTTL, sidecar.CertainTTL), metaIs(expr.MetaKeySKUID, sidecar.User))
+		// The server would take a caller that has given up before its handshake for one that uses plaintext.
+		sent(certain, withFlags(flagFIN|flagPSH, flagFIN), announced.contains(), reset())
+		sent(certain, jumpTo(await))
+		if inboundPort == 0 {
+			continue
+		}
+		received(ip.ttlBetween(sidecar.LeastAnnouncingTTL, sidecar.CertainTTL), toPort(inboundPort), jumpTo(await))
+		if err := r.delayEarlyClose(ip, inboundPort, received, sent); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitFirstBytes returns a chain for a caller's packets that drops the last packet of the TCP handshake. The first
+// packet with data then completes the handshake, so the server accepts the connection together with that data.
+func (r *ruleset) awaitFirstBytes(announced connectionSet) *nftables.Chain {
+	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: "await_first_bytes_" + announced.ip.name})
+	r.rule(chain, withFlags(flagSYN|flagACK, flagSYN), announced.add(), back())
+	r.rule(chain, withFlags(flagPSH|flagRST, 0), shorterThan(leastDataLength), announced.contains(), drop())
+	r.rule(chain, announced.remove(fromCaller))
+	return chain
+}
+
+// delayEarlyClose drops a caller's FIN until Envoy has inspected the connection. That is certain once Envoy has answered.
+func (r *ruleset) delayEarlyClose(ip ipHeader, inboundPort uint16, received, sent func(...match)) error {
+	unanswered, err := r.connectionSet("unanswered", ip, acceptTimeout)
+	if err != nil {
+		return err
+	}
+	closing, err := r.connectionSet("closing", ip, inspectionTime)
+	if err != nil {
+		return err
+	}
+	inbound := slices.Concat(ofFamily(ip.family), toPort(inboundPort))
+	received(inbound, withFlags(flagSYN|flagACK, flagSYN), unanswered.add())
+
+	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: "delay_early_close_" + ip.name})
+	received(inbound, withFlags(flagFIN, flagFIN), jumpTo(chain))
+	r.rule(chain, unanswered.contains(), closing.add())
+	// A socket has an owner once it is accepted. A packet from loopback does not know its socket yet.
+	r.rule(chain, metaIs(expr.MetaKeySKUID, sidecar.User), unanswered.remove(fromCaller))
+	r.rule(chain, metaIs(expr.MetaKeyIIF, loopbackIndex), unanswered.remove(fromCaller))
+	r.rule(chain, closing.contains(), drop())
+
+	answer := slices.Concat(ofFamily(ip.family), fromPort(inboundPort), withAnyFlag(flagPSH|flagFIN))
+	sent(answer, unanswered.remove(toCaller), closing.remove(toCaller))
+	return nil
+}
+
+// ipHeader says where a version of IP has its fields. The destination address follows the source address.
+type ipHeader struct {
+	name        string
+	family      byte
+	addressType nftables.SetDatatype
+	ttl, source uint32
+}
+
+func ipHeaders() []ipHeader {
+	return []ipHeader{
+		{name: "ipv4", family: unix.NFPROTO_IPV4, addressType: nftables.TypeIPAddr, ttl: 8, source: 12},
+		{name: "ipv6", family: unix.NFPROTO_IPV6, addressType: nftables.TypeIP6Addr, ttl: 7, source: 8},
+	}
+}
+
+func (h ipHeader) ttlBetween(least, most byte) match {
+	return append(ofFamily(h.family),
+		&expr.Payload{DestRegister: register, Base: expr.PayloadBaseNetworkHeader, Offset: h.ttl, Len: 1},
+		&expr.Range{Op: expr.CmpOpEq, Register: register, FromData: []byte{least}, ToData: []byte{most}})
+}
+
+// connectionSet is a set of the connections of one family, each of which expires.
+type connectionSet struct {
+	*nftables.Set
+	ip ipHeader
+}
+
+// direction is the way in which a packet travels.
+type direction bool
+
+const fromCaller, toCaller direction = true, false
+
+func (r *ruleset) connectionSet(name string, ip ipHeader, timeout time.Duration) (connectionSet, error) {
+	key, err := nftables.ConcatSetType(ip.addressType, nftables.TypeInetService, ip.addressType, nftables.TypeInetService)
+	if err != nil {
+		return connectionSet{}, err
+	}
+	r.sets++
+	set := &nftables.Set{Table: r.table, ID: r.sets, Name: name + "_" + ip.name, KeyType: key, Dynamic: true, HasTimeout: true, Timeout: timeout}
+	return connectionSet{Set: set, ip: ip}, r.conn.AddSet(set, nil)
+}
+
+// loadKey loads the address and the port of the caller, and then those of the server. Each takes whole registers of four bytes.
+func (s connectionSet) loadKey(d direction) match {
+	size := s.ip.addressType.Bytes
+	ends := []uint32{0, 1}
+	if d == toCaller {
+		slices.Reverse(ends)
+	}
+	key := ofFamily(s.ip.family)
+	next := uint32(unix.NFT_REG32_00)
+	for _, end := range ends {
+		key = append(key,
+			&expr.Payload{DestRegister: next, Base: expr.PayloadBaseNetworkHeader, Offset: s.ip.source + end*size, Len: size},
+			&expr.Payload{DestRegister: next + size/4, Base: expr.PayloadBaseTransportHeader, Offset: 2 * end, Len: 2})
+		next += size/4 + 1
+	}
+	return key
+}
+
+func (s connectionSet) contains() match {
+	return append(s.loadKey(fromCaller), &expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: s.Name, SetID: s.ID})
+}
+
+// add also renews the timeout.
+func (s connectionSet) add() match { return s.change(fromCaller, unix.NFT_DYNSET_OP_UPDATE) }
+
+func (s connectionSet) remove(d direction) match {
+	const deleteElement = 2 // NFT_DYNSET_OP_DELETE
+	return s.change(d, deleteElement)
+}
+
+func (s connectionSet) change(d direction, operation uint32) match {
+	return append(s.loadKey(d), &expr.Dynset{SrcRegKey: unix.NFT_REG32_00, SetName: s.Name, SetID: s.ID, Operation: operation})
+}

@@ -1,0 +1,126 @@
+package capture
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/sidecar"
+)
+
+// listenAsSidecar returns a listener whose connections belong to the sidecar's user.
+func (n *namespace) listenAsSidecar(address string) (accept func(within time.Duration) (net.Conn, error)) {
+	var listener net.Listener
+	must(n.t, n.do(func() (err error) {
+		listener, err = net.Listen("tcp", address)
+		return err
+	}))
+	n.t.Cleanup(func() { listener.Close() })
+	return func(within time.Duration) (conn net.Conn, err error) {
+		must(n.t, listener.(*net.TCPListener).SetDeadline(time.Now().Add(within)))
+		err = onOwnThread(func() error {
+			if err := unix.Setfsuid(sidecar.User); err != nil {
+				return err
+			}
+			conn, err = listener.Accept()
+			return err
+		})
+		if err == nil {
+			n.t.Cleanup(func() { conn.Close() })
+		}
+		return conn, err
+	}
+}
+
+// dialAsSidecar connects with a TTL.
+func (n *namespace) dialAsSidecar(address string, ttl int) *net.TCPConn {
+	dialer := net.Dialer{Timeout: time.Minute, Control: func(_, _ string, raw syscall.RawConn) error {
+		return raw.Control(func(fd uintptr) {
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ttl)
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, ttl)
+		})
+	}}
+	var conn net.Conn
+	must(n.t, n.do(func() (err error) {
+		if err = unix.Setfsuid(sidecar.User); err == nil {
+			conn, err = dialer.Dial("tcp", address)
+		}
+		return err
+	}))
+	n.t.Cleanup(func() { conn.Close() })
+	return conn.(*net.TCPConn)
+}
+
+// inEachFamily runs a test with a captured pod, and with the addresses of that pod and of its peer.
+func inEachFamily(t *testing.T, test func(t *testing.T, pod, peer *namespace, podAddress, peerAddress string)) {
+	t.Parallel()
+	for _, at := range [][2]string{{"192.0.2.1:80", "192.0.2.2:80"}, {"[2001:db8::1]:80", "[2001:db8::2]:80"}} {
+		t.Run(at[0], func(t *testing.T) {
+			t.Parallel()
+			pod, peer := connectedNamespaces(t)
+			must(t, Install(Config{Namespace: pod.path()}))
+			pod.serve("program", ":80")
+			test(t, pod, peer, at[0], at[1])
+		})
+	}
+}
+
+func TestAnAnnouncedConnectionIsAcceptedWithItsFirstBytes(t *testing.T) {
+	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, peerAddress string) {
+		inPod, inPeer := pod.listenAsSidecar(port(sidecar.InboundPort)), peer.listenAsSidecar(":80")
+		for _, c := range []struct {
+			from    *namespace
+			to      string
+			accept  func(time.Duration) (net.Conn, error)
+			ttl     int
+			delayed bool
+		}{
+			{peer, podAddress, inPod, 64, false},
+			{peer, podAddress, inPod, 255, false},
+			{peer, podAddress, inPod, sidecar.AnnouncingTTL - 30, true},
+			{pod, podAddress, inPod, sidecar.CertainTTL, true},
+			{pod, peerAddress, inPeer, sidecar.AnnouncingTTL, false},
+			{pod, peerAddress, inPeer, sidecar.CertainTTL, true},
+		} {
+			caller := c.from.dialAsSidecar(c.to, c.ttl)
+			if c.delayed {
+				if _, err := c.accept(300 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
+					t.Fatalf("TTL %d to %s: expected no connection before the first bytes, found the error %v", c.ttl, c.to, err)
+				}
+				_, err := caller.Write([]byte("hello"))
+				must(t, err)
+			}
+			server, err := c.accept(firstBytesTimeout / 2)
+			must(t, err)
+			// The transfer needs the acknowledgements that were dropped at first.
+			const size = 1 << 20
+			go server.Write(make([]byte, size))
+			must(t, caller.SetDeadline(time.Now().Add(firstBytesTimeout/2)))
+			_, err = io.CopyN(io.Discard, caller, size)
+			must(t, err)
+		}
+	})
+}
+
+func TestAHalfCloseArrivesOnlyAfterTheInspection(t *testing.T) {
+	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
+		accept := pod.listenAsSidecar(port(sidecar.InboundPort))
+		must(t, peer.dialAsSidecar(podAddress, 64).CloseWrite())
+		time.Sleep(2 * inspectionTime) // the sidecar is busy
+		accepting := time.Now()
+		server, err := accept(time.Minute)
+		must(t, err)
+		must(t, server.SetDeadline(time.Now().Add(time.Minute)))
+		_, err = io.ReadAll(server)
+		must(t, err)
+		if took := time.Since(accepting); took < inspectionTime || took > acceptTimeout {
+			t.Errorf("expected the end between %v and %v after the connection was accepted, found %v", inspectionTime, acceptTimeout, took)
+		}
+	})
+}
