@@ -15,8 +15,8 @@ import (
 // plaintext if those bytes are late, and closes it if the caller half-closes before they were inspected. The rules in this
 // file delay one packet in each case, by dropping it until TCP sends it again or replaces it.
 const (
-	// firstBytesTimeout is how long an announced connection is kept from Envoy. Every caller has given up by then.
-	firstBytesTimeout = 14 * time.Second
+	// firstBytesTimeout is how long an announced connection is kept from Envoy. The kernel gives up on it after 63 s.
+	firstBytesTimeout = 70 * time.Second
 	// acceptTimeout is how long a half-close waits for Envoy to accept the connection.
 	acceptTimeout = 5 * time.Second
 	// inspectionTime is how long it waits after that. It is above the timeout of the listener's filters.

@@ -40,6 +40,7 @@ func (r *ruleset) write(c Config, kernel features) error {
 	r.redirectOutbound(excludedInbound, excludedOutbound, c.ExcludeOutboundNetworks)
 	r.redirectInbound(excludedInbound)
 	r.guard()
+	r.trackIdleCalls(c.Namespace, sidecar.OutboundPort)
 	if !kernel.socket {
 		return nil
 	}
