@@ -18,7 +18,7 @@ const trackingTime = 20 * 24 * time.Hour
 // It does nothing if the kernel lacks CONFIG_NF_CONNTRACK_TIMEOUT. namespace is that of the table.
 func (r *ruleset) trackIdleCalls(namespace string, outboundPort uint16) {
 	err := transact(namespace, func(conn *nftables.Conn) error {
-		trial := conn.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: "federator_trial"})
+		trial := conn.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: "federator-trial"})
 		addLongTimeouts(conn, trial)
 		conn.DelTable(trial)
 		return nil

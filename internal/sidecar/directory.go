@@ -30,6 +30,8 @@ type Directory interface {
 	// Service returns a Service with its ready and terminating pods, routes and policies, or nil. consumer is that
 	// of a [Destination].
 	Service(name catalog.ServiceName, consumer string) *catalog.Service
+	// IPv4Of returns the IPv4 address of the dual-stack pod or Service that has an IPv6 address. Otherwise it is invalid.
+	IPv4Of(address netip.Addr) netip.Addr
 	// Nearby returns up to limit addresses that the programs of a namespace are likely to call: the API server
 	// first, and then the TCP ports of the namespace's Services.
 	Nearby(namespace string, limit int) []netip.AddrPort

@@ -48,6 +48,9 @@ type Node struct {
 	Release string `json:"release"`
 	// SystemRoots is the file with the roots of public servers, or [NoSystemRoots]. Empty means that of Envoy's image.
 	SystemRoots string `json:"systemRoots,omitempty"`
+	// SmallBuffers is true in every bootstrap after release 0.4.0. The listeners of older sidecars keep Envoy's large
+	// buffers, because a change would close their connections.
+	SmallBuffers bool `json:"smallBuffers,omitempty"`
 	// Machine is nil in a pod.
 	Machine *Machine `json:"machine,omitempty"`
 }

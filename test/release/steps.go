@@ -121,7 +121,7 @@ func steps() []step {
 		{name: "full-packages", suites: fullPackages, needs: packages},
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
 		{name: "machines", suites: "machines mesh", waits: true, needs: network},
-		{name: "servers", suites: "servers", needs: servers},
+		{name: "servers", suites: "servers sidecars", needs: servers},
 		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},
 		{name: "traffic", suites: "traffic", needs: network},
 		{name: "global-failover", suites: "globalfailover", waits: true, needs: network},

@@ -14,17 +14,24 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/localcatalog"
 	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/translate/eastwest"
 	"github.com/federator/federator/test/internal/network/wan"
 )
 
+// gatewayMemory is the default memory limit of a gateway.
+const gatewayMemory = 1 << 30
+
 // startGateway runs an east-west gateway in a pod without a sidecar, and returns it as its replica registers it.
 func (w *site) startGateway() catalog.Gateway {
 	p := w.pod("federator-system/" + w.Self.Region)
+	p.limits.Memory = gatewayMemory
+	w.gateway = p
 	p.spec.Account = catalog.GatewayAccount
 	gateway := eastwest.Gateway{Name: "g", Address: p.IP(), Advertise: []string{p.port(catalog.GatewayTunnelPort).String()}}
 	p.relayToReplica()
-	p.startEnvoy(p.writeIdentity().Gateway(gateway, p.dir, netip.MustParseAddrPort("127.0.0.1:7448")))
+	config := p.writeIdentity().Gateway(gateway, p.dir, netip.MustParseAddrPort("127.0.0.1:7448"))
+	p.startEnvoy(bootstrap.LimitMemory(config, fmt.Sprint(gatewayMemory)))
 	w.Await("the gateway to accept its configuration", func() error {
 		if len(w.Gateways()) == 0 {
 			return errors.New("its replica lists none")

@@ -110,4 +110,31 @@ func TestIPv6(t *testing.T) {
 	if n := server.accepted("mtls"); n < 2 {
 		t.Errorf("expected two connections with mTLS, found %d", n)
 	}
+
+	// Clients prefer IPv6, and fall back to IPv4 only if their connection fails.
+	w.Step("a program that listens only on IPv4", func() {
+		server.serveLines(server.Address() + ":26")
+		client.connects(netip.AddrPortFrom(server.spec.Addresses[1], 26), "server")
+		ipv4, ipv6 := netip.MustParseAddr("10.96.0.26"), netip.MustParseAddr("fd00:96::26")
+		kubeProxy := fmt.Sprintf(`table inet proxy { chain services { type nat hook output priority 0;
+			ip daddr %s dnat ip to %s; ip6 daddr %s dnat ip6 to %s; }; }`, ipv4, server.IP(), ipv6, server.spec.Addresses[1])
+		client.Exec("nft", "-f", w.File("proxy.nft", kubeProxy)).OK(w)
+		mail := localcatalog.Service{
+			Name: catalog.ServiceName{Namespace: "shop", Name: "mail"}, Addresses: []netip.Addr{ipv4, ipv6},
+			Ports: []localcatalog.Port{{Name: "tcp", Number: 26}}, Selector: server.spec.Labels,
+		}
+		for _, address := range server.spec.Addresses {
+			mail.Endpoints = append(mail.Endpoints, localcatalog.Endpoint{Address: address, Ports: map[string]uint16{"tcp": 26}, Pod: server.spec.UID})
+		}
+		w.setService(mail)
+		client.connects(netip.AddrPortFrom(ipv6, 26), "server")
+
+		mail.Name.Name = "mail-with-ipv6-first"
+		mail.Addresses = []netip.Addr{ipv6.Next(), ipv4.Next()}
+		w.setService(mail)
+		client.connects(netip.AddrPortFrom(ipv6.Next(), 26), "server")
+		if n := server.accepted("plaintext"); n > 0 {
+			w.Errorf("expected no plaintext, found %d connections", n)
+		}
+	})
 }

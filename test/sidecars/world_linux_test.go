@@ -66,6 +66,9 @@ type site struct {
 	systemRoots string
 	onReport    atomic.Pointer[func(lrs.Report)]
 
+	// gateway is nil in a single network.
+	gateway *pod
+
 	services map[catalog.ServiceName]localcatalog.Service
 	objects  localcatalog.Objects
 }
@@ -157,6 +160,7 @@ func (p *pod) inject() *pod {
 	node := sidecar.Node{Pod: p.spec.Name, Addresses: p.spec.Addresses, Secrets: p.dir, SystemRoots: w.systemRoots}
 	p.relayToReplica()
 	config := b.Sidecar(node, filepath.Join(p.dir, "admin.sock"))
+	config = bootstrap.LimitMemory(config, fmt.Sprint(p.limits.Memory))
 	if p.editBootstrap != nil {
 		p.editBootstrap(config)
 	}

@@ -17,7 +17,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 	grpcxds "google.golang.org/grpc/xds"
+	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -47,6 +49,7 @@ func TestClientsLeaveAnEndpointThatDropsAllPackets(t *testing.T) {
 	serve(t, grpc.NewServer(), "near", near.String())
 	s := xdsserver.New(t)
 	s.Export(xdsserver.Set("shop/checkout", "west", near.String()), xdsserver.Set("shop/checkout", "east", plainServer(t, "backup")))
+	s.Export(undeclared("shop/cart", "west", near.String()), undeclared("shop/cart", "east", plainServer(t, "backup")))
 
 	b, forward := s.Bootstrap("shop/frontend"), freeAddress(t)
 	proxy := envoy(t, b, xdsenvoy.Proxy{Forward: map[netip.AddrPort]string{forward: "checkout.shop"}}, delta)
@@ -54,9 +57,10 @@ func TestClientsLeaveAnEndpointThatDropsAllPackets(t *testing.T) {
 	ok(t, err)
 	documented := grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 5 * time.Minute, Timeout: 20 * time.Second})
 	clients := map[string]client{
-		"Envoy over HTTP/2": through(t, proxy, "checkout.shop"),
-		"Envoy over TCP":    through(t, forward, "checkout.shop"),
-		"proxyless gRPC":    dial(t, "xds:///checkout.shop", insecure.NewCredentials(), grpc.WithResolvers(resolver), documented),
+		"Envoy over HTTP/2":                       through(t, proxy, "checkout.shop"),
+		"Envoy over HTTP/2 to an undeclared port": through(t, proxy, "cart.shop"),
+		"Envoy over TCP":                          through(t, forward, "checkout.shop"),
+		"proxyless gRPC":                          dial(t, "xds:///checkout.shop", insecure.NewCredentials(), grpc.WithResolvers(resolver), documented),
 	}
 	for _, c := range clients {
 		c.reaches(t, "near")
@@ -76,6 +80,47 @@ func TestClientsLeaveAnEndpointThatDropsAllPackets(t *testing.T) {
 	}
 	running.Go(func() { t.Run("an idle TCP connection", func(t *testing.T) { awaitClose(t, idle) }) })
 	running.Wait()
+}
+
+// undeclared returns a set whose port does not say which protocol it carries.
+func undeclared(service, region, address string) *catalog.EndpointSet {
+	set := xdsserver.Set(service, region, address)
+	set.Ports[0].Name = "main"
+	set.Endpoints[0].Ports = map[string]uint16{"main": netip.MustParseAddrPort(address).Port()}
+	return set
+}
+
+// Each of these calls causes a ping, and a gRPC server closes a connection that has too many.
+func TestSlowCallsToAnUndeclaredPortStayOpen(t *testing.T) {
+	waitsForTimeouts(t)
+	const calls, interval = 6, 17 * time.Second
+	answer := make(chan struct{})
+	slow := grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
+		<-answer
+		return nil
+	})
+	s := xdsserver.New(t)
+	s.Export(undeclared("shop/reports", "west", plainServer(t, "reports", slow)))
+	proxy := envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{}, delta)
+	through(t, proxy, "reports.shop").reaches(t, "reports")
+	conn, err := grpc.NewClient(proxy.String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithAuthority("reports.shop"))
+	ok(t, err)
+	defer conn.Close()
+	var streams []grpc.ClientStream
+	for i := range calls {
+		if i > 0 {
+			time.Sleep(interval)
+		}
+		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, "/shop.Reports/Build")
+		ok(t, err)
+		streams = append(streams, stream)
+	}
+	close(answer)
+	for i, stream := range streams {
+		if err := stream.RecvMsg(new(emptypb.Empty)); !errors.Is(err, io.EOF) {
+			t.Errorf("call %d: %v", i+1, err)
+		}
+	}
 }
 
 func TestAPausedReceiverIsNotTakenForOneThatDropsAllPackets(t *testing.T) {

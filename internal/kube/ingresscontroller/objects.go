@@ -240,6 +240,9 @@ func (b *blueprint) agent(name string, flags ...string) corev1.Container {
 		{Name: GatewayVariable, Value: b.gateway.Name},
 		fromField("POD_NAME", "metadata.name"),
 		fromField("POD_IPS", "status.podIPs"),
+		{Name: envoyprocess.MemoryLimitVariable, ValueFrom: &corev1.EnvVarSource{
+			ResourceFieldRef: &corev1.ResourceFieldSelector{ContainerName: "envoy", Resource: "limits.memory", Divisor: resource.MustParse("1")},
+		}},
 	}
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "credentials", MountPath: "/var/run/secrets/federator", ReadOnly: true})
 	c.Resources = resources("10m", "32Mi", "128Mi")

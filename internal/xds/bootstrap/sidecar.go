@@ -47,8 +47,10 @@ func (b *Config) MachineSidecar(node sidecar.Node, adminSocket, relaySocket stri
 }
 
 func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *clusterv3.Cluster, static ...*listenerv3.Listener) Document {
+	node.SmallBuffers = true
 	listeners := []json.RawMessage{}
 	for _, l := range static {
+		l.BypassOverloadManager = true // a sidecar that refuses new work must stay ready for what is open
 		listeners = append(listeners, translate.EnvoyJSON(l))
 	}
 	admin := adminCluster(adminSocket)

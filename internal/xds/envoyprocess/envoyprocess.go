@@ -12,6 +12,8 @@ const (
 	DefaultSVID = "/run/svid"
 	// MetricsPath is the only page of an Envoy's metrics port.
 	MetricsPath = "/stats/prometheus"
+	// MemoryLimitVariable tells the container that writes a bootstrap the memory limit of Envoy's container, in bytes.
+	MemoryLimitVariable = "ENVOY_MEMORY_LIMIT"
 	// DrainTime is how long the connections of a listener stay open after that listener has changed.
 	DrainTime = 5 * time.Second
 )

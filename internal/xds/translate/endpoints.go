@@ -69,6 +69,9 @@ func (b endpointsBuilder) Build(v *ir.View, _ *Memo) []*Resource {
 		if b.options.Sidecar {
 			list.MarkSidecars()
 		}
+		if b.local {
+			v.Local.AddIPv4Fallbacks(out.Endpoints)
+		}
 		if b.options.Sidecar && b.signals {
 			ir.NameEndpoints(out.Endpoints)
 		}

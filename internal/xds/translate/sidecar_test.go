@@ -35,7 +35,7 @@ func (c *goldenCase) translateForSidecar(t *testing.T) result {
 	view.External = external.NewDirectory(federated, "clusterset.local", nil, nil) // it does not run
 	view.Take(catalog.Changes{All: true}, time.Now())
 
-	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID}
+	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID, SmallBuffers: true}
 	r := c.buildSidecar(t, view, transparent.New(&node, pod.Namespace, xdsserver.Region+"-1"), c.Dials)
 	r.printed = r.bootstrap.Sidecar(node, xdsenvoy.DefaultSVID+"/admin.sock")
 	return r

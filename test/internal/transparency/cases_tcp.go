@@ -118,10 +118,10 @@ func orphaning(c testCase) testCase {
 	return c
 }
 
-// atOnce runs an exchange on several connections at the same time, and records how often each answer came.
+// atOnce runs an exchange on several connections at the same time, and records the different answers.
 func (cl *client) atOnce(connections int, exchange func(*conn)) {
 	var mu sync.Mutex
-	answers := map[string]int{}
+	answers := map[string]bool{}
 	var running sync.WaitGroup
 	for range connections {
 		running.Go(func() {
@@ -130,7 +130,7 @@ func (cl *client) atOnce(connections int, exchange func(*conn)) {
 			answer, err := io.ReadAll(c.in)
 			mu.Lock()
 			defer mu.Unlock()
-			answers[fmt.Sprintf("%.20q, complete: %t", answer, err == nil)]++
+			answers[fmt.Sprintf("%.20q, complete: %t", answer, err == nil)] = true
 		})
 	}
 	running.Wait()
@@ -159,7 +159,11 @@ func burst() testCase {
 	return testCase{
 		name: "burst of connections", tcp: true,
 		client: func(cl *client) {
-			cl.atOnce(100, func(c *conn) {
+			connections := 100
+			if cl.path.Traits&CrossesGateways != 0 { // a larger burst can exceed the connect timeout, as the manual says
+				connections = 10
+			}
+			cl.atOnce(connections, func(c *conn) {
 				_, _ = c.in.Peek(1)
 				c.send("hello\n")
 			})

@@ -19,6 +19,8 @@ const (
 	CrossesGateways
 	// FacesInternet is true of the HTTP listener of an ingress gateway.
 	FacesInternet
+	// BetweenSidecars is true if both ends have a sidecar. Their TLS carries a half-close through gateways.
+	BetweenSidecars
 )
 
 // difference is one way in which a path may differ from a direct connection.
@@ -193,7 +195,7 @@ func changedConnections() []difference {
 			outcomes: map[string]observations{"client resets": {"upload": emptyData}, "server resets": {"download": emptyData}},
 		},
 		{
-			on:       CrossesGateways,
+			on: CrossesGateways, unless: BetweenSidecars,
 			what:     "If a server half-closes its connection, the client can send nothing more. The server gets a reset.",
 			why:      "Envoy ends the whole tunnel ([envoyproxy/envoy#47378](https://github.com/envoyproxy/envoy/pull/47378)).",
 			outcomes: map[string]observations{"server half-closes first": {"download": emptyData, "upload": broken}},

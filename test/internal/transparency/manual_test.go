@@ -11,13 +11,14 @@ import (
 // pathNames says to which paths a difference applies, in the words of the manual.
 func pathNames(d difference) string {
 	return map[[2]Traits]string{
-		{ReadsHTTP, 0}:             "HTTP",
-		{ReadsHTTP, RoutesByHost}:  "`--serve` in HTTP mode, sidecars with HTTP",
-		{RoutesByHost, 0}:          "HTTP port, ingress",
-		{FacesInternet, 0}:         "ingress",
-		{RecordsCalls, 0}:          "HTTP port with telemetry",
-		{TerminatesTLS, ReadsHTTP}: "`--serve` with mTLS, a sidecar's port with an access policy or telemetry",
-		{CrossesGateways, 0}:       "gateways",
+		{ReadsHTTP, 0}:                     "HTTP",
+		{ReadsHTTP, RoutesByHost}:          "`--serve` in HTTP mode, sidecars with HTTP",
+		{RoutesByHost, 0}:                  "HTTP port, ingress",
+		{FacesInternet, 0}:                 "ingress",
+		{RecordsCalls, 0}:                  "HTTP port with telemetry",
+		{TerminatesTLS, ReadsHTTP}:         "`--serve` with mTLS, a sidecar's port with an access policy or telemetry",
+		{CrossesGateways, BetweenSidecars}: "gateways, except between sidecars",
+		{CrossesGateways, 0}:               "gateways",
 	}[[2]Traits{d.on, d.unless}]
 }
 

@@ -27,11 +27,11 @@ func (s Sidecars) Path(under Condition) Path {
 	}
 	if s.PlainCaller {
 		p.Name += " from a caller without a sidecar"
+	} else {
+		p.Traits |= BetweenSidecars
 	}
 	if s.Gateways {
 		p.Name += " through gateways"
-	}
-	if s.Gateways && s.Protocol == "tcp" {
 		p.Traits |= CrossesGateways
 	}
 	return p

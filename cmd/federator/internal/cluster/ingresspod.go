@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/kube/ingresscontroller"
 	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
 )
@@ -78,7 +79,7 @@ func (a *app) initializeIngressPod(ctx context.Context, log *slog.Logger, pod *i
 		Locality:    catalog.Locality{Region: region},
 		SVID:        ingressSVID,
 	}
-	text, err := json.Marshal(b.Ingress(node, ingressAdmin))
+	text, err := json.Marshal(bootstrap.LimitMemory(b.Ingress(node, ingressAdmin), a.Env(envoyprocess.MemoryLimitVariable)))
 	if err != nil {
 		return err
 	}

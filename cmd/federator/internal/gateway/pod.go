@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/internal/xds/translate/eastwest"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
@@ -86,7 +87,8 @@ func writePodBootstrap(env func(string) string, trustDomain, dir string) error {
 	if err := cli.WriteEnvoySecrets(dir, b.EnvoySecrets()); err != nil {
 		return err
 	}
-	text, err := json.Marshal(b.Gateway(g, dir, netip.MustParseAddrPort(tunnel.DefaultAdmin)))
+	config := b.Gateway(g, dir, netip.MustParseAddrPort(tunnel.DefaultAdmin))
+	text, err := json.Marshal(bootstrap.LimitMemory(config, env(envoyprocess.MemoryLimitVariable)))
 	if err != nil {
 		return err
 	}

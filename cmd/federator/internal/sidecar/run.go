@@ -31,6 +31,7 @@ import (
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
 )
@@ -68,7 +69,7 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 			return err
 		}
 	}
-	if err := writeBootstrap(pod, node, a.Env("FEDERATOR_XDS")); err != nil {
+	if err := writeBootstrap(pod, node, a.Env("FEDERATOR_XDS"), a.Env(envoyprocess.MemoryLimitVariable)); err != nil {
 		return err
 	}
 	listener, err := net.Listen("tcp", ":"+strconv.Itoa(sidecar.ProbePort))
@@ -111,7 +112,7 @@ func podNode(env func(string) string, dir string) (sidecar.Node, error) {
 }
 
 // writeBootstrap writes the files with which Envoy starts.
-func writeBootstrap(pod *identity.SidecarPod, node sidecar.Node, xds string) error {
+func writeBootstrap(pod *identity.SidecarPod, node sidecar.Node, xds, memoryLimit string) error {
 	if _, _, err := net.SplitHostPort(xds); err != nil {
 		return usage.Errorf("FEDERATOR_XDS must be the HOST:PORT of the replicas' xDS server: %w", err)
 	}
@@ -123,7 +124,7 @@ func writeBootstrap(pod *identity.SidecarPod, node sidecar.Node, xds string) err
 		Locality:    catalog.Locality{Region: region},
 		SVID:        filepath.Join(node.Secrets, svidDirectory),
 	}
-	text, err := json.Marshal(b.Sidecar(node, filepath.Join(node.Secrets, adminSocket)))
+	text, err := json.Marshal(bootstrap.LimitMemory(b.Sidecar(node, filepath.Join(node.Secrets, adminSocket)), memoryLimit))
 	if err != nil {
 		return err
 	}

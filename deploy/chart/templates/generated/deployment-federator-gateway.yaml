@@ -144,6 +144,12 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: ENVOY_MEMORY_LIMIT
+          valueFrom:
+            resourceFieldRef:
+              containerName: envoy
+              divisor: "1"
+              resource: limits.memory
         envFrom:
         - configMapRef:
             name: federator-gateway-trust

@@ -79,6 +79,13 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            # Envoy refuses new connections before it reaches this limit.
+            - name: ENVOY_MEMORY_LIMIT
+              valueFrom:
+                resourceFieldRef:
+                  containerName: envoy
+                  resource: limits.memory
+                  divisor: "1"
           resources:
             requests:
               cpu: 10m

@@ -84,6 +84,7 @@ func statusListener(address netip.Addr) *listenerv3.Listener {
 		HttpProtocolOptions:       &corev3.Http1ProtocolOptions{AcceptHttp_10: true, DefaultHostForHttp_10: StatusName}, // as some load balancers send
 	}, nil))
 	l.StatPrefix, l.DrainType = StatusName, listenerv3.Listener_MODIFY_ONLY
+	l.BypassOverloadManager = true
 	return l
 }
 

@@ -102,7 +102,8 @@ func (b exportBuilder) Topics() []ir.Topic {
 }
 
 func (b exportBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Resource {
-	out, e := &endpointv3.ClusterLoadAssignment{ClusterName: b.name}, v.Gateways.Export(b.authority())
+	out := &endpointv3.ClusterLoadAssignment{ClusterName: b.name}
+	e := v.Gateways.Export(b.authority())
 	if e.Users > 0 {
 		_, lanes := v.Gateways.Current()
 		out.Endpoints = exportEndpoints(e, func(at netip.AddrPort) bool { return lanes.Forbids(b.host.Address, b.host.AdminPort, at) })

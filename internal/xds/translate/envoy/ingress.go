@@ -89,6 +89,7 @@ func IngressCluster(o *ir.Config, source, name string, spec ir.ClusterSpec, http
 	if o.Telemetry != nil || len(o.Sidecars) > 0 {
 		limitConnectionAge(c)
 	}
+	LimitClusterBuffers(c, NetworkWindow)
 	return c
 }
 

@@ -1,11 +1,13 @@
 package envoy
 
 import (
+	"cmp"
 	"math"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/federation/catalog"
@@ -55,12 +57,30 @@ func TCPKeepalive() *corev3.TcpKeepalive {
 // acknowledged is retransmitted for about 15 minutes, unless TCP_USER_TIMEOUT is set. But that option
 // also resets a healthy connection whose receiver does not read for as long. So only the ports that are
 // declared to carry HTTP/2 get it. Their servers keep reading, and later requests would share the dead
-// connection.
+// connection. A port that declares nothing may carry HTTP/2 too, and gets pings instead.
 func detectDeadPeers(c *clusterv3.Cluster, port catalog.Port) {
 	c.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: TCPKeepalive()}
+	if access.ProtocolOf(port.Name, port.AppProtocol) == access.Undeclared {
+		pingSilentConnections(c)
+	}
 	if protocol := access.DeclaredProtocol(port.Name, port.AppProtocol); protocol == "grpc" || protocol == "http2" || protocol == "h2c" {
 		AddSocketOptions(c, userTimeout(DeadPeerTimeout))
 	}
+}
+
+// pingSilentConnections makes a new request of HTTP/2 send a ping if its connection has been silent, and close the
+// connection if that gets no answer.
+//
+// A gRPC server closes a connection at the fourth ping that comes without a response in between, which slow calls
+// would cause. So a connection takes new requests for less time than four pings need.
+func pingSilentConnections(c *clusterv3.Cluster) {
+	const silence, timeout = observedConnectionAge/4 + time.Second, 10 * time.Second
+	options := upstreamHTTPOf(c.GetName())
+	http2 := cmp.Or(options.GetUseDownstreamProtocolConfig().GetHttp2ProtocolOptions(), options.GetExplicitHttpConfig().GetHttp2ProtocolOptions())
+	http2.ConnectionKeepalive = Pings(http2PingInterval, timeout)
+	http2.ConnectionKeepalive.ConnectionIdleInterval = durationpb.New(silence)
+	c.TypedExtensionProtocolOptions = HTTPProtocolOptions(options)
+	limitConnectionAge(c)
 }
 
 // The numbers of socket options on Linux, whatever system the replica runs on.
@@ -68,6 +88,7 @@ const (
 	solSocket, soPriority, soLinger             = 1, 12, 13
 	ipprotoIP, ipTTL                            = 0, 2
 	ipprotoIPv6, ipv6UnicastHops                = 41, 16
+	soRcvbuf                                    = 8
 	tcpDeferAccept                              = 9
 	ipprotoTCP, tcpUserTimeout, tcpNotsentLowat = 6, 18, 25
 )
@@ -98,6 +119,14 @@ func Priority(priority int64) *corev3.SocketOption {
 	return &corev3.SocketOption{
 		Description: "SO_PRIORITY", Level: solSocket, Name: soPriority,
 		Value: &corev3.SocketOption_IntValue{IntValue: priority},
+	}
+}
+
+// LimitReceived keeps the kernel from enlarging a socket's receive buffer. Linux doubles the number.
+func LimitReceived(bytes int64) *corev3.SocketOption {
+	return &corev3.SocketOption{
+		Description: "SO_RCVBUF", Level: solSocket, Name: soRcvbuf,
+		Value: &corev3.SocketOption_IntValue{IntValue: bytes},
 	}
 }
 

@@ -789,6 +789,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}}
     connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -818,6 +819,8 @@ clusters:
       consecutive_local_origin_failure: 2
       enforcing_local_origin_success_rate: 0
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -842,6 +845,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}}
     connect_timeout: 1.800s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -871,6 +875,8 @@ clusters:
       consecutive_local_origin_failure: 2
       enforcing_local_origin_success_rate: 0
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}

@@ -301,6 +301,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}}
     connect_timeout: 0.900s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -334,6 +335,8 @@ clusters:
       failure_percentage_minimum_hosts: 1
       failure_percentage_request_volume: 4
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -347,6 +350,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}}
     connect_timeout: 0.900s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -380,6 +384,8 @@ clusters:
       failure_percentage_minimum_hosts: 1
       failure_percentage_request_volume: 4
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -393,6 +399,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}}
     connect_timeout: 0.900s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -426,6 +433,8 @@ clusters:
       failure_percentage_minimum_hosts: 1
       failure_percentage_request_volume: 4
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}

@@ -682,6 +682,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}}
     connect_timeout: 0.900s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -698,6 +699,8 @@ clusters:
           max_response_headers_kb: 1024
         explicit_http_config:
           http2_protocol_options:
+            initial_stream_window_size: 1048576
+            initial_connection_window_size: 1073741824
             connection_keepalive: {interval: 300s, timeout: 20s}
             max_header_field_size_kb: 256
     outlier_detection:
@@ -710,6 +713,8 @@ clusters:
       consecutive_local_origin_failure: 2
       enforcing_local_origin_success_rate: 0
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -723,6 +728,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}}
     connect_timeout: 0.900s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -739,6 +745,8 @@ clusters:
           max_response_headers_kb: 1024
         explicit_http_config:
           http2_protocol_options:
+            initial_stream_window_size: 1048576
+            initial_connection_window_size: 1073741824
             connection_keepalive: {interval: 300s, timeout: 20s}
             max_header_field_size_kb: 256
     outlier_detection:
@@ -751,6 +759,8 @@ clusters:
       consecutive_local_origin_failure: 2
       enforcing_local_origin_success_rate: 0
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}

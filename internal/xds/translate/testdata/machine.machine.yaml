@@ -654,11 +654,13 @@ routes:
                   - name: hosts
                     typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
                 host_selection_retry_max_attempts: "6"
+        request_body_buffer_limit: "65536"
 clusters:
   - name: checkout.shop:8080
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, resource_api_version: V3}}
     connect_timeout: 1.800s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -679,6 +681,8 @@ clusters:
                   forward_reason_phrase: true
             enable_trailers: true
           http2_protocol_options:
+            initial_stream_window_size: 1048576
+            initial_connection_window_size: 1073741824
             connection_keepalive: {interval: 300s, timeout: 20s}
             max_header_field_size_kb: 256
     outlier_detection:
@@ -691,6 +695,8 @@ clusters:
       consecutive_local_origin_failure: 2
       enforcing_local_origin_success_rate: 0
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -722,7 +728,7 @@ clusters:
   - name: dst/127.148.77.119:8080
     alt_stat_name: destination
     connect_timeout: 2s
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     load_assignment:
       cluster_name: dst/127.148.77.119:8080
       endpoints:
@@ -737,7 +743,7 @@ clusters:
           max_retries: 2147483647
   - name: inbound/callers
     connect_timeout: 2s
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     load_assignment:
       cluster_name: inbound/callers
       endpoints:
@@ -759,6 +765,7 @@ clusters:
   - name: inbound/program
     type: ORIGINAL_DST
     connect_timeout: 10s
+    per_connection_buffer_limit_bytes: 16384
     lb_policy: CLUSTER_PROVIDED
     circuit_breakers:
       thresholds:
@@ -780,17 +787,23 @@ clusters:
                   forward_reason_phrase: true
             enable_trailers: true
           http2_protocol_options:
+            initial_stream_window_size: 65536
+            initial_connection_window_size: 1073741824
             connection_keepalive: {interval: 300s, timeout: 20s}
             max_header_field_size_kb: 256
     cleanup_interval: 60s
     upstream_bind_config:
-      socket_options: [{description: SO_PRIORITY, level: "1", name: "12", int_value: "5"}]
+      socket_options:
+        - {description: SO_PRIORITY, level: "1", name: "12", int_value: "5"}
+        - {description: SO_RCVBUF, level: "1", name: "8", int_value: "65536"}
+        - {description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}
     upstream_connection_options:
       tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
   - name: outside
     alt_stat_name: outside
     type: ORIGINAL_DST
     connect_timeout: 120s
+    per_connection_buffer_limit_bytes: 16384
     lb_policy: CLUSTER_PROVIDED
     circuit_breakers:
       thresholds:
@@ -799,8 +812,10 @@ clusters:
           max_requests: 2147483647
           max_retries: 2147483647
     cleanup_interval: 60s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     upstream_connection_options:
-      tcp_keepalive: {keepalive_probes: 14, keepalive_time: 60, keepalive_interval: 60}
+      tcp_keepalive: {keepalive_probes: 19, keepalive_time: 45, keepalive_interval: 45}
 endpoints:
   - cluster_name: checkout.shop:8080
     endpoints:

@@ -212,6 +212,7 @@ listeners:
         name: federator
     drain_type: MODIFY_ONLY
     enable_reuse_port: false
+    bypass_overload_manager: true
   - name: tunnel
     address: {socket_address: {address: 10.1.0.9, port_value: 7445}}
     stat_prefix: tunnel

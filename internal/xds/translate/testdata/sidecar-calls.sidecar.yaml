@@ -115,6 +115,8 @@ listeners:
                       regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
               http2_protocol_options:
                 max_concurrent_streams: 2147483647
+                initial_stream_window_size: 65536
+                initial_connection_window_size: 1073741824
                 override_stream_error_on_invalid_http_message: true
                 max_header_field_size_kb: 256
               server_header_transformation: PASS_THROUGH
@@ -205,7 +207,7 @@ listeners:
                       - header: {key: grpc-status, value: "4"}
                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
         name: outbound
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     traffic_direction: OUTBOUND
     internal_listener: {}
   - name: dst/10.96.1.1:8080
@@ -324,6 +326,8 @@ listeners:
                       regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
               http2_protocol_options:
                 max_concurrent_streams: 2147483647
+                initial_stream_window_size: 65536
+                initial_connection_window_size: 1073741824
                 override_stream_error_on_invalid_http_message: true
                 max_header_field_size_kb: 256
               server_header_transformation: PASS_THROUGH
@@ -414,7 +418,7 @@ listeners:
                       - header: {key: grpc-status, value: "4"}
                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
         name: outbound
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     traffic_direction: OUTBOUND
     internal_listener: {}
   - name: inbound
@@ -660,6 +664,7 @@ listeners:
             action:
               name: chain
               typed_config: {'@type': google.protobuf.StringValue, value: other ports plaintext}
+    per_connection_buffer_limit_bytes: 16384
     listener_filters:
       - name: original_dst
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
@@ -709,6 +714,7 @@ listeners:
                           body:
                             inline_string: |
                               federator: a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which
+                    request_body_buffer_limit: "65536"
               http_filters:
                 - name: router
                   typed_config:
@@ -732,6 +738,8 @@ listeners:
                       regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
               http2_protocol_options:
                 max_concurrent_streams: 2147483647
+                initial_stream_window_size: 1048576
+                initial_connection_window_size: 1073741824
                 override_stream_error_on_invalid_http_message: true
                 max_header_field_size_kb: 256
               server_header_transformation: PASS_THROUGH
@@ -884,7 +892,7 @@ listeners:
             action:
               name: chain
               typed_config: {'@type': google.protobuf.StringValue, value: refused}
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     listener_filters:
       - name: original_dst
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
@@ -991,6 +999,7 @@ listeners:
         action:
           name: chain
           typed_config: {'@type': google.protobuf.StringValue, value: outside}
+    per_connection_buffer_limit_bytes: 16384
     listener_filters:
       - name: original_dst
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
@@ -1018,6 +1027,7 @@ routes:
                   - name: hosts
                     typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
                 host_selection_retry_max_attempts: "6"
+        request_body_buffer_limit: "65536"
   - name: dst/10.96.1.1:8080
     virtual_hosts:
       - name: checkout.shop:8080
@@ -1039,6 +1049,7 @@ routes:
                   - name: hosts
                     typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
                 host_selection_retry_max_attempts: "6"
+        request_body_buffer_limit: "65536"
 clusters:
   - transport_socket_matches:
       - name: sidecar
@@ -1064,6 +1075,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, resource_api_version: V3}}
     connect_timeout: 1.800s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -1088,6 +1100,8 @@ clusters:
                   forward_reason_phrase: true
             enable_trailers: true
           http2_protocol_options:
+            initial_stream_window_size: 1048576
+            initial_connection_window_size: 1073741824
             connection_keepalive: {interval: 300s, timeout: 20s}
             max_header_field_size_kb: 256
     outlier_detection:
@@ -1112,6 +1126,7 @@ clusters:
           int_value: "201"
           ip_version: SOCKET_IP_VERSION_IPV6
         - {description: TCP_DEFER_ACCEPT, level: "6", name: "9", int_value: "1"}
+        - {description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -1124,6 +1139,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, resource_api_version: V3}}
     connect_timeout: 0.900s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -1144,6 +1160,8 @@ clusters:
                   forward_reason_phrase: true
             enable_trailers: true
           http2_protocol_options:
+            initial_stream_window_size: 1048576
+            initial_connection_window_size: 1073741824
             connection_keepalive: {interval: 300s, timeout: 20s}
             max_header_field_size_kb: 256
     outlier_detection:
@@ -1156,6 +1174,8 @@ clusters:
       consecutive_local_origin_failure: 2
       enforcing_local_origin_success_rate: 0
       max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -1189,6 +1209,7 @@ clusters:
     type: EDS
     eds_cluster_config: {eds_config: {ads: {}, resource_api_version: V3}}
     connect_timeout: 1.800s
+    per_connection_buffer_limit_bytes: 16384
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647
@@ -1213,6 +1234,8 @@ clusters:
                   forward_reason_phrase: true
             enable_trailers: true
           http2_protocol_options:
+            initial_stream_window_size: 1048576
+            initial_connection_window_size: 1073741824
             connection_keepalive: {interval: 300s, timeout: 20s}
             max_header_field_size_kb: 256
     outlier_detection:
@@ -1237,6 +1260,7 @@ clusters:
           int_value: "201"
           ip_version: SOCKET_IP_VERSION_IPV6
         - {description: TCP_DEFER_ACCEPT, level: "6", name: "9", int_value: "1"}
+        - {description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}
     common_lb_config:
       healthy_panic_threshold: {value: 1}
       locality_weighted_lb_config: {}
@@ -1249,6 +1273,7 @@ clusters:
     alt_stat_name: destination
     type: ORIGINAL_DST
     connect_timeout: 10s
+    per_connection_buffer_limit_bytes: 16384
     lb_policy: CLUSTER_PROVIDED
     circuit_breakers:
       thresholds:
@@ -1259,6 +1284,7 @@ clusters:
     cleanup_interval: 60s
     upstream_bind_config:
       socket_options:
+        - {description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}
         - description: IP_TTL
           name: "2"
           int_value: "201"
@@ -1287,11 +1313,11 @@ clusters:
           alpn_protocols: [federator]
         max_session_keys: 0
     upstream_connection_options:
-      tcp_keepalive: {keepalive_probes: 14, keepalive_time: 60, keepalive_interval: 60}
+      tcp_keepalive: {keepalive_probes: 19, keepalive_time: 45, keepalive_interval: 45}
   - name: dst/10.96.0.1:8080
     alt_stat_name: destination
     connect_timeout: 2s
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     load_assignment:
       cluster_name: dst/10.96.0.1:8080
       endpoints:
@@ -1322,7 +1348,7 @@ clusters:
   - name: dst/10.96.1.1:8080
     alt_stat_name: destination
     connect_timeout: 2s
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     load_assignment:
       cluster_name: dst/10.96.1.1:8080
       endpoints:
@@ -1339,6 +1365,7 @@ clusters:
     alt_stat_name: destination
     type: ORIGINAL_DST
     connect_timeout: 120s
+    per_connection_buffer_limit_bytes: 16384
     lb_policy: CLUSTER_PROVIDED
     circuit_breakers:
       thresholds:
@@ -1347,11 +1374,13 @@ clusters:
           max_requests: 2147483647
           max_retries: 2147483647
     cleanup_interval: 60s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     upstream_connection_options:
-      tcp_keepalive: {keepalive_probes: 14, keepalive_time: 60, keepalive_interval: 60}
+      tcp_keepalive: {keepalive_probes: 19, keepalive_time: 45, keepalive_interval: 45}
   - name: inbound/callers
     connect_timeout: 2s
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     load_assignment:
       cluster_name: inbound/callers
       endpoints:
@@ -1373,6 +1402,7 @@ clusters:
   - name: inbound/program
     type: ORIGINAL_DST
     connect_timeout: 10s
+    per_connection_buffer_limit_bytes: 16384
     lb_policy: CLUSTER_PROVIDED
     circuit_breakers:
       thresholds:
@@ -1394,17 +1424,23 @@ clusters:
                   forward_reason_phrase: true
             enable_trailers: true
           http2_protocol_options:
+            initial_stream_window_size: 65536
+            initial_connection_window_size: 1073741824
             connection_keepalive: {interval: 300s, timeout: 20s}
             max_header_field_size_kb: 256
     cleanup_interval: 60s
     upstream_bind_config:
-      socket_options: [{description: SO_PRIORITY, level: "1", name: "12", int_value: "5"}]
+      socket_options:
+        - {description: SO_PRIORITY, level: "1", name: "12", int_value: "5"}
+        - {description: SO_RCVBUF, level: "1", name: "8", int_value: "65536"}
+        - {description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}
     upstream_connection_options:
       tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
   - name: outside
     alt_stat_name: outside
     type: ORIGINAL_DST
     connect_timeout: 120s
+    per_connection_buffer_limit_bytes: 16384
     lb_policy: CLUSTER_PROVIDED
     circuit_breakers:
       thresholds:
@@ -1413,8 +1449,10 @@ clusters:
           max_requests: 2147483647
           max_retries: 2147483647
     cleanup_interval: 60s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     upstream_connection_options:
-      tcp_keepalive: {keepalive_probes: 14, keepalive_time: 60, keepalive_interval: 60}
+      tcp_keepalive: {keepalive_probes: 19, keepalive_time: 45, keepalive_interval: 45}
 endpoints:
   - cluster_name: checkout.shop.local:8080
     endpoints:

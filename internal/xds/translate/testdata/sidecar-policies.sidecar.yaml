@@ -18,7 +18,7 @@ listeners:
               max_connect_attempts: 6
               check_drain_close: true
         name: outbound
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     traffic_direction: OUTBOUND
     internal_listener: {}
   - name: inbound
@@ -197,6 +197,7 @@ listeners:
             action:
               name: chain
               typed_config: {'@type': google.protobuf.StringValue, value: other ports plaintext}
+    per_connection_buffer_limit_bytes: 16384
     listener_filters:
       - name: original_dst
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
@@ -225,6 +226,7 @@ listeners:
                           cluster: inbound/program
                           timeout: 0s
                           retry_policy: {retry_on: reset-before-request, num_retries: 2}
+                    request_body_buffer_limit: "65536"
               http_filters:
                 - name: callers
                   typed_config:
@@ -321,6 +323,8 @@ listeners:
                       regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
               http2_protocol_options:
                 max_concurrent_streams: 2147483647
+                initial_stream_window_size: 1048576
+                initial_connection_window_size: 1073741824
                 override_stream_error_on_invalid_http_message: true
                 max_header_field_size_kb: 256
               server_header_transformation: PASS_THROUGH
@@ -361,6 +365,7 @@ listeners:
                           body:
                             inline_string: |
                               federator: a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which
+                    request_body_buffer_limit: "65536"
               http_filters:
                 - name: router
                   typed_config:
@@ -384,6 +389,8 @@ listeners:
                       regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
               http2_protocol_options:
                 max_concurrent_streams: 2147483647
+                initial_stream_window_size: 1048576
+                initial_connection_window_size: 1073741824
                 override_stream_error_on_invalid_http_message: true
                 max_header_field_size_kb: 256
               server_header_transformation: PASS_THROUGH
@@ -495,7 +502,7 @@ listeners:
             action:
               name: chain
               typed_config: {'@type': google.protobuf.StringValue, value: refused}
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     listener_filters:
       - name: original_dst
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
@@ -614,6 +621,7 @@ listeners:
             action:
               name: chain
               typed_config: {'@type': google.protobuf.StringValue, value: denied}
+    per_connection_buffer_limit_bytes: 16384
     listener_filters:
       - name: original_dst
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
@@ -637,7 +645,7 @@ clusters:
           max_retries: 2147483647
   - name: inbound/callers
     connect_timeout: 2s
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     load_assignment:
       cluster_name: inbound/callers
       endpoints:
@@ -659,6 +667,7 @@ clusters:
   - name: inbound/program
     type: ORIGINAL_DST
     connect_timeout: 10s
+    per_connection_buffer_limit_bytes: 16384
     lb_policy: CLUSTER_PROVIDED
     circuit_breakers:
       thresholds:
@@ -680,17 +689,23 @@ clusters:
                   forward_reason_phrase: true
             enable_trailers: true
           http2_protocol_options:
+            initial_stream_window_size: 65536
+            initial_connection_window_size: 1073741824
             connection_keepalive: {interval: 300s, timeout: 20s}
             max_header_field_size_kb: 256
     cleanup_interval: 60s
     upstream_bind_config:
-      socket_options: [{description: SO_PRIORITY, level: "1", name: "12", int_value: "5"}]
+      socket_options:
+        - {description: SO_PRIORITY, level: "1", name: "12", int_value: "5"}
+        - {description: SO_RCVBUF, level: "1", name: "8", int_value: "65536"}
+        - {description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}
     upstream_connection_options:
       tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
   - name: outside
     alt_stat_name: outside
     type: ORIGINAL_DST
     connect_timeout: 120s
+    per_connection_buffer_limit_bytes: 16384
     lb_policy: CLUSTER_PROVIDED
     circuit_breakers:
       thresholds:
@@ -699,11 +714,14 @@ clusters:
           max_requests: 2147483647
           max_retries: 2147483647
     cleanup_interval: 60s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     upstream_connection_options:
-      tcp_keepalive: {keepalive_probes: 14, keepalive_time: 60, keepalive_interval: 60}
+      tcp_keepalive: {keepalive_probes: 19, keepalive_time: 45, keepalive_interval: 45}
   - name: outside/10.96.9.9:80
     alt_stat_name: destination
     connect_timeout: 120s
+    per_connection_buffer_limit_bytes: 16384
     load_assignment:
       cluster_name: outside/10.96.9.9:80
       endpoints:
@@ -715,5 +733,7 @@ clusters:
           max_pending_requests: 2147483647
           max_requests: 2147483647
           max_retries: 2147483647
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
     upstream_connection_options:
-      tcp_keepalive: {keepalive_probes: 14, keepalive_time: 60, keepalive_interval: 60}
+      tcp_keepalive: {keepalive_probes: 19, keepalive_time: 45, keepalive_interval: 45}

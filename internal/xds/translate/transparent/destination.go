@@ -111,7 +111,7 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(s.Clusters)) {
 		if spec := s.Clusters[name]; spec.Port == port && spec.Clients&traffic.Envoy != 0 {
-			c := envoy.SidecarCluster(&s.Config, name, spec, b.secrets)
+			c := withSmallBuffers(envoy.SidecarCluster(&s.Config, name, spec, b.secrets))
 			if b.signals && !s.CarriesHTTP(port) {
 				c.AltStatName = name + ir.TCPStatisticsSuffix
 			}
@@ -128,7 +128,7 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	c := aliasOf(b.name, s.Cluster(port))
 	c.Metadata = target
 	if hasListener {
-		c = envoy.InternalCluster(b.name)
+		c = envoy.WithSmallBuffer(envoy.InternalCluster(b.name))
 	}
 	c.AltStatName = destinationStats
 	own := translate.Encode(b.name, c)
@@ -143,8 +143,12 @@ func (b destinationClustersBuilder) withoutService(v *ir.View, found sidecar.Des
 		c.AltStatName = destinationStats
 		return translate.Encode(b.name, c)
 	}
-	c := passThrough(b.name, destinationStats)
+	c := withSmallBuffers(passThrough(b.name, destinationStats))
 	c.Metadata = target
+	if found.Kind == sidecar.Direct && b.machine == nil && v.Local.Directory.IPv4Of(b.address().Addr()).IsValid() {
+		leadTo(c, b.address())
+		v.Local.AddIPv4Fallbacks(c.GetLoadAssignment().GetEndpoints())
+	}
 	var servers []string
 	for _, written := range found.Servers {
 		id, _ := catalog.SPIFFEID(v.TrustDomain, written)
@@ -161,14 +165,22 @@ func (b destinationClustersBuilder) withoutService(v *ir.View, found sidecar.Des
 
 // checkedOutside returns the clusters that lead to the listener with the [destination.egressFilters], and on from there.
 func (b destinationClustersBuilder) checkedOutside(v *ir.View) []*translate.Resource {
-	toListener, onward := envoy.InternalCluster(b.name), passThrough(b.outsideCluster(), destinationStats)
+	toListener := envoy.InternalCluster(b.name)
+	onward := withSmallBuffers(passThrough(b.outsideCluster(), destinationStats))
 	toListener.AltStatName = destinationStats
-	onward.ClusterDiscoveryType, onward.LbPolicy, onward.CleanupInterval = nil, clusterv3.Cluster_ROUND_ROBIN, nil
-	onward.LoadAssignment = translate.StaticCluster(onward.GetName(), b.address().String()).GetLoadAssignment()
+	leadTo(onward, b.address())
 	own := translate.Encode(b.name, toListener)
 	own.HasListener = true
 	_, own.Clusters = b.externalFilters(v)
 	return []*translate.Resource{translate.Encode(onward.GetName(), onward), own}
+}
+
+// leadTo gives a cluster of [originalDestination] a fixed address instead.
+func leadTo(c *clusterv3.Cluster, at netip.AddrPort) {
+	c.ClusterDiscoveryType = nil
+	c.LbPolicy = clusterv3.Cluster_ROUND_ROBIN
+	c.CleanupInterval = nil
+	c.LoadAssignment = translate.StaticCluster(c.GetName(), at.String()).GetLoadAssignment()
 }
 
 // aliasOf returns a cluster that has the endpoints of another one. Load reports name the latter.
@@ -188,6 +200,7 @@ func aliasOf(name, other string) *clusterv3.Cluster {
 type destinationListenerBuilder struct {
 	destination
 	observer envoy.Observer
+	buffers  buffers
 }
 
 func (b destinationListenerBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
@@ -203,7 +216,7 @@ func (b destinationListenerBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	}
 	l := envoy.InternalListener(b.name, []*listenerv3.FilterChain{{Name: outboundName, Filters: filters}})
 	l.StatPrefix, l.TrafficDirection = destinationStats, corev3.TrafficDirection_OUTBOUND
-	return []*translate.Resource{translate.Encode(b.name, l)}
+	return []*translate.Resource{translate.Encode(b.name, b.buffers.limit(l, envoy.LocalWindow))}
 }
 
 // destinationRoutesBuilder builds the routes of that listener. They outlive it, for the connections that are draining.
@@ -221,5 +234,6 @@ func (b destinationRoutesBuilder) Build(v *ir.View, m *translate.Memo) []*transl
 	if s.IsLocal() {
 		zone = "cluster.local"
 	}
-	return []*translate.Resource{translate.EncodeRoutes(envoy.Observer{Region: b.region}.DialedRoutes(s, port, b.name, zone, b.cluster))}
+	routes := envoy.Observer{Region: b.region}.DialedRoutes(s, port, b.name, zone, b.cluster)
+	return []*translate.Resource{translate.EncodeRoutes(envoy.KeepBodies(routes))}
 }

@@ -170,6 +170,7 @@ const deniedMessage = `a policy denies this caller; "federator explain NAMESPACE
 func programCluster() *clusterv3.Cluster {
 	c := originalDestination(programName, envoy.HandshakeTimeout)
 	envoy.LeadToProgram(c)
-	c.UpstreamBindConfig = &corev3.BindConfig{SocketOptions: []*corev3.SocketOption{envoy.Priority(sidecar.ProgramPriority)}}
+	envoy.AddSocketOptions(c, envoy.Priority(sidecar.ProgramPriority), envoy.LimitReceived(envoy.InternalBufferKiB<<10))
+	envoy.LimitClusterBuffers(c, envoy.LocalWindow)
 	return c
 }

@@ -146,9 +146,9 @@ func passThrough(name, statsName string) *clusterv3.Cluster {
 	c := originalDestination(name, outsideConnectTimeout)
 	c.AltStatName = statsName
 	c.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: &corev3.TcpKeepalive{
-		KeepaliveTime:     wrapperspb.UInt32(60),
-		KeepaliveInterval: wrapperspb.UInt32(60),
-		KeepaliveProbes:   wrapperspb.UInt32(14),
+		KeepaliveTime:     wrapperspb.UInt32(45), // Linux tracks a half-closed connection for a minute
+		KeepaliveInterval: wrapperspb.UInt32(45),
+		KeepaliveProbes:   wrapperspb.UInt32(19),
 	}}
 	return c
 }

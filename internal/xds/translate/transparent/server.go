@@ -110,5 +110,5 @@ func (b limitingRoutesBuilder) Build(v *ir.View, m *translate.Memo) []*translate
 		}
 	}
 	routes := servedPort(b.port).LimitingRoutes(envoy.CallerLimits(found.services, found.ports), v.TrustDomain)
-	return []*translate.Resource{translate.Encode(routes.GetName(), routes)}
+	return []*translate.Resource{translate.Encode(routes.GetName(), envoy.KeepBodies(routes))}
 }

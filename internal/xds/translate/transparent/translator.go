@@ -35,6 +35,7 @@ type Translator struct {
 	cluster  string
 	secrets  string
 	families families
+	buffers  buffers
 	// systemRoots is [sidecar.Node.SystemRoots].
 	systemRoots string
 }
@@ -43,6 +44,7 @@ type Translator struct {
 func New(node *sidecar.Node, namespace, cluster string) *Translator {
 	t := &Translator{pod: sidecar.PodName{Namespace: namespace, Name: node.Pod}, cluster: cluster, secrets: node.Secrets}
 	t.ports, t.systemRoots = listenerPorts{outbound: sidecar.OutboundPort, inbound: sidecar.InboundPort}, node.SystemRoots
+	t.buffers.small = node.SmallBuffers
 	for _, a := range node.Addresses {
 		t.families.ipv4 = t.families.ipv4 || a.Is4()
 		t.families.ipv6 = t.families.ipv6 || a.Is6()
@@ -116,11 +118,13 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 	case k == translate.CDS && name == ir.Wildcard:
 		return translate.Shared(fixedClustersBuilder{server: server, caller: caller, zone: c.Zone, secrets: t.secrets})
 	case k == translate.LDS && name == ir.Wildcard:
-		return translate.Shared(fixedListenersBuilder{server: server, caller: caller, families: t.families, ports: t.ports, secrets: t.secrets})
+		return translate.Shared(fixedListenersBuilder{
+			server: server, caller: caller, families: t.families, ports: t.ports, secrets: t.secrets, buffers: t.buffers,
+		})
 	case k == translate.CDS && ir.IsDestination(name):
 		return translate.Shared(destinationClustersBuilder{destination: dialed, zone: c.Zone, secrets: t.secrets, signals: c.Signals})
 	case k == translate.LDS && ir.IsDestination(name):
-		return translate.Shared(destinationListenerBuilder{destination: dialed, observer: observer})
+		return translate.Shared(destinationListenerBuilder{destination: dialed, observer: observer, buffers: t.buffers})
 	case k == translate.RDS && ir.IsDestination(name):
 		return translate.Shared(destinationRoutesBuilder{destination: dialed, region: c.Place.Region, zone: c.Zone, cluster: t.cluster})
 	case k == translate.RDS && ir.IsExternal(name):
