@@ -27,10 +27,11 @@ func (r *Replica) injection() feature.Feature {
 	}
 	r.admission.Sidecars = r.cfg.Kubernetes.Sidecars
 	self := r.info.Replica
+	core := r.kube.API.CoreInformers.Core().V1()
 	server := &webhook.Server{
 		Options: r.cfg.Kubernetes.Sidecars, Core: r.kube.API.Core, Namespace: r.gatewayNamespace(),
-		Services: r.kube.API.CoreInformers.Core().V1().Services().Lister(),
-		Region:   self.Region, Cluster: self.Cluster, Release: self.Build, TLS: r.tls(), Log: r.log,
+		Services: core.Services().Lister(), Namespaces: core.Namespaces().Lister(), LimitRanges: core.LimitRanges().Lister(),
+		Region: self.Region, Cluster: self.Cluster, Release: self.Build, TLS: r.tls(), Log: r.log,
 	}
 	if r.pod != nil {
 		server.Pod, _ = os.Hostname() // a StatefulSet names each host after its pod

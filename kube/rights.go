@@ -55,6 +55,7 @@ func (d Denial) Right() string {
 func (d Denial) Role() string {
 	base, _, _ := strings.Cut(d.Resource, "/")
 	ofIngress := []string{"gatewayclasses", "gateways", "listenersets", "tlsroutes", "tcproutes", "backendtlspolicies", "edgepolicies"}
+	ofSidecars := []string{"servicecidrs", "limitranges", "egresspolicies", "externalservices", "mutatingwebhookconfigurations"}
 	switch {
 	case slices.Contains(ofIngress, base), base == "configmaps" && d.Namespace == "":
 		return "ClusterRole federator-ingress"
@@ -62,7 +63,7 @@ func (d Denial) Role() string {
 		return "Role federator in namespace " + d.Namespace
 	case d.Verb == "get" && base == "services": // a pod's own load balancer
 		return "Role federator-loadbalancer in namespace " + d.Namespace
-	case slices.Contains([]string{"servicecidrs", "egresspolicies", "externalservices", "mutatingwebhookconfigurations"}, base), base == "pods" && d.Verb != "get":
+	case slices.Contains(ofSidecars, base), base == "pods" && d.Verb != "get":
 		return "ClusterRole federator-sidecars"
 	}
 	return "ClusterRole federator"

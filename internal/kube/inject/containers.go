@@ -78,7 +78,7 @@ func agentContainer(pod *corev1.Pod, s Settings, config AgentConfig) (corev1.Con
 		c.SecurityContext.RunAsUser = new(int64(0))
 		c.SecurityContext.Capabilities.Add = []corev1.Capability{"NET_ADMIN", "SETUID"}
 	}
-	c.Resources, err = resourcesOf(pod, AgentContainer, agentSizes())
+	c.Resources, err = resourcesOf(pod, AgentContainer, agentSizes(), s.Sizing)
 	return c, err
 }
 
@@ -117,7 +117,7 @@ func proxyContainer(pod *corev1.Pod, s Settings) (corev1.Container, error) {
 			FailureThreshold: 1_000_000, // a restart would not help, and counts against a Job
 		}
 	}
-	c.Resources, err = resourcesOf(pod, ProxyContainer, proxySizes())
+	c.Resources, err = resourcesOf(pod, ProxyContainer, proxySizes(), s.Sizing)
 	return c, err
 }
 

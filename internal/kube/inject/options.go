@@ -31,6 +31,8 @@ type Options struct {
 	EnvoyImage string `json:"envoyImage,omitempty"`
 	// Capture is [CaptureInit], the default, or [CaptureCNI].
 	Capture string `json:"capture,omitempty"`
+	// Resources replace the default resources of the added containers.
+	Resources Resources `json:"resources,omitzero"`
 	// CertificateLifetime is that of the certificates of sidecars and of gateways. It applies to gateways
 	// even if sidecars are not enabled. 5 minutes to 24h, default 24h.
 	CertificateLifetime catalog.Duration `json:"certificateLifetime,omitempty"`
@@ -61,7 +63,7 @@ func (o Options) Lifetime() time.Duration {
 
 // Validate reports every invalid field.
 func (o Options) Validate() error {
-	errs := []error{validateImage("image", o.Image), validateImage("envoyImage", o.EnvoyImage)}
+	errs := []error{validateImage("image", o.Image), validateImage("envoyImage", o.EnvoyImage), o.Resources.validate()}
 	if o.Capture != "" && o.Capture != CaptureInit && o.Capture != CaptureCNI {
 		errs = append(errs, fmt.Errorf("kubernetes.sidecars.capture: expected %s or %s, found %.80q", CaptureInit, CaptureCNI, o.Capture))
 	}

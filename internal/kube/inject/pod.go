@@ -70,6 +70,18 @@ func keepAdmitted(c *corev1.Container, earlier corev1.Container) {
 	}
 	if len(c.Resources.Limits) == 0 && len(earlier.Resources.Requests)+len(earlier.Resources.Limits) > 0 {
 		c.Resources = earlier.Resources
+		return
+	}
+	keepOthers(c.Resources.Requests, earlier.Resources.Requests)
+	keepOthers(c.Resources.Limits, earlier.Resources.Limits)
+}
+
+// keepOthers copies the resources that injection never sets, such as ephemeral storage.
+func keepOthers(to, from corev1.ResourceList) {
+	for name, amount := range from {
+		if !slices.Contains(qosResources(), name) {
+			to[name] = amount
+		}
 	}
 }
 

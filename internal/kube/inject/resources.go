@@ -14,14 +14,30 @@ type sizes struct {
 	requests, limits corev1.ResourceList
 	// guaranteed are both its requests and its limits in a pod of that QoS class.
 	guaranteed corev1.ResourceList
+	// viable are the lowest limits to which a LimitRange can lower them.
+	viable corev1.ResourceList
+	// percent is its share of what a LimitRange for whole pods leaves.
+	percent int64
 }
 
 func proxySizes() sizes {
-	return sizes{requests: amounts("10m", "64Mi"), limits: amounts("1", "512Mi"), guaranteed: amounts("250m", "256Mi")}
+	return sizes{
+		requests:   amounts("10m", "64Mi"),
+		limits:     amounts("1", "512Mi"),
+		guaranteed: amounts("250m", "256Mi"),
+		viable:     amounts("10m", "64Mi"),
+		percent:    75,
+	}
 }
 
 func agentSizes() sizes {
-	return sizes{requests: amounts("5m", "16Mi"), limits: amounts("1", "128Mi"), guaranteed: amounts("100m", "64Mi")}
+	return sizes{
+		requests:   amounts("5m", "16Mi"),
+		limits:     amounts("1", "128Mi"),
+		guaranteed: amounts("100m", "64Mi"),
+		viable:     amounts("5m", "32Mi"),
+		percent:    25,
+	}
 }
 
 func amounts(cpu, memory string) corev1.ResourceList {
@@ -78,25 +94,48 @@ func bestEffort(pod *corev1.PodSpec) bool {
 // resourcesOf returns the resources of an injected container, which keep the pod's QoS class unless its annotations
 // say otherwise. For federator-proxy, federator.dev/proxy-cpu sets the request and the limit, and
 // federator.dev/proxy-cpu-limit only the limit.
-func resourcesOf(pod *corev1.Pod, container string, defaults sizes) (corev1.ResourceRequirements, error) {
+func resourcesOf(pod *corev1.Pod, container string, builtin sizes, z Sizing) (corev1.ResourceRequirements, error) {
+	defaults, err := z.defaults(container, builtin)
+	if err != nil {
+		return noResources(), err
+	}
 	r := defaults.in(&pod.Spec)
 	if bestEffort(&pod.Spec) { // admission has applied the namespace's defaults already
 		r = noResources()
 	}
 	for _, name := range qosResources() {
-		key := "federator.dev/" + strings.TrimPrefix(container, "federator-") + "-" + string(name)
+		allowed := boundsOf(z.Limits, name, &pod.Spec, defaults.percent)
+		if _, hasDefault := r.Limits[name]; hasDefault {
+			allowed.fit(r, name, milli(defaults.viable, name), milli(defaults.guaranteed, name))
+		}
+		key := amountKey(container, name)
 		if err := setAmount(pod.Annotations, key, name, r.Requests, r.Limits); err != nil {
 			return r, err
 		}
 		if err := setAmount(pod.Annotations, key+"-limit", name, r.Limits); err != nil {
 			return r, err
 		}
-		if request, limit := r.Requests[name], r.Limits[name]; request.Cmp(limit) > 0 {
-			return r, fmt.Errorf("annotation %s-limit: expected at least the request of %s, found %s; lower the request with %[1]s",
-				key, &request, &limit)
+		if err := checkOrder(key, r.Requests[name], r.Limits[name]); err != nil {
+			return r, err
+		}
+		if _, explicit := pod.Annotations[key]; !explicit {
+			allowed.raiseRequest(r, name)
 		}
 	}
 	return r, nil
+}
+
+// amountKey returns the annotation that sets a container's request and limit.
+func amountKey(container string, name corev1.ResourceName) string {
+	return "federator.dev/" + strings.TrimPrefix(container, "federator-") + "-" + string(name)
+}
+
+func checkOrder(key string, request, limit resource.Quantity) error {
+	if request.Cmp(limit) <= 0 {
+		return nil
+	}
+	return fmt.Errorf("annotation %s-limit: expected at least the request of %s, found %s; lower the request with %[1]s",
+		key, &request, &limit)
 }
 
 // setAmount copies the quantity in an annotation, if the pod has it, to the lists.

@@ -26,6 +26,8 @@ type Reviewer struct {
 	Namespace string
 	// Settings returns the current settings, without a secret.
 	Settings func() (Settings, error)
+	// Sizing returns that of a namespace. It may be nil.
+	Sizing func(namespace string) Sizing
 }
 
 // review answers a request to [InjectPath] or [GuardPath].
@@ -44,7 +46,7 @@ func (r Reviewer) review(path string, request *admissionv1.AdmissionRequest) *ad
 	case request.Namespace == r.Namespace || request.Namespace == metav1.NamespaceSystem, path == GuardPath && !r.hasForeignSidecar(&pod):
 		err = checkLabel(&pod)
 	default:
-		err = r.inject(&pod, response)
+		err = r.inject(&pod, request.Namespace, response)
 	}
 	response.Allowed = err == nil
 	if err != nil {
@@ -53,7 +55,7 @@ func (r Reviewer) review(path string, request *admissionv1.AdmissionRequest) *ad
 	return response
 }
 
-func (r Reviewer) inject(pod *corev1.Pod, response *admissionv1.AdmissionResponse) error {
+func (r Reviewer) inject(pod *corev1.Pod, namespace string, response *admissionv1.AdmissionResponse) error {
 	var settings Settings
 	var err error
 	if reason := Skipped(pod); reason == "" {
@@ -65,6 +67,9 @@ func (r Reviewer) inject(pod *corev1.Pod, response *admissionv1.AdmissionRespons
 		return fmt.Errorf("this replica cannot inject sidecars yet: %w", err)
 	}
 	settings.Secret = rand.Text()
+	if r.Sizing != nil {
+		settings.Sizing = r.Sizing(namespace)
+	}
 	injected, err := Pod(pod, settings)
 	if err != nil {
 		return fmt.Errorf("cannot add a sidecar: %w; to run the pod without one, label it %s=%s", err, InjectLabel, Disabled)

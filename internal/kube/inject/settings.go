@@ -12,6 +12,8 @@ type Settings struct {
 	// Capture is [CaptureInit] or [CaptureCNI].
 	Capture string
 	Release string
+	// Sizing is that of the pod's namespace.
+	Sizing Sizing
 
 	TrustDomain, Region, Cluster string
 	// Pins are those of the current roots. A sidecar follows later rotations from them.
@@ -35,7 +37,7 @@ func (s Settings) variables() []corev1.EnvVar {
 	}
 }
 
-// SettingsOf returns the settings with which a pod was injected, without the secret.
+// SettingsOf returns the settings with which a pod was injected, without the secret and the sizing.
 func SettingsOf(pod *corev1.Pod) Settings {
 	return Settings{
 		Image:       initContainer(pod, AgentContainer).Image,

@@ -39,6 +39,10 @@ func (w *Workload) Injection(ctx context.Context) (Object, error) {
 	if err != nil {
 		return nil, err
 	}
+	for i, added := range after.Spec.InitContainers[:2] { // only the webhook knows the defaults and the limits of the namespace
+		j := slices.IndexFunc(admitted.Spec.InitContainers, func(c corev1.Container) bool { return c.Name == added.Name })
+		after.Spec.InitContainers[i].Resources = admitted.Spec.InitContainers[j].Resources
+	}
 	template, err := templatePatch(before, after)
 	o := w.object("apps/v1", w.Kind, w.Name)
 	o["spec"] = Object{"template": template}

@@ -25,6 +25,13 @@ rules:
   - list
   - watch
 - apiGroups:
+  - ""
+  resources:
+  - limitranges
+  verbs:
+  - list
+  - watch
+- apiGroups:
   - federator.dev
   resources:
   - egresspolicies

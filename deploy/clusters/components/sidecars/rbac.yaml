@@ -12,6 +12,10 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list, watch]
+  # The resources of a sidecar must fit its namespace.
+  - apiGroups: [""]
+    resources: [limitranges]
+    verbs: [list, watch]
   - apiGroups: [federator.dev]
     resources: [egresspolicies, externalservices]
     verbs: [list, watch]

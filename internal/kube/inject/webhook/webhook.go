@@ -19,6 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
@@ -37,9 +38,11 @@ const (
 
 // Server serves the admission webhook of one replica, and keeps the API server's trust in it up to date.
 type Server struct {
-	Options  inject.Options
-	Core     kubernetes.Interface
-	Services corelisters.ServiceLister
+	Options     inject.Options
+	Core        kubernetes.Interface
+	Services    corelisters.ServiceLister
+	Namespaces  corelisters.NamespaceLister
+	LimitRanges corelisters.LimitRangeLister
 	// Namespace is that of the replicas. Pod is the replica's own pod, or "".
 	Namespace, Pod           string
 	Region, Cluster, Release string
@@ -53,7 +56,7 @@ type Server struct {
 // Serve answers reviews on a listener until ctx ends.
 func (w *Server) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{
-		Handler:        limitConcurrency(inject.Reviewer{Namespace: w.Namespace, Settings: w.settings}, maxReviews),
+		Handler:        limitConcurrency(inject.Reviewer{Namespace: w.Namespace, Settings: w.settings, Sizing: w.sizing}, maxReviews),
 		ReadTimeout:    requestTimeout,
 		WriteTimeout:   requestTimeout,
 		IdleTimeout:    2 * time.Minute, // longer than the API server's, so that it never uses a closing connection
@@ -99,6 +102,19 @@ func (w *Server) settings() (inject.Settings, error) {
 		s.Pins = append(s.Pins, pin.String())
 	}
 	return s, nil
+}
+
+// sizing reads the informers. If they are behind, admission refuses the pod, and its controller tries again.
+func (w *Server) sizing(namespace string) inject.Sizing {
+	sizing := inject.Sizing{Installation: w.Options.Resources}
+	if found, err := w.Namespaces.Get(namespace); err == nil {
+		sizing.Namespace = found.Annotations
+	}
+	ranges, _ := w.LimitRanges.LimitRanges(namespace).List(labels.Everything()) // listing a cache cannot fail
+	for _, r := range ranges {
+		sizing.Limits = append(sizing.Limits, r.Spec.Limits...)
+	}
+	return sizing
 }
 
 // Follow reads the address of the replicas' Service, and keeps the roots in the MutatingWebhookConfiguration,
