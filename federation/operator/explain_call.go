@@ -30,6 +30,9 @@ type podCall struct {
 
 // ExplainCall implements [routespb.RoutesServer].
 func (r *routesServer) ExplainCall(ctx context.Context, request *routespb.ExplainCallRequest) (*routespb.ExplainCallResponse, error) {
+	if workload, isMachine := strings.CutPrefix(request.GetPod(), routespb.MachinePrefix); isMachine {
+		return r.server.explainMachineCall(ctx, workload, request)
+	}
 	c, err := r.server.newPodCall(ctx, request)
 	if err != nil {
 		return nil, err
@@ -37,7 +40,7 @@ func (r *routesServer) ExplainCall(ctx context.Context, request *routespb.Explai
 	destination := c.directory.Destination(c.to, c.from.Namespace)
 	switch {
 	case destination.Kind == sidecar.Outside:
-		c.explainOutside()
+		c.explainOutside(c.directory.Egress(c.from.Namespace))
 	case destination.Service != catalog.ServiceName{}:
 		err = c.explainService(ctx, destination)
 	default:
@@ -57,7 +60,7 @@ func (s *Server) newPodCall(ctx context.Context, r *routespb.ExplainCallRequest)
 	cluster := s.ownCluster()
 	if cluster == nil {
 		return nil, unmet("NO_SIDECARS", "replica %s does not serve sidecars; pass --context with the pod's cluster, "+
-			"and enable sidecars there (docs/sidecars.md)", s.Self.Name)
+			"and enable sidecars there (docs/sidecars.md); for a call from a machine, pass its identity and --machine", s.Self.Name)
 	}
 	if !cluster.Directory.Ready() {
 		return nil, errPodsNotListed()
@@ -91,12 +94,11 @@ func (s *Server) newPodCall(ctx context.Context, r *routespb.ExplainCallRequest)
 
 func (c *podCall) hasSidecar() bool { return c.out.Identity != "" }
 
-func (c *podCall) explainOutside() {
+func (c *podCall) explainOutside(egress sidecar.Egress) {
 	c.out.Match = routespb.MatchOutside
 	c.out.ProtocolReason, c.out.MtlsReason = "calls to the outside pass through unchanged", "the address belongs to no pod or Service"
 	d := &routespb.Access{Decision: routespb.Allowed, Reason: "no EgressPolicy denies by default"}
 	c.out.Access = append(c.out.Access, d)
-	egress := c.directory.Egress(c.from.Namespace)
 	if rules := egress.Enforced; rules != nil {
 		d.Reason = egressReason(rules, c.from.Namespace, c.to)
 	}

@@ -25,18 +25,26 @@ func errPodsNotListed() error {
 
 func errNoPod(pod, cluster string) error {
 	return rpc.Error(codes.NotFound, "NOT_FOUND", fmt.Sprintf("found no pod %s in cluster %s; check its name, "+
-		"or pass --context with the pod's cluster", pod, cluster))
+		"or pass --context with the pod's cluster; for a call from a machine, pass its identity and --machine", pod, cluster))
+}
+
+func splitDestination(written string) (host string, port uint16, err error) {
+	host, text, _ := net.SplitHostPort(written) // after an error, there is no number
+	number, err := strconv.ParseUint(text, 10, 16)
+	if err != nil || number == 0 {
+		return "", 0, invalid("expected a destination such as 10.96.3.4:80, [fd00::1]:80 or cart.shop:80, found %.100q", written)
+	}
+	return host, uint16(number), nil
 }
 
 // dialled returns the address that the pod's program connects to when it is given HOST:PORT.
 func (c *podCall) dialled(written string) (netip.AddrPort, error) {
-	host, number, _ := net.SplitHostPort(written) // after an error, there is no number
-	port, err := strconv.ParseUint(number, 10, 16)
-	if err != nil || port == 0 {
-		return netip.AddrPort{}, invalid("expected a destination such as 10.96.3.4:80, [fd00::1]:80 or cart.shop:80, found %.100q", written)
+	host, port, err := splitDestination(written)
+	if err != nil {
+		return netip.AddrPort{}, err
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return netip.AddrPortFrom(ip.Unmap().WithZone(""), uint16(port)), nil
+		return netip.AddrPortFrom(ip.Unmap().WithZone(""), port), nil
 	}
 	name, clusterset, ok := serviceOfHost(host, c.from.Namespace, c.server.Zone)
 	if !ok {
@@ -44,10 +52,10 @@ func (c *podCall) dialled(written string) (netip.AddrPort, error) {
 	}
 	candidates, kind := c.directory.Nearby(name.Namespace, maxNamespacePorts), "cluster IP"
 	if clusterset {
-		candidates, kind = c.clustersetAddresses(name, uint16(port)), "clusterset IP"
+		candidates, kind = c.clustersetAddresses(name, port), "clusterset IP"
 	}
 	for _, at := range candidates {
-		if at.Port() != uint16(port) {
+		if at.Port() != port {
 			continue
 		}
 		if d := c.directory.Destination(at, c.from.Namespace); d.Service == name && (d.Kind == sidecar.FederatedService) == clusterset {

@@ -34,7 +34,13 @@ const (
 	MatchPod        = "pod"
 	MatchCluster    = "cluster"
 	MatchOutside    = "outside"
+	// MatchEndpoint is the address of an endpoint that a machine calls directly.
+	MatchEndpoint = "endpoint"
 )
+
+// MachinePrefix and NAMESPACE/ACCOUNT stand in [ExplainCallRequest.Pod] for a machine with that identity. An older replica
+// refuses that name, whereas it would ignore a new field.
+const MachinePrefix = "machine:"
 
 // The values of [ExplainCallResponse.Protocol].
 const (
