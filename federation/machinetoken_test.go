@@ -74,3 +74,41 @@ func TestAGroupTokenAdmitsMachinesUntilItExpiresAndStoresNothingOfThem(t *testin
 	_, err = operator.CreateMachineToken(t.Context(), request)
 	refusedWith(t, err, "cluster east-1 has no replica in region west")
 }
+
+func TestAGroupOfCallersSharesATokenAndLosesOneMachineAtATime(t *testing.T) {
+	t.Parallel()
+	p := place(t, "west", "a")
+	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
+	west := new(wrongClock).start(t, p)
+	settled(t, west)
+	operator := west.local(t)
+	create := func(machines uint32) token.Token {
+		request := &pb.CreateMachineTokenRequest{Workload: "shop/web", Machines: machines}
+		return got(token.Parse(got(operator.CreateMachineToken(t.Context(), request))(t).GetToken()))(t)
+	}
+	group, joiner := create(10), &enroll.Joiner{Now: time.Now}
+	var machines []enroll.Machine
+	for range 3 {
+		machines = append(machines, got(joiner.Redeem(t.Context(), group, got(identity.NewKey())(t)))(t))
+	}
+	revoke := func(id string, m enroll.Machine) error {
+		key := identity.SPKIKeyID(got(identity.MarshalPublic(m.Key.Public()))(t))
+		_, err := operator.RevokeMachineToken(t.Context(), &pb.RevokeTokenRequest{Id: id + "/" + key.String()})
+		return err
+	}
+	for revoked := range len(machines) {
+		for i, m := range machines {
+			_, err := joiner.MachineSVID(t.Context(), &m, identity.WorkloadID("test.example", "shop", "web"), got(identity.NewKey())(t))
+			if i < revoked && !errors.Is(err, enroll.ErrMachineToken) || i >= revoked && err != nil {
+				t.Errorf("with %d machines revoked, machine %d got %v", revoked, i, err)
+			}
+		}
+		if err := revoke(group.ID, machines[revoked]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := joiner.Redeem(t.Context(), group, got(identity.NewKey())(t)); !errors.Is(err, enroll.ErrMachineToken) {
+		t.Errorf("expected that a revoked machine cannot return with another key, found %v", err)
+	}
+	refusedWith(t, revoke(create(0).ID, machines[0]), "not for a group")
+}

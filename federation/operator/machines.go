@@ -60,21 +60,23 @@ func (s *Server) CreateMachineToken(ctx context.Context, r *pb.CreateMachineToke
 	return &pb.CreateMachineTokenResponse{Token: text, Info: s.machineInfo(o)}, nil
 }
 
-// machineScope validates what the machines of a new token may register.
-func (s *Server) machineScope(r *pb.CreateMachineTokenRequest) (machinetoken.Scope, error) {
-	if len(r.GetServices()) == 0 && len(r.GetCidrs()) == 0 && r.GetCluster() == "" && r.GetMachines() == 0 {
-		return machinetoken.Scope{}, nil
+// machineScope validates what the machines of a new token may register, and how many they may be.
+func (s *Server) machineScope(r *pb.CreateMachineTokenRequest) (scope machinetoken.Scope, err error) {
+	registers := len(r.GetServices()) > 0 || len(r.GetCidrs()) > 0 || r.GetCluster() != ""
+	if !registers && r.GetMachines() == 0 {
+		return scope, nil
 	}
 	if r.GetMachines() > machinetoken.MaxMachines {
-		return machinetoken.Scope{}, invalid("a token can be for at most %d machines, found %d", machinetoken.MaxMachines, r.GetMachines())
+		return scope, invalid("a token can be for at most %d machines, found %d", machinetoken.MaxMachines, r.GetMachines())
 	}
-	scope, err := machinetoken.ParseScope(r.GetServices(), cmp.Or(r.GetCluster(), s.Self.Cluster), r.GetCidrs())
-	if err != nil {
-		return scope, invalid("%v", err)
-	}
-	if !slices.ContainsFunc(s.regionReplicas(), func(r catalog.Replica) bool { return r.Cluster == scope.Cluster }) {
-		return scope, invalid("cluster %s has no replica in region %s; create the token on a replica of that cluster",
-			scope.Cluster, s.Self.Region)
+	if registers {
+		if scope, err = machinetoken.ParseScope(r.GetServices(), cmp.Or(r.GetCluster(), s.Self.Cluster), r.GetCidrs()); err != nil {
+			return scope, invalid("%v", err)
+		}
+		if !slices.ContainsFunc(s.regionReplicas(), func(r catalog.Replica) bool { return r.Cluster == scope.Cluster }) {
+			return scope, invalid("cluster %s has no replica in region %s; create the token on a replica of that cluster",
+				scope.Cluster, s.Self.Region)
+		}
 	}
 	for _, r := range s.regionReplicas() { // other regions never read the token, and see ordinary endpoints
 		if r.MaxProtocol < state.MachineProtocol {
@@ -124,7 +126,13 @@ func (s *Server) ListMachineTokens(_ context.Context, r *pb.ListMachineTokensReq
 
 // RevokeMachineToken revokes a token. The machines that have used it can no longer renew
 // their certificates, and their endpoints are withdrawn.
+//
+// An ID of the form TOKEN/KEY revokes one machine of a group. That is not a field of the request, because an older
+// replica would ignore the field, and revoke the whole group.
 func (s *Server) RevokeMachineToken(ctx context.Context, r *pb.RevokeTokenRequest) (*pb.RevokeTokenResponse, error) {
+	if id, key, isMachine := strings.Cut(r.GetId(), "/"); isMachine {
+		return &pb.RevokeTokenResponse{}, s.revokeMachine(ctx, id, key)
+	}
 	o, err := s.object(token.KindMachine, r.GetId())
 	if err == nil {
 		_, err = s.write(ctx, o.ObjectKey, nil)

@@ -20,6 +20,8 @@ func TestOnlyWhatMachinesNeedRequiresTheirProtocol(t *testing.T) {
 		"a registered endpoint":  {registered, MachineProtocol},
 		"a change of the source": {replacing, MachineProtocol},
 		"a token with a scope":   {token(`{"workload":"a/b","scope":{"cluster":"c"}}`), MachineProtocol},
+		"a group":                {token(`{"workload":"a/b","group":{"machines":2}}`), MachineProtocol},
+		"a revoked machine":      {token(`{"workload":"a/b","group":{"revoked":["00"]}}`), revocationProtocol},
 		"a token without one":    {token(`{"workload":"a/b","description":"scope"}`), MinProtocol},
 	} {
 		if got := versionOf(c.cmd); got != c.want {

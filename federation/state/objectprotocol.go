@@ -10,6 +10,9 @@ func (p *PutObject) needs() int {
 	if p.Deleted {
 		return MinProtocol
 	}
+	if p.revokesMachines() {
+		return revocationProtocol
+	}
 	return max(MinProtocol, p.Kind.ProtocolFor(p.Spec))
 }
 

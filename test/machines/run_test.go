@@ -41,6 +41,7 @@ func TestMachinesRegisterTheirPrograms(t *testing.T) {
 	w.run("register follows a directory", func(w site) { followsDirectory(w, group) })
 	w.run("a mistyped token file does not select another identity", refusesMistypedFile)
 	w.run("a token limits services and addresses", enforcesScope)
+	w.run("one machine of a group can be revoked", revokesOneMachine)
 	w.run("a token limits its machines, and can be revoked", enforcesMachines)
 }
 
@@ -298,6 +299,29 @@ func enforcesScope(w site) {
 	refused(scoped, "shop/mine", "127.0.2.1", "127.0.2.1 is not in 127.0.1.0/24", "--state", state)
 	w.answers("shop/mine")
 	w.answers("shop/other")
+}
+
+func revokesOneMachine(w site) {
+	west := w.Replica("west")
+	group := w.groupToken(loopback, 10)
+	args := func(ip string) []string {
+		return []string{"--service", "shop/group", "--port", "80", "--ip", ip, "--check", "none", "--drain", "0s"}
+	}
+	kept := w.start("127.0.4.1", w.command("register", group, args("127.0.4.1")...))
+	stolen := w.start("127.0.4.2", w.command("register", group, args("127.0.4.2")...))
+	w.answers("shop/group", kept, stolen)
+	origin := regexp.MustCompile(`127\.0\.4\.2 .* (machine/(\w+)/\w+)`).FindStringSubmatch(west.CLI("endpoints", "shop/group").OK(w).Out)
+	if origin == nil {
+		w.Fatal("expected the origin of the endpoint")
+	}
+	west.CLI("svid", "token", "delete", origin[2]+"/00").Fails(w, 2, "hex digits")
+	west.CLI("svid", "token", "delete", origin[1]).OK(w)
+	w.answers("shop/group", kept)
+	stolen.AwaitOutput("revoked")
+	stolen.Restart()
+	stolen.AwaitExit("exit status 1")
+	w.Exec(w.command("register", group, args("127.0.4.3")...), "").Fails(w, 1, "it expired")
+	w.Must(inDNS(west, "shop/group", kept))
 }
 
 func enforcesMachines(w site) {

@@ -259,15 +259,33 @@ func (t *table) probed(k lease.Key, passes bool, now time.Time) {
 
 // revoke ends the leases and the clients of a token.
 func (t *table) revoke(tokenID, reason string, now time.Time) {
+	t.revokeIf(func(origin string) bool { return setmerge.TokenOf(origin) == tokenID }, reason, now)
+}
+
+// revokeMachines is like revoke for some machines of a token, which are given by their short keys.
+func (t *table) revokeMachines(tokenID string, keys []string, now time.Time) {
+	present := map[string]bool{}
+	for _, key := range keys {
+		origin := setmerge.Machine + "/" + tokenID + "/" + key
+		if use := t.tokens[tokenID]; use != nil && use.leases[origin]+t.machines[origin] > 0 {
+			present[origin] = true
+		}
+	}
+	if len(present) > 0 {
+		t.revokeIf(func(origin string) bool { return present[origin] }, "this machine was revoked", now)
+	}
+}
+
+func (t *table) revokeIf(isRevoked func(origin string) bool, reason string, now time.Time) {
 	for _, s := range t.services {
 		for _, e := range s.entries {
-			if setmerge.TokenOf(e.origin) == tokenID {
+			if isRevoked(e.origin) {
 				t.end(e, revoked, now)
 			}
 		}
 	}
 	for c := range t.clients {
-		if c.grant.TokenID == tokenID {
+		if isRevoked(c.origin) {
 			t.dismiss(c, lease.Report{Refusal: &lease.Refusal{Reason: reason, Permanent: true}}, now)
 		}
 	}

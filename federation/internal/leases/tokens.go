@@ -2,12 +2,14 @@ package leases
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
@@ -55,8 +57,20 @@ func (k *Keeper) checkTokens(ctx context.Context, t *table, ids []string, valid 
 		switch err := k.Tokens.CheckToken(ctx, id); {
 		case err == nil:
 			valid[id] = stored
+			if keys := revokedMachines(stored); len(keys) > 0 {
+				k.changeAndWake(func(now time.Time) { t.revokeMachines(id, keys, now) })
+			}
 		case errors.Is(err, enroll.ErrMachineToken):
 			k.changeAndWake(func(now time.Time) { t.revoke(id, err.Error(), now) })
 		}
 	}
+}
+
+// revokedMachines returns the short keys that a stored token, which may be nil, no longer admits.
+func revokedMachines(stored *catalog.Object) []string {
+	var record machinetoken.Record
+	if stored == nil || json.Unmarshal(stored.Spec, &record) != nil || record.Group == nil {
+		return nil
+	}
+	return record.Group.Revoked
 }

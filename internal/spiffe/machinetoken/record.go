@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"io"
 	"regexp"
@@ -33,7 +34,8 @@ func (r Record) Grant(tokenID string, key identity.KeyID) Grant {
 // Admits reports whether a machine has redeemed the token with this key.
 func (r Record) Admits(key identity.KeyID, ticket []byte) bool {
 	if r.Group != nil {
-		return len(r.Group.TicketKey) == ed25519.PublicKeySize && ed25519.Verify(r.Group.TicketKey, ticketMessage(key), ticket)
+		return !slices.Contains(r.Group.Revoked, ShortKey(key)) &&
+			len(r.Group.TicketKey) == ed25519.PublicKeySize && ed25519.Verify(r.Group.TicketKey, ticketMessage(key), ticket)
 	}
 	return !key.IsZero() && r.Key == key
 }
@@ -49,6 +51,35 @@ type Group struct {
 	Machines  int               `json:"machines"`
 	Salt      []byte            `json:"salt"`
 	TicketKey ed25519.PublicKey `json:"ticketKey"`
+	// Revoked has the [ShortKey] of each machine whose ticket is no longer valid. It requires Raft protocol 15.
+	Revoked []string `json:"revoked,omitempty"`
+}
+
+const (
+	// shortKeyBytes is too much to search for another key with the same beginning.
+	shortKeyBytes = 12
+	// maxRevoked keeps a record well below the size of an object.
+	maxRevoked = 1000
+)
+
+// ShortKey returns the beginning of a key's ID, by which operators know a machine.
+func ShortKey(key identity.KeyID) string { return hex.EncodeToString(key[:shortKeyBytes]) }
+
+// Revoke adds a machine, which is given by its [ShortKey] or by the whole ID of its key.
+func (g *Group) Revoke(machine string) error {
+	key, err := hex.DecodeString(machine)
+	if err != nil || len(key) != shortKeyBytes && len(key) != len(identity.KeyID{}) {
+		return fmt.Errorf("key %.80q: expected the %d hex digits at the end of an endpoint's origin", machine, 2*shortKeyBytes)
+	}
+	short := hex.EncodeToString(key[:shortKeyBytes])
+	switch {
+	case slices.Contains(g.Revoked, short):
+	case len(g.Revoked) >= maxRevoked:
+		return fmt.Errorf("at most %d machines of a token can be revoked; move the others to a new token, and delete this one", maxRevoked)
+	default:
+		g.Revoked = append(g.Revoked, short)
+	}
+	return nil
 }
 
 // NewGroup returns the group of a new token.

@@ -30,11 +30,27 @@ func (a *app) svidTokenCmd() *cobra.Command {
 						t.GetUsedFrom(), registers(t), t.GetDescription())
 				}
 			}),
-		a.Ask("delete ID", "Revoke a token, so that its machines can no longer register or renew certificates", cobra.ExactArgs(1),
-			func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-				r, err := agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: args[0]})
-				return r, output.Line("token %s is revoked; its machine's current certificate stays valid until it expires", args[0]), err
-			}))
+		a.svidTokenDeleteCmd())
+	return cmd
+}
+
+func (a *app) svidTokenDeleteCmd() *cobra.Command {
+	const short = "Revoke a token, or one machine of a group, so that it can no longer register or renew certificates"
+	cmd := a.Ask("delete ID[/KEY]", short, cobra.ExactArgs(1),
+		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
+			written := strings.TrimPrefix(args[0], "machine/") // as in the origin of an endpoint
+			r, err := agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: written})
+			if id, key, isMachine := strings.Cut(written, "/"); isMachine {
+				return r, output.Line("machine %s is revoked; its current certificate stays valid until it expires. "+
+					"The other machines of token %s keep working, but new machines need a new token", key, id), err
+			}
+			return r, output.Line("token %s is revoked; its machine's current certificate stays valid until it expires", written), err
+		})
+	cmd.Long = `Revoke a token. Its machines can no longer renew certificates, and their endpoints are withdrawn.
+
+With ID/KEY, revoke only one machine of a group. "federator endpoints" shows that text as the
+origin of the machine's endpoints. New machines can then no longer redeem the token, because
+the revoked machine knows it too.`
 	return cmd
 }
 
@@ -45,8 +61,9 @@ func (a *app) svidTokenCreateCmd() *cobra.Command {
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 			request.Workload, request.Ttl = args[0], durationpb.New(ttl)
 			r, err := agent.CreateMachineToken(ctx, request)
-			if err == nil && len(request.GetServices()) > 0 && len(r.GetInfo().GetServices()) == 0 {
-				_, _ = agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: r.GetInfo().GetId()}) // its secret is never shown
+			info := r.GetInfo()
+			if err == nil && (len(request.GetServices()) > 0 && len(info.GetServices()) == 0 || request.GetMachines() != info.GetMachines()) {
+				_, _ = agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: info.GetId()}) // its secret is never shown
 				return nil, nil, errors.New("the agent runs an older release, in which machines cannot register; upgrade all replicas first")
 			}
 			return r, output.Line("%s", r.GetToken()), err
@@ -80,8 +97,8 @@ func checkTokenFlags(cmd *cobra.Command, r *pb.CreateMachineTokenRequest, ttl ti
 		return fmt.Errorf("--machines %d: expected 1 to %d", r.GetMachines(), machinetoken.MaxMachines)
 	case scoped && len(r.GetCidrs()) == 0:
 		return errors.New("--service needs --cidr: the addresses that the machines may register, such as 10.1.0.0/16")
-	case !scoped && (len(r.GetCidrs()) > 0 || r.GetCluster() != "" || r.GetMachines() > 0):
-		return errors.New("--cidr, --cluster and --machines need --service: the services that the machines may register")
+	case !scoped && (len(r.GetCidrs()) > 0 || r.GetCluster() != ""):
+		return errors.New("--cidr and --cluster need --service: the services that the machines may register")
 	}
 	return nil
 }

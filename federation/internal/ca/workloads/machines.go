@@ -46,7 +46,8 @@ func (w *Workloads) MachineSVID(ctx context.Context, a enroll.MachineAttempt) (*
 			return nil, err
 		}
 		w.Certs.RecordIssued(rotation.Workloads, m.Workload, answer.GetSvidChain())
-		w.Log.Info("a machine got its certificate", "id", id.String(), "token", a.TokenID, "peer", a.Origin)
+		w.Log.Info("a machine got its certificate", "id", id.String(),
+			"token", a.TokenID, "key", machinetoken.ShortKey(a.Key), "peer", a.Origin)
 	}
 	answer.TrustList = w.Certs.Verifier.Signed()
 	return answer, nil
