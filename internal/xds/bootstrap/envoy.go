@@ -73,13 +73,14 @@ func adsConfig() Document {
 }
 
 // replicasCluster returns the cluster for the xDS connection. It uses HTTP/2 pings, so that Envoy
-// detects a replica whose machine has vanished.
+// detects a replica whose machine has vanished. That must take less than the 15 seconds for which
+// a sidecar's first call to an address waits.
 func (b *Config) replicasCluster(secrets string) *clusterv3.Cluster {
 	c := translate.StaticCluster(ir.ReplicasCluster, b.Addresses()...)
 	c.TransportSocket = envoy.WatchingSVID(envoy.ClientTLS(secrets, []string{"spiffe://" + b.TrustDomain + "/federator/*"}), b.SVID)
 	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(&httpv3.HttpProtocolOptions{UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{
 		ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{
-			Http2ProtocolOptions: &corev3.Http2ProtocolOptions{ConnectionKeepalive: &corev3.KeepaliveSettings{Interval: durationpb.New(10 * time.Second), Timeout: durationpb.New(5 * time.Second)}},
+			Http2ProtocolOptions: &corev3.Http2ProtocolOptions{ConnectionKeepalive: &corev3.KeepaliveSettings{Interval: durationpb.New(7 * time.Second), Timeout: durationpb.New(5 * time.Second)}},
 		}},
 	}})
 	return c
