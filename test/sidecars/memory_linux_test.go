@@ -195,7 +195,7 @@ func inABurst(d *downloads) error { return d.startMany(2000) }
 
 func TestASidecarAtItsMemoryLimitRefusesNewConnectionsAndKeepsTheRest(t *testing.T) {
 	t.Parallel()
-	if n := overload(t, "tcp", 80<<20, inABurst); n > 0 {
+	if n := overload(t, "tcp", 64<<20, inABurst); n > 0 {
 		t.Errorf("%d of ten open downloads are broken", n)
 	}
 }
@@ -203,14 +203,20 @@ func TestASidecarAtItsMemoryLimitRefusesNewConnectionsAndKeepsTheRest(t *testing
 func TestASidecarAtItsMemoryLimitRefusesNewStreamsAndKeepsTheRest(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
-	twentyASecond := func(d *downloads) (err error) {
+	oneByOne := func(d *downloads) (err error) {
 		d.w.Await("the first download", d.start)
 		for next := time.Tick(50 * time.Millisecond); err == nil && len(d.open) < 500; err = d.start() {
 			<-next
+			d.w.Await("the open streams to fill their windows", func() error {
+				if sent := d.sent.Load(); sent < int64(len(d.open))<<20 {
+					return fmt.Errorf("the server has sent %d bytes on %d streams", sent, len(d.open))
+				}
+				return nil
+			})
 		}
 		return err
 	}
-	if n := overload(t, "http2", 128<<20, twentyASecond); n > 0 {
+	if n := overload(t, "http2", 128<<20, oneByOne); n > 0 {
 		t.Errorf("%d of ten open downloads are broken", n)
 	}
 }
