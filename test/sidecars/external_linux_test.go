@@ -223,6 +223,9 @@ func TestExternalServicesAreCalledByTheirNames(t *testing.T) {
 	n.gets("http://www.example.com/", n.bystander, "200 bystander by plaintext")                            // another namespace's host
 	n.gets("https://example.com/", n.bystander, "200 bystander by TLS")                                     // another server name
 	n.gets("http://API.example.com.:80/", n.real, "200 real by TLS to api.example.com for api.example.com") // a host in capitals
+	n.gets("http://api.example.com/?q=café", n.bystander, "400")
+	n.gets("http://api/", n.bystander, "503 federator: this host may stand for")
+	n.gets("http://"+n.real.Address(), n.real, "503 federator: the dialed address belongs")
 	n.is("an unknown method", n.call(n.client, "FROB", "http://api.example.com/", n.real), "200 real by TLS")
 	n.Await("retries", func() error {
 		n.failures.Store(0)
@@ -271,6 +274,15 @@ func TestExternalServicesAreCalledByTheirNames(t *testing.T) {
 			return nil
 		})
 	}
+}
+
+func TestATCPPortDoesNotTakeTheRequestsThatNeedTLS(t *testing.T) {
+	t.Parallel()
+	n := newInternet(t, "internet")
+	n.declare("shop/all", `{hosts: [db.example.com], networks: [10.0.0.0/8], ports: [{port: 80, protocol: TCP}]}`)
+	n.declare("shop/api", `{hosts: [api.example.com], ports: [{port: 80, protocol: HTTP, tls: {caCertificates: $CA}}]}`)
+	n.gets("http://api.example.com/", n.real, "200 real by TLS")
+	n.gets("http://other.test/", n.bystander, "200 bystander by plaintext")
 }
 
 func TestCircuitBreakersOfExternalServices(t *testing.T) {

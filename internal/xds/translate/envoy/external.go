@@ -2,6 +2,7 @@ package envoy
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
@@ -77,11 +78,11 @@ func (a Observer) ofExternal(service string, log *traffic.AccessLog) recorder {
 	}}
 }
 
-// ExternalRoutes returns the routes of some hosts, and sends all other requests to a cluster as they are.
-func ExternalRoutes(name string, hosts []*routev3.VirtualHost, others string) *routev3.RouteConfiguration {
-	tunnels := &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_ConnectMatcher_{ConnectMatcher: &routev3.RouteMatch_ConnectMatcher{}}}
-	var routes []*routev3.Route
-	for _, match := range []*routev3.RouteMatch{tunnels, translate.AnyPath()} {
+// ExternalRoutes returns the routes of some hosts, and sends all other requests to a cluster as they are, unless
+// one of the exceptions matches.
+func ExternalRoutes(name string, hosts []*routev3.VirtualHost, others string, exceptions ...*routev3.Route) *routev3.RouteConfiguration {
+	routes := slices.Clone(exceptions)
+	for _, match := range []*routev3.RouteMatch{AnyTunnel(), translate.AnyPath()} {
 		route := forwarding(others)
 		route.Match = match
 		retryNoResets(route)
@@ -91,6 +92,11 @@ func ExternalRoutes(name string, hosts []*routev3.VirtualHost, others string) *r
 	config.VirtualHosts = append(hosts, config.VirtualHosts...)
 	config.RequestHeadersToRemove = []string{ownProtoHeader}
 	return config
+}
+
+// AnyTunnel matches the requests with the method CONNECT, which have no path.
+func AnyTunnel() *routev3.RouteMatch {
+	return &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_ConnectMatcher_{ConnectMatcher: &routev3.RouteMatch_ConnectMatcher{}}}
 }
 
 func forwarding(cluster string) *routev3.Route {

@@ -776,22 +776,7 @@ listeners:
                               name: chain
                               typed_config: {'@type': google.protobuf.StringValue, value: others}
                 on_no_match:
-                  matcher:
-                    matcher_list:
-                      matchers:
-                        - predicate:
-                            single_predicate:
-                              input:
-                                name: alpn
-                                typed_config:
-                                  '@type': envoy.extensions.matching.common_inputs.network.v3.ApplicationProtocolInput
-                              value_match: {prefix: '''h'}
-                          on_match:
-                            action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: http}}
-                    on_no_match:
-                      action:
-                        name: chain
-                        typed_config: {'@type': google.protobuf.StringValue, value: others}
+                  action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: http}}
       on_no_match:
         action:
           name: chain
@@ -1562,22 +1547,7 @@ listeners:
                               name: chain
                               typed_config: {'@type': google.protobuf.StringValue, value: others}
                 on_no_match:
-                  matcher:
-                    matcher_list:
-                      matchers:
-                        - predicate:
-                            single_predicate:
-                              input:
-                                name: alpn
-                                typed_config:
-                                  '@type': envoy.extensions.matching.common_inputs.network.v3.ApplicationProtocolInput
-                              value_match: {prefix: '''h'}
-                          on_match:
-                            action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: http}}
-                    on_no_match:
-                      action:
-                        name: chain
-                        typed_config: {'@type': google.protobuf.StringValue, value: others}
+                  action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: http}}
       on_no_match:
         action:
           name: chain
@@ -2685,6 +2655,27 @@ routes:
                 inline_string: |
                   federator: no EgressPolicy of the namespace allows externalservice/shop/unlisted; add it to allow[].externalServices
         metadata: {filter_metadata: {federator: {target: external/shop/unlisted/HTTP/443}}}
+      - name: external/443/ambiguous
+        domains:
+          - api
+          - api,*
+          - api.payments
+          - api.payments,*
+          - api.payments.example,*
+          - api.payments.example.,*
+          - 'api.payments.example.:'
+          - 'api.payments.example:'
+          - 'api.payments:'
+          - api.payments:*
+          - 'api:'
+          - api:*
+        routes:
+          - match: {prefix: /}
+            direct_response:
+              status: 503
+              body:
+                inline_string: |
+                  federator: this host may stand for one of an ExternalService with tls, so the request is not sent in plaintext; write the full name of the server, in one Host header
       - name: external/443
         domains: ['*']
         routes:
@@ -2719,6 +2710,27 @@ routes:
                 inline_string: |
                   federator: no EgressPolicy of the namespace allows externalservice/shop/unlisted; add it to allow[].externalServices
         metadata: {filter_metadata: {federator: {target: external/shop/unlisted/HTTP/443}}}
+      - name: external/443/ambiguous
+        domains:
+          - api
+          - api,*
+          - api.payments
+          - api.payments,*
+          - api.payments.example,*
+          - api.payments.example.,*
+          - 'api.payments.example.:'
+          - 'api.payments.example:'
+          - 'api.payments:'
+          - api.payments:*
+          - 'api:'
+          - api:*
+        routes:
+          - match: {prefix: /}
+            direct_response:
+              status: 503
+              body:
+                inline_string: |
+                  federator: this host may stand for one of an ExternalService with tls, so the request is not sent in plaintext; write the full name of the server, in one Host header
       - name: external/443/patient
         domains: ['*']
         routes:

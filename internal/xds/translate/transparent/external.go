@@ -140,7 +140,8 @@ func (b externalRoutesBuilder) Build(v *ir.View, _ *translate.Memo) []*translate
 	config := envoy.ExternalRoutes(b.name, nil, othersName)
 	for port := range x.ports {
 		if strings.TrimSuffix(b.name, "/patient") == inspectionName(port, false) {
-			config = envoy.ExternalRoutes(b.name, x.virtualHosts(port), othersName)
+			hosts := append(x.virtualHosts(port), x.ambiguousHosts(port)...)
+			config = envoy.ExternalRoutes(b.name, hosts, othersName, x.refusedAddresses(port)...)
 		}
 	}
 	return []*translate.Resource{translate.EncodeRoutes(config)}

@@ -54,7 +54,12 @@ func (x externals) outsideChains() (*choice, []*listenerv3.FilterChain) {
 				entries = append(entries, inNetworks(t.chain(""), addresses...))
 			}
 		}
-		if selected = byAddressIfAny(entries, selected); selected != nil {
+		selected = byAddressIfAny(entries, selected)
+		if own := x.encryptedAddresses(port); len(own) > 0 && len(entries) > 0 { // a TCP port must not take their requests
+			inspected := inNetworks(envoy.UseChain(inspectionName(port, true)), own...)
+			selected = byAddressIfAny([]*xdsmatcherv3.IPMatcher_IPRangeMatcher{inspected}, selected)
+		}
+		if selected != nil {
 			ports[port] = selected
 		}
 	}
@@ -101,9 +106,12 @@ func (x externals) chooseInspection(port uint16) *choice {
 	return in(patient, known, in(hasty, allowed, patient))
 }
 
+// dialedKey names the filter state that has the dialed address.
+const dialedKey = "envoy.filters.listener.original_dst.local_ip"
+
 // shareDialed lets the internal listeners that follow restore the dialed address, which is a format string.
 func shareDialed(dialed string) *listenerv3.Filter {
-	value := envoy.FilterState("envoy.filters.listener.original_dst.local_ip", dialed)
+	value := envoy.FilterState(dialedKey, dialed)
 	value.SharedWithUpstream = statev3.FilterStateValue_TRANSITIVE
 	return setState(value)
 }
@@ -223,13 +231,14 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 	}
 
 	plaintext, afterSilence := envoy.UseChain(others), envoy.UseChain(others)
-	if targets := x.targets(port, external.HTTP); len(targets) > 0 {
+	if len(x.targets(port, external.HTTP)) > 0 {
 		l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{
 			Name: http, Filters: envoy.NetworkFilters(x.observer.ExternalHTTPManager(name)),
 		})
 		isHTTP := matches("alpn", &inputsv3.ApplicationProtocolInput{}, startsWith("'h"))
 		plaintext = firstOf([]*option{{Predicate: isHTTP, OnMatch: envoy.UseChain(http)}}, plaintext)
-		if slices.ContainsFunc(targets, func(t target) bool { return t.port.TLS != nil }) {
+		if len(x.encrypted(port)) > 0 { // what the inspector does not recognize may be an invalid request that needs TLS
+			plaintext = envoy.UseChain(http)
 			afterSilence = envoy.UseChain(silent)
 		}
 	}
