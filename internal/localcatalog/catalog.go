@@ -48,6 +48,7 @@ type Catalog struct {
 	spanning set[catalog.ServiceName]
 	routed   routedPorts
 	remote   federated
+	peers    *sidecar.Peers
 	ranges   ranges
 
 	stale   stale
@@ -87,7 +88,7 @@ const maxChanges = 1 << 16
 
 // New returns an empty catalog.
 func New(config Config) *Catalog {
-	return &Catalog{
+	c := &Catalog{
 		config:      config,
 		wake:        make(chan struct{}, 1),
 		services:    map[catalog.ServiceName]*service{},
@@ -109,6 +110,8 @@ func New(config Config) *Catalog {
 		stale:       stale{endpoints: set[catalog.ServiceName]{}, traffic: set[catalog.ServiceName]{}, pods: set[*pod]{}},
 		changes:     newChanges(false),
 	}
+	c.peers = sidecar.NewPeers(c.notePeer)
+	return c
 }
 
 // SetReady says that the source has described the whole cluster once.

@@ -121,7 +121,7 @@ func (c *Catalog) serversOf(name catalog.ServiceName, port uint16, endpoints rea
 }
 
 // Destination implements [sidecar.Directory]. A cluster IP comes first, then a pod, then an external address of
-// a Service, and then a pod of another cluster.
+// a Service, and then a pod of another cluster or a machine.
 func (c *Catalog) Destination(at netip.AddrPort, namespace string) sidecar.Destination {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -150,7 +150,7 @@ func (c *Catalog) Destination(at netip.AddrPort, namespace string) sidecar.Desti
 			return d
 		}
 	}
-	return c.remote.destination(at)
+	return c.peers.Encrypt(at, c.remote.destination(at))
 }
 
 func (a answers) find(at netip.AddrPort, namespace string) (sidecar.Destination, bool) {

@@ -43,12 +43,16 @@ func newFederated() federated {
 func (c *Catalog) Run(ctx context.Context) {
 	watch := c.config.Federation.Watch()
 	defer watch.Close()
+	expiry := time.NewTicker(expirePeersEvery)
+	defer expiry.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-watch.Changed():
 			c.update(func() { c.follow(watch.Take()) })
+		case now := <-expiry.C:
+			c.update(func() { c.peers.Expire(now) })
 		}
 	}
 }
@@ -67,6 +71,7 @@ func (c *Catalog) follow(changed catalog.Changes) {
 	for _, name := range changed.Services {
 		c.followService(name)
 	}
+	c.followPeers(changed)
 }
 
 func networksOf(cond *catalog.Conditions) map[string]string {
@@ -166,7 +171,11 @@ func (c *Catalog) remotePodsOf(s *catalog.Service) (pods []remotePod) {
 			continue
 		}
 		for _, e := range b.Set.Endpoints {
-			pods = append(pods, remotePod{e.Address, s.Name, e.Sidecar})
+			p := remotePod{e.Address, s.Name, e.Sidecar}
+			if sidecar.OnMachine(&e) { // only the endpoint's ports have mTLS, and the peers know them
+				p.account = ""
+			}
+			pods = append(pods, p)
 		}
 	}
 	return pods

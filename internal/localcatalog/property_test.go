@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -232,8 +233,10 @@ func TestEverySequenceOfChangesGivesTheResultOfOneBuildAndIsReported(t *testing.
 		w, m := newWorld(), &model{services: map[string]Service{}, pods: map[string]Pod{}}
 		before := read(w.Catalog)
 		w.Take()
-		for range 20 {
+		for i := range 20 {
 			m.change(t, w)
+			// One build cannot know the peers that have left, so they must be forgotten first.
+			w.update(func() { w.peers.Expire(time.Now().Add(time.Duration(i+1) * sidecar.RememberPeersFor)) })
 			after, changes := read(w.Catalog), w.Take()
 			if want := read(m.build(w.federation)); !reflect.DeepEqual(after, want) {
 				t.Fatalf("got\n%+v\nwant\n%+v", after, want)

@@ -6,13 +6,14 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/sidecar"
 )
 
 // Catalog indexes the federation for machines. It is safe for concurrent use. It stays empty until the first machine
-// needs it, so a replica without machines does not pay for it.
+// needs it or registers with a sidecar, so a federation without machines does not pay for it.
 type Catalog struct {
 	federation *catalog.Catalog
 	activate   func()
@@ -21,7 +22,7 @@ type Catalog struct {
 	active     bool
 	conditions *catalog.Conditions
 	names      names
-	endpoints  endpoints
+	endpoints  *endpoints
 	servers    servers
 	egress     egressRules
 }
@@ -38,8 +39,10 @@ func New(federation *catalog.Catalog) *Catalog {
 	c.activate = sync.OnceFunc(func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.active = true
-		c.apply(catalog.Changes{All: true})
+		if !c.active {
+			c.active = true
+			c.apply(catalog.Changes{All: true})
+		}
 	})
 	return c
 }
@@ -48,10 +51,36 @@ func New(federation *catalog.Catalog) *Catalog {
 func (c *Catalog) Apply(changed catalog.Changes) sidecar.Changes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.active {
-		return sidecar.Changes{}
+	if c.active {
+		return c.apply(changed)
 	}
-	return c.apply(changed)
+	// A sidecar may move to this replica while another one drains, so the index must have seen that endpoint leave.
+	if c.hasMachineSidecar(changed) {
+		c.active = true
+		return c.apply(catalog.Changes{All: true})
+	}
+	return sidecar.Changes{}
+}
+
+func (c *Catalog) hasMachineSidecar(changed catalog.Changes) bool {
+	onMachine := func(e catalog.Endpoint) bool { return e.Sidecar != "" && sidecar.OnMachine(&e) }
+	inBackend := func(b catalog.Backend) bool { return slices.ContainsFunc(b.Set.Endpoints, onMachine) }
+	inService := func(s *catalog.Service) bool { return s != nil && slices.ContainsFunc(s.Backends, inBackend) }
+	if changed.All {
+		return slices.ContainsFunc(c.federation.Services(), inService)
+	}
+	return slices.ContainsFunc(changed.Services, func(name catalog.ServiceName) bool { return inService(c.federation.Service(name)) })
+}
+
+// Expire forgets the sidecars that have left long ago, and returns what [Catalog.Apply] does. It may be called often.
+func (c *Catalog) Expire(now time.Time) (out sidecar.Changes) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.active {
+		c.endpoints.peers.Expire(now)
+		c.endpoints.take(&out)
+	}
+	return out
 }
 
 func (c *Catalog) apply(changed catalog.Changes) (out sidecar.Changes) {
@@ -75,13 +104,14 @@ func (c *Catalog) apply(changed catalog.Changes) (out sidecar.Changes) {
 		// The conditions are read after the service, so that they know the networks of its regions.
 		topology := c.federation.Conditions().Topology
 		added = c.names.set(name, s != nil) || added
-		out.Addresses = append(out.Addresses, c.endpoints.set(name, s, topology, changed.All)...)
+		c.endpoints.set(name, s, topology, changed.All)
 		out.Pods = append(out.Pods, c.servers.set(name, s)...)
 	}
 	if added {
 		out.Addresses = append(out.Addresses, sidecar.VirtualNetwork().Addr())
 	}
-	if c.endpoints.rebuildRanges() || allListeners {
+	c.endpoints.take(&out)
+	if allListeners {
 		out.Pods = append(out.Pods, sidecar.EveryMachine())
 	}
 	return out

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/maintenance"
 	"github.com/federator/federator/internal/sidecar"
 )
 
@@ -177,7 +178,8 @@ func TestEndpointsAreDialedDirectly(t *testing.T) {
 		t.Error("only the registered service and identity may report for an endpoint")
 	}
 
-	changes := w.remove(meshed)
+	w.remove(meshed)
+	changes := w.Expire(time.Now().Add(sidecar.RememberPeersFor))
 	if !slices.Equal(changes.Addresses, []netip.Addr{at.Addr()}) || !slices.Contains(changes.Pods, sidecar.EveryMachine()) {
 		t.Errorf("the removal changes %+v", changes)
 	}
@@ -186,11 +188,63 @@ func TestEndpointsAreDialedDirectly(t *testing.T) {
 	}
 }
 
+func TestAnEndpointNeedsMTLSWhileItsProgramMayStillRun(t *testing.T) {
+	web, at := service("web", "10.0.0.1", "web"), netip.MustParseAddrPort("10.0.0.1:80")
+	web.Set.Endpoints[0].Origin = "machine"
+	copied := service("copy", "10.0.0.1", "")
+	inMaintenance := object(maintenance.StoredAs, "m", `{"cluster": "w1", "endpoint": "10.0.0.1", "reason": "test"}`)
+	for name, c := range map[string]struct {
+		play      func(*world)
+		encrypted bool
+	}{
+		"it is withdrawn":              {func(w *world) { w.remove(web) }, true},
+		"it was withdrawn long ago":    {func(w *world) { w.remove(web); w.wait() }, false},
+		"it has returned":              {func(w *world) { w.remove(web); w.put(web); w.wait() }, true},
+		"it is in maintenance":         {func(w *world) { w.put(inMaintenance); w.wait() }, true},
+		"it has lost its sidecar":      {func(w *world) { w.put(service("web", "10.0.0.1", "")) }, false},
+		"another program has the port": {func(w *world) { w.remove(web); w.put(copied) }, false},
+		"another service had listed it": {func(w *world) {
+			w.put(copied)
+			w.remove(web)
+			w.put(service("copy", "10.0.0.1", ""))
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.put(web)
+			c.play(w)
+			m := w.machine("") // the first one at this replica
+			covered := slices.ContainsFunc(m.Ranges(), func(p netip.Prefix) bool { return p.Contains(at.Addr()) })
+			if got := m.Destination(at, ""); slices.Equal(got.Servers, []string{"shop/web"}) != c.encrypted || covered != c.encrypted {
+				t.Errorf("it is %+v, in %v", got, m.Ranges())
+			}
+		})
+	}
+}
+
+func (w *world) wait() { w.Expire(time.Now().Add(sidecar.RememberPeersFor)) }
+
+func TestThePoliciesOfAServicesOnlyPortGovernAMachinesOnlyPort(t *testing.T) {
+	want := []sidecar.Use{{Service: shop("web"), Port: port("http", 80)}}
+	for _, name := range []string{"http", "web", ""} {
+		w, web := newWorld(t), service("web", "10.0.0.1", "web")
+		w.put(web)
+		m := w.machine("web", port(name, 8080))
+		if got := m.Pod("", "").Port(8080).Uses; !slices.Equal(got, want) {
+			t.Errorf("the port %q has %+v", name, got)
+		}
+		w.remove(web)
+		if got := m.Pod("", "").Port(8080).Uses; !slices.Equal(got, want) {
+			t.Errorf("while the last endpoint drains, the port %q has %+v", name, got)
+		}
+	}
+}
+
 func TestAnotherEndpointChangesNoListeners(t *testing.T) {
 	w := newWorld(t)
 	w.put(service("web", "10.0.0.1", "web"))
 	w.machine("web")
-	if changes := w.put(service("web", "10.0.0.2", "web")); len(changes.Pods) > 0 || len(changes.Addresses) != 2 {
+	if changes := w.put(service("web", "10.0.0.2", "web")); len(changes.Pods) > 0 || len(changes.Addresses) != 1 {
 		t.Errorf("found %+v", changes)
 	}
 }

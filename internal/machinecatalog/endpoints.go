@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/sidecar"
@@ -15,69 +16,62 @@ const coverIPv4, coverIPv6 = 24, 64
 // endpoints indexes those of this network that a program may dial by their own addresses, and that are not simply
 // outside: the endpoints with a sidecar, and those of services without a virtual address.
 type endpoints struct {
+	peers     *sidecar.Peers
 	byService map[catalog.ServiceName]listing
-	byAddress map[netip.AddrPort][]endpoint
-	covers    map[netip.Prefix]int
-	stale     bool
-	ranges    []netip.Prefix
+	// direct counts the services without a virtual address that list a port.
+	direct map[netip.AddrPort]int
+	covers map[netip.Prefix]int
+	stale  bool
+	ranges []netip.Prefix
+	// changed has the addresses that have changed since the last call of take.
+	changed []netip.Addr
 }
 
 // listing is what one service has added to the index.
 type listing struct {
 	// sets are those that it was read from. A change of health keeps them.
-	sets      []*catalog.EndpointSet
-	endpoints map[endpoint]bool
+	sets   []*catalog.EndpointSet
+	direct map[netip.AddrPort]bool
 }
 
-// endpoint is one TCP port of an endpoint. account is empty without a sidecar.
-type endpoint struct {
-	at      netip.AddrPort
-	service catalog.ServiceName
-	account string
-}
-
-func newEndpoints() endpoints {
-	return endpoints{
+func newEndpoints() *endpoints {
+	x := &endpoints{
 		byService: map[catalog.ServiceName]listing{},
-		byAddress: map[netip.AddrPort][]endpoint{},
+		direct:    map[netip.AddrPort]int{},
 		covers:    map[netip.Prefix]int{},
 		stale:     true,
 	}
+	x.peers = sidecar.NewPeers(func(p sidecar.Peer, present bool) { x.note(p.At.Addr(), present) })
+	return x
 }
 
-// set reads a service, which may be nil, and returns the addresses that have changed.
-func (x *endpoints) set(name catalog.ServiceName, s *catalog.Service, topology *catalog.Topology, force bool) (changed []netip.Addr) {
+// set reads a service, which may be nil.
+func (x *endpoints) set(name catalog.ServiceName, s *catalog.Service, topology *catalog.Topology, force bool) {
 	old, next := x.byService[name], listing{sets: setsOf(s)}
 	if !force && slices.Equal(old.sets, next.sets) {
-		return nil
+		return
 	}
-	next.endpoints = endpointsOf(s, topology)
-	for e := range next.endpoints {
-		if !old.endpoints[e] {
-			x.byAddress[e.at] = append(x.byAddress[e.at], e)
-			x.count(e.at.Addr(), 1)
-			changed = append(changed, e.at.Addr())
+	backends := sidecar.InNetwork(s, topology)
+	x.peers.Set(name, backends, func(*catalog.EndpointSet, sidecar.Peer) bool { return true }, time.Now())
+	if s != nil && !hasVirtualAddress(s) {
+		next.direct = portsOf(backends)
+	}
+	for at := range next.direct {
+		if !old.direct[at] {
+			addCount(x.direct, at, true)
+			x.note(at.Addr(), true)
 		}
 	}
-	for e := range old.endpoints {
-		if !next.endpoints[e] {
-			x.remove(e)
-			changed = append(changed, e.at.Addr())
+	for at := range old.direct {
+		if !next.direct[at] {
+			addCount(x.direct, at, false)
+			x.note(at.Addr(), false)
 		}
 	}
 	x.byService[name] = next
 	if s == nil {
 		delete(x.byService, name)
 	}
-	return changed
-}
-
-func (x *endpoints) remove(e endpoint) {
-	x.byAddress[e.at] = slices.DeleteFunc(x.byAddress[e.at], func(other endpoint) bool { return other == e })
-	if len(x.byAddress[e.at]) == 0 {
-		delete(x.byAddress, e.at)
-	}
-	x.count(e.at.Addr(), -1)
 }
 
 func setsOf(s *catalog.Service) (sets []*catalog.EndpointSet) {
@@ -90,64 +84,61 @@ func setsOf(s *catalog.Service) (sets []*catalog.EndpointSet) {
 	return sets
 }
 
-func endpointsOf(s *catalog.Service, topology *catalog.Topology) map[endpoint]bool {
-	if s == nil {
-		return nil
-	}
-	found, dialedDirectly := map[endpoint]bool{}, !hasVirtualAddress(s)
-	for _, b := range s.Backends {
-		if topology.Remote(b.Region) {
-			continue
-		}
+func portsOf(backends []catalog.Backend) map[netip.AddrPort]bool {
+	found := map[netip.AddrPort]bool{}
+	for _, b := range backends {
 		for i := range b.Set.Endpoints {
-			e := &b.Set.Endpoints[i]
-			if e.Sidecar == "" && !dialedDirectly || !e.Address.IsValid() || e.Address.IsLoopback() {
-				continue
-			}
-			for _, p := range b.Set.Ports {
-				if p.Protocol == catalog.TCP {
-					found[endpoint{netip.AddrPortFrom(e.Address, e.PortNumber(p)), s.Name, e.Sidecar}] = true
-				}
+			for _, at := range sidecar.TCPPorts(b.Set, &b.Set.Endpoints[i]) {
+				found[at] = true
 			}
 		}
 	}
 	return found
 }
 
-func (x *endpoints) count(address netip.Addr, n int) {
+// note records that a port of an address was added or removed.
+func (x *endpoints) note(address netip.Addr, present bool) {
 	bits := coverIPv6
 	if address.Is4() {
 		bits = coverIPv4
 	}
-	cover, before := netip.PrefixFrom(address, bits).Masked(), len(x.covers)
-	x.covers[cover] += n
-	if x.covers[cover] == 0 {
-		delete(x.covers, cover)
-	}
+	before := len(x.covers)
+	addCount(x.covers, netip.PrefixFrom(address, bits).Masked(), present)
 	x.stale = x.stale || len(x.covers) != before
+	x.changed = append(x.changed, address)
 }
 
-// rebuildRanges reports whether the ranges have changed.
-func (x *endpoints) rebuildRanges() bool {
+func addCount[K comparable](counts map[K]int, key K, present bool) {
+	switch {
+	case present:
+		counts[key]++
+	case counts[key] > 1:
+		counts[key]--
+	default:
+		delete(counts, key)
+	}
+}
+
+// take adds what has changed since its last call.
+func (x *endpoints) take(out *sidecar.Changes) {
+	out.Addresses = append(out.Addresses, x.changed...)
+	x.changed = nil
 	if !x.stale {
-		return false
+		return
 	}
 	before := x.ranges
 	x.ranges = sidecar.FewRanges(append(slices.Collect(maps.Keys(x.covers)), sidecar.VirtualNetwork()))
 	x.stale = false
-	return !slices.Equal(before, x.ranges)
+	if !slices.Equal(before, x.ranges) {
+		out.Pods = append(out.Pods, sidecar.EveryMachine())
+	}
 }
 
 // destination answers for a real address. Any namespace can list any address, but only for itself can it say
 // that there is a sidecar.
 func (x *endpoints) destination(at netip.AddrPort) (d sidecar.Destination) {
-	for _, e := range x.byAddress[at] {
+	if x.direct[at] > 0 {
 		d.Kind = sidecar.Direct
-		if e.account != "" {
-			d.Servers = append(d.Servers, e.service.Namespace+"/"+e.account)
-		}
 	}
-	slices.Sort(d.Servers)
-	d.Servers = slices.Compact(d.Servers)
-	return d
+	return x.peers.Encrypt(at, d)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -15,6 +16,10 @@ type Machine struct {
 	catalog            *Catalog
 	declared           *sidecar.Machine
 	namespace, account string
+
+	mu sync.Mutex
+	// routed is what led to its service when that last existed.
+	routed []routedPort
 }
 
 var _ sidecar.Lookup = (*Machine)(nil)
@@ -69,8 +74,9 @@ func (m *Machine) Pod(_, _ string) *sidecar.Pod {
 		PodName: sidecar.PodName{Namespace: m.namespace, Name: sidecar.MachinePod(m.declared.Service)},
 		Account: m.account,
 	}
+	routed := m.routedPorts()
 	for _, p := range m.declared.Ports {
-		uses := m.catalog.servers.uses(m.service(), p)
+		uses := usesOf(m.service(), routed, p, len(m.declared.Ports) == 1)
 		if i := slices.IndexFunc(pod.Ports, func(other sidecar.PodPort) bool { return other.Number == p.Number }); i >= 0 {
 			pod.Ports[i].Uses = append(pod.Ports[i].Uses, uses...)
 		} else {
@@ -81,6 +87,17 @@ func (m *Machine) Pod(_, _ string) *sidecar.Pod {
 	return pod
 }
 
+// routedPorts returns what leads to the machine's service. A service vanishes with its last endpoint, and its policies must
+// keep governing the ports of that endpoint while it drains.
+func (m *Machine) routedPorts() []routedPort {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if now := m.catalog.servers.byBackend[m.service()]; len(now) > 0 {
+		m.routed = slices.Clone(now)
+	}
+	return m.routed
+}
+
 func (m *Machine) service() catalog.ServiceName {
 	return catalog.ServiceName{Namespace: m.namespace, Name: m.declared.Service}
 }
@@ -89,7 +106,8 @@ func (m *Machine) service() catalog.ServiceName {
 func (m *Machine) Serves(at netip.AddrPort) bool {
 	m.catalog.mu.RLock()
 	defer m.catalog.mu.RUnlock()
-	return slices.Contains(m.catalog.endpoints.byAddress[at], endpoint{at, m.service(), m.account})
+	isOwn := func(p sidecar.Peer) bool { return p.Service == m.service() && p.Account == m.account }
+	return slices.ContainsFunc(m.catalog.endpoints.peers.At(at), isOwn)
 }
 
 // Egress implements [sidecar.Lookup].

@@ -21,6 +21,8 @@ type routedPort struct {
 	from    sidecar.Use
 	backend catalog.ServiceName
 	port    catalog.Port
+	// isOnly is true if a cluster has no other port of the backend.
+	isOnly bool
 }
 
 func newServers() servers {
@@ -32,7 +34,7 @@ func (x *servers) set(parent catalog.ServiceName, s *catalog.Service) (changed [
 	var next []routedPort
 	if s != nil {
 		for _, use := range tenancy.GovernedUses(s) {
-			next = append(next, routedPort{sidecar.Use{Service: parent, Port: use.Port}, use.Version.Name, use.VersionPort})
+			next = append(next, routedPortsOf(parent, use)...)
 		}
 	}
 	old := x.byParent[parent]
@@ -52,6 +54,28 @@ func (x *servers) set(parent catalog.ServiceName, s *catalog.Service) (changed [
 	return changed
 }
 
+// routedPortsOf returns a port of a backend, and what each cluster has in its place, which may differ in name or number.
+func routedPortsOf(parent catalog.ServiceName, use catalog.PortUse) []routedPort {
+	merged := routedPort{from: sidecar.Use{Service: parent, Port: use.Port}, backend: use.Version.Name, port: use.VersionPort}
+	all := []routedPort{merged}
+	for _, b := range use.Version.Backends {
+		i := slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool { return p.Name == merged.port.Name })
+		if i < 0 {
+			i = slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool { return p.Number == merged.port.Number })
+		}
+		if i < 0 || b.Set.Ports[i].Protocol != catalog.TCP {
+			continue
+		}
+		own := merged
+		own.port = b.Set.Ports[i]
+		own.isOnly = len(b.Set.Ports) == 1
+		if !slices.Contains(all, own) {
+			all = append(all, own)
+		}
+	}
+	return all
+}
+
 func put(m map[catalog.ServiceName][]routedPort, name catalog.ServiceName, ports []routedPort) {
 	m[name] = ports
 	if len(ports) == 0 {
@@ -59,13 +83,15 @@ func put(m map[catalog.ServiceName][]routedPort, name catalog.ServiceName, ports
 	}
 }
 
-// uses returns, in order, the ports of services that govern a port which a machine declares for its service.
+// usesOf returns, in order, the ports of services that govern a port which a machine declares for its service. routed are
+// those that lead to the service, and isOnly is true if the machine declares no other port.
 //
-// An endpoint may have another number for a named port of its service, so the name counts as well as the number. The
-// service need not exist yet: its policies then apply to the declared port, and so the port is never open before them.
-func (x *servers) uses(service catalog.ServiceName, declared catalog.Port) (uses []sidecar.Use) {
-	for _, r := range x.byBackend[service] {
-		if r.port.Number == declared.Number || r.port.Name != "" && r.port.Name == declared.Name {
+// An endpoint may have another number for a port of its service, so the name counts as well as the number. A machine's
+// only port is also accepted under any name, if the service has only one port in its cluster. The service need not exist
+// yet: its policies then apply to the declared port, and so the port is never open before them.
+func usesOf(service catalog.ServiceName, routed []routedPort, declared catalog.Port, isOnly bool) (uses []sidecar.Use) {
+	for _, r := range routed {
+		if r.port.Number == declared.Number || r.port.Name == declared.Name || isOnly && r.isOnly {
 			uses = append(uses, r.from)
 		}
 	}

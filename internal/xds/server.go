@@ -178,6 +178,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 			tick = wait.NextPoll(ctx, rampTick)
 			s.cache.invalidate(s.view.StepRamps(time.Now()))
 			s.cache.invalidate(s.view.Local.Expire(time.Now()))
+			s.cache.invalidate(ir.LookupTopics(s.machines.Expire(time.Now())))
 			review.Do(func() { s.loads.Review(time.Now()) })
 		}
 	}
