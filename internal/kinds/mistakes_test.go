@@ -45,3 +45,22 @@ func TestObjectsOfIstioAreRefusedWithTheirReplacement(t *testing.T) {
 		}
 	}
 }
+
+func TestAPolicyDoesNotOpenWhenItsLastEntryIsCommentedOut(t *testing.T) {
+	egress, access := header("EgressPolicy", "name: a, namespace: shop"), header("AccessPolicy", "name: a, namespace: shop")
+	for text, want := range map[string]string{
+		egress + "spec:\n  allow:\n  # - networks: [10.0.0.0/8]\n":              "spec.allow is empty, so the policy would allow everything",
+		egress + "spec:\n  allow: null\n  dryRun: true\n":                       "spec.allow is empty",
+		egress + "spec:\n  defaultDeny: # true\n":                               "spec.defaultDeny is empty",
+		egress + "spec:\n  # defaultDeny: true\n":                               "spec",
+		egress + "spec:\n  allow:\n  - networks: [10.0.0.0/8]\n    ports:\n":    "spec.allow[0].ports is empty",
+		egress + "spec:\n  defaultDeny: true\n  allow:\n":                       "[]",
+		egress + "spec:\n  allow:\n  - {networks: [10.0.0.0/8], ports: null}\n": "[]",
+		access + "spec:\n  allow:\n  # - callers: [shop/web]\n":                 "spec.allow",
+		access + "spec:\n  allow:\n  - methods: [GET]\n    callers:\n":          "callers",
+	} {
+		if found := fmt.Sprint(load(text).Mistakes); !strings.Contains(found, want) {
+			t.Errorf("expected %q, found %s in:\n%s", want, found, text)
+		}
+	}
+}
