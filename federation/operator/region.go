@@ -83,15 +83,16 @@ func (s *Server) RotateKeyring(ctx context.Context, r *pb.RotateKeyringRequest) 
 			return nil, missing("region", region, known)
 		}
 	}
-	if err := s.Config.RotateKeyring(ctx, r.GetWithout()); err != nil {
-		return nil, externalError(err)
-	}
 	detail := "begun"
 	if len(r.GetWithout()) > 0 {
 		detail = "without " + strings.Join(r.GetWithout(), ", ")
 	}
 	if _, err := s.note(ctx, "rotate-keyring", "gossip keyring", detail); err != nil {
 		return nil, err
+	}
+	if err := s.Config.RotateKeyring(ctx, r.GetWithout()); err != nil {
+		_, _ = s.note(ctx, "rotate-keyring", "gossip keyring", "not confirmed, and may have had no effect: "+err.Error()) // the first error matters
+		return nil, externalError(err)
 	}
 	return s.KeyringStatus(ctx, nil)
 }

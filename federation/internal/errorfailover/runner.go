@@ -136,6 +136,7 @@ func (r *Runner) step(ctx context.Context, name catalog.ServiceName, s *State) e
 	in := Input{Now: now, Service: name, Rule: service.Traffic.ServicePolicy().ErrorFailover.Rule(), Reports: r.reports(name)}
 	recent := in.Reports(now.Add(-in.Rule.Window))
 	if current == nil && recent.Total().Errors == 0 && len(s.closed) == 0 {
+		s.audited = nil
 		return nil
 	}
 	expired := current != nil && !now.Before(current.Until())
@@ -149,18 +150,21 @@ func (r *Runner) step(ctx context.Context, name catalog.ServiceName, s *State) e
 	next, changes := s.Step(in)
 	lifetime := lifetimeOf(in.Rule.Window)
 	renew := len(next.Breakers) > 0 && len(changes) == 0 && (len(recent) > 0 || in.Recovering) && current.Until().Sub(now) < lifetime/2
+	if expired {
+		for _, b := range current.Breakers {
+			changes = slices.Insert(changes, 0, Change{catalog.Breaker{Locality: b.Locality, State: Closed}, "the decision has expired"})
+		}
+	}
+	if err := r.record(ctx, name, s, changes); err != nil {
+		return err
+	}
 	if len(changes) > 0 || renew || expired {
 		if err := r.store(ctx, key, catalog.BreakerDecision{DecidedAt: now, Duration: catalog.Duration(lifetime), Breakers: next.Breakers}); err != nil {
 			return err
 		}
 	}
 	*s = next
-	if expired {
-		for _, b := range current.Breakers {
-			changes = slices.Insert(changes, 0, Change{catalog.Breaker{Locality: b.Locality, State: Closed}, "the decision has expired"})
-		}
-	}
-	return r.record(ctx, name, changes)
+	return nil
 }
 
 // lifetimeOf returns how long a decision lasts unless it is renewed.
@@ -212,14 +216,21 @@ func (r *Runner) write(ctx context.Context, cmd state.Command) error {
 	return r.Raft.Write(ctx, cmd)
 }
 
-// record explains changes in the log and in the audit log.
-func (r *Runner) record(ctx context.Context, name catalog.ServiceName, changes []Change) error {
-	var errs []error
+// record explains changes in the log and in the audit log, before they are stored. In the other order, a leader that fails in
+// between would leave a change without an entry. A change that is tried again gets no second entry.
+func (r *Runner) record(ctx context.Context, name catalog.ServiceName, s *State, changes []Change) error {
 	for _, c := range changes {
+		change := fmt.Sprint(c.Locality, c.State)
+		if slices.Contains(s.audited, change) {
+			continue
+		}
+		if err := r.write(ctx, &state.Audit{Action: "failover on errors", Target: "service/" + name.String(), Detail: c.String()}); err != nil {
+			return err
+		}
 		r.Log.Warn("failover on errors: "+c.String(), "service", name.String())
-		errs = append(errs, r.write(ctx, &state.Audit{Action: "failover on errors", Target: "service/" + name.String(), Detail: c.String()}))
+		s.audited = append(s.audited, change)
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // deleteUnused deletes this region's expired decisions for services that no longer have the policy.

@@ -3,6 +3,7 @@ package errorfailover
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -263,5 +264,27 @@ func TestSimulatedRates(t *testing.T) {
 			})
 		}
 		t.Log(line)
+	}
+}
+
+func TestEveryChangeHasOneAuditEntryWhicheverWriteFails(t *testing.T) {
+	for _, failing := range []state.Command{&state.Audit{}, &state.PutObject{}} {
+		simulate(t, 1, defaults, func(w *world) {
+			refuse := func(refuses func(state.Command) bool) {
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				w.refuses = refuses
+			}
+			w.loadEverywhere(50)
+			refuse(func(cmd state.Command) bool { return fmt.Sprintf("%T", cmd) == fmt.Sprintf("%T", failing) })
+			w.failIn("west")
+			w.run(8 * time.Second)
+			refuse(nil)
+			w.until(time.Minute, "west", open)
+			opened := slices.DeleteFunc(w.audit(), func(entry string) bool { return !strings.Contains(entry, "west is open") })
+			if len(opened) != 1 {
+				w.t.Errorf("after a failed %T, the audit trail is %q", failing, w.audit())
+			}
+		})
 	}
 }

@@ -44,6 +44,8 @@ type State struct {
 	// and are all that a new leader needs.
 	Breakers []catalog.Breaker
 	closed   map[catalog.Locality]history
+	// audited are the changes that the audit trail has, and that could not be stored yet.
+	audited []string
 }
 
 // history is what the leader remembers about a locality whose breaker is closed.

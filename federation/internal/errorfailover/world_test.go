@@ -47,6 +47,8 @@ type world struct {
 	mu       sync.Mutex
 	state    *state.State
 	commands int
+	// refuses, if set, says which commands fail.
+	refuses func(state.Command) bool
 }
 
 type simClient struct {
@@ -123,6 +125,9 @@ func (w *world) Read(read func(*state.State)) {
 func (w *world) Write(_ context.Context, cmd state.Command) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.refuses != nil && w.refuses(cmd) {
+		return context.DeadlineExceeded
+	}
 	w.commands++
 	envelope, err := state.NewEnvelope(state.Meta{ID: fmt.Sprint(w.commands), Time: time.Now()}, cmd)
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/internal/membership"
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -100,14 +99,14 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 		change = r.takeOver
 	}
 	r.deciding.Lock()
-	answer, plan, err := change(ctx, c)
+	answer, plan, err := change(ctx, req)
 	r.deciding.Unlock()
 	if err != nil {
 		return nil, err
 	}
 	answer.Plan = append(answer.Plan, orderOf(c).Risks()...)
 	if !c.GetDryRun() && len(answer.GetPlan()) > 0 {
-		r.finishChange(ctx, req, answer)
+		r.finishChange(ctx)
 	}
 	if plan.Begun && !begun {
 		answer.Plan = append(answer.Plan, downgradeNotice)
@@ -115,14 +114,8 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 	return &pb.ForwardCAChangeResponse{Answer: answer, Trust: r.Certs.TrustFor(&pb.SignedTrust{})}, nil
 }
 
-// finishChange audits a committed change and takes its first steps. It returns no error, because the caller would
-// repeat the change.
-func (r *Rotator) finishChange(ctx context.Context, req *pb.ForwardCAChangeRequest, answer *pb.ChangeCAResponse) {
-	c := req.GetChange()
-	entry := &state.Audit{Action: "ca-" + c.GetAction(), Target: cmp.Or(strings.TrimSpace(c.GetLevel()+" "+c.GetRegion()), "rotations"), Detail: strings.Join(answer.GetPlan(), " ")}
-	if _, err := r.Region.Propose(ctx, state.Meta{Actor: req.GetActor(), From: fmt.Sprintf("%.128s", req.GetOrigin())}, entry); err != nil {
-		r.Log.Error("could not write the audit entry for a change of the CAs", "action", entry.Action, "actor", req.GetActor(), "error", err)
-	}
+// finishChange takes the first steps of a committed change. It returns no error, because the caller would repeat the change.
+func (r *Rotator) finishChange(ctx context.Context) {
 	if err := errors.Join(r.revokeTokens(ctx, r.Certs.Plan()), r.decide(ctx)); err != nil {
 		r.Log.Debug("could not take the first steps of a change; they will be retried", "error", err)
 	}
@@ -145,7 +138,8 @@ func (r *Rotator) checkRegions(c *pb.ChangeCARequest) error {
 	return nil
 }
 
-func (r *Rotator) changePlan(ctx context.Context, c *pb.ChangeCARequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+	c := req.GetChange()
 	if r.authority() != r.Members.Self.Region || !r.Authority.MaySign() {
 		return nil, nil, failedPrecondition("region %s is not acting as the authority region at the moment; see federator check", r.Members.Self.Region)
 	}
@@ -157,7 +151,7 @@ func (r *Rotator) changePlan(ctx context.Context, c *pb.ChangeCARequest) (*pb.Ch
 		rev.plan.Apply(s, rev.now)
 	}
 	if c.GetAction() == csr && !c.GetDryRun() {
-		return r.request(ctx, rev)
+		return r.request(ctx, req, rev)
 	}
 	said, err := rev.apply(c)
 	if err != nil {
@@ -169,6 +163,7 @@ func (r *Rotator) changePlan(ctx context.Context, c *pb.ChangeCARequest) (*pb.Ch
 	if c.GetDryRun() {
 		return &pb.ChangeCAResponse{Plan: said}, rev.plan, nil
 	}
+	rev.entries = entriesOf(req, said)
 	err = r.commit(ctx, rev)
 	if c.GetAction() == taint { // the last report may be the thief's
 		r.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -24,6 +25,8 @@ type revision struct {
 	draft
 	stored                            keystore.CA
 	rootGeneration, lineageGeneration uint64
+	// entries describe it in the audit trail.
+	entries []auditEntry
 }
 
 // decide takes the steps that are due, in the authority region.
@@ -123,10 +126,6 @@ func (r *Rotator) take(ctx context.Context, rev *revision, w rotation.World, ste
 			return err
 		}
 	}
-	if err := r.commit(ctx, rev); err != nil {
-		return err
-	}
-	var errs []error
 	for _, s := range steps {
 		if s.Action == rotation.Adopt || s.Action == rotation.Forget || s.Action == rotation.Fit || s.Action == rotation.Reschedule {
 			continue
@@ -135,10 +134,16 @@ func (r *Rotator) take(ctx context.Context, rev *revision, w rotation.World, ste
 		if !s.Key.ID.IsZero() {
 			detail = "key " + s.Key.ID.Short()
 		}
-		r.Log.Info("took a rotation step", "of", s.Target(), "step", s.Action, "what", detail)
-		errs = append(errs, r.Region.Write(ctx, &state.Audit{Action: "ca-" + string(s.Action), Target: s.Target(), Detail: detail}))
+		entry := state.Audit{Action: "ca-" + string(s.Action), Target: s.Target(), Detail: detail}
+		rev.entries = append(rev.entries, auditEntry{r.Region.Meta(), entry})
 	}
-	return errors.Join(errs...)
+	if err := r.commit(ctx, rev); err != nil {
+		return err
+	}
+	for _, e := range rev.entries {
+		r.Log.Info("took a rotation step", "of", e.Target, "step", strings.TrimPrefix(e.Action, "ca-"), "what", e.Detail)
+	}
+	return nil
 }
 
 // commit writes the plan and the root in one command, and then the trust list that follows from them.
@@ -148,7 +153,7 @@ func (r *Rotator) commit(ctx context.Context, rev *revision) error {
 		err = r.preventDowngrade(ctx)
 	}
 	if err == nil {
-		err = r.putSecrets(ctx, writes...)
+		err = r.audited(ctx, rev.entries, func() error { return r.putSecrets(ctx, writes...) })
 	}
 	if err != nil {
 		return err

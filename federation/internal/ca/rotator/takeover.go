@@ -14,7 +14,8 @@ import (
 )
 
 // takeOver activates the spare root, and makes the local region the authority.
-func (r *Rotator) takeOver(ctx context.Context, c *pb.ChangeCARequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+	c := req.GetChange()
 	r.exchangeWithAll(ctx) // the authority region may have told others more before it was lost
 	self, stolen := r.Members.Self.Region, c.GetAction() == taint
 	switch former := r.authority(); {
@@ -50,6 +51,7 @@ func (r *Rotator) takeOver(ctx context.Context, c *pb.ChangeCARequest) (*pb.Chan
 	if json.Unmarshal(c.GetSpareKey(), &rev.held) != nil || rev.useRoot(rev.plan.Root.Active()) != nil {
 		return nil, nil, failedPrecondition("expected the key of the spare root %s, found another; run the command again", rev.plan.Root.Active().ID.Short())
 	}
+	rev.entries = entriesOf(req, said)
 	return &pb.ChangeCAResponse{Plan: said}, rev.plan, r.moveAuthority(ctx, rev)
 }
 
@@ -69,7 +71,7 @@ func (r *Rotator) moveAuthority(ctx context.Context, rev *revision) (err error) 
 	if move.Secrets.Secrets, err = r.writesOf(rev); err != nil {
 		return err
 	}
-	if err := r.Region.Write(ctx, move); err != nil {
+	if err := r.audited(ctx, rev.entries, func() error { return r.Region.Write(ctx, move) }); err != nil {
 		return err
 	}
 	r.mu.Lock()

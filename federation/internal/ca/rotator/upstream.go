@@ -14,7 +14,7 @@ import (
 
 // request returns the certificate signing request for the next root. Its key stays the same until a
 // certificate is imported, which may take weeks.
-func (r *Rotator) request(ctx context.Context, rev *revision) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+func (r *Rotator) request(ctx context.Context, req *pb.ForwardCAChangeRequest, rev *revision) (*pb.ChangeCAResponse, *rotation.Plan, error) {
 	answer := &pb.ChangeCAResponse{}
 	key, err := identity.ParseKey(rev.held.Requested)
 	if err != nil {
@@ -22,12 +22,13 @@ func (r *Rotator) request(ctx context.Context, rev *revision) (*pb.ChangeCARespo
 			rev.held.Requested, err = identity.MarshalKey(key)
 		}
 		if err == nil {
+			answer.Plan = []string{"The key " + identity.PublicKeyID(key.Public()).Short() + " was created for the next root."}
+			rev.entries = entriesOf(req, answer.GetPlan())
 			err = r.commit(ctx, rev)
 		}
 		if err != nil {
 			return nil, nil, err
 		}
-		answer.Plan = []string{"The key " + identity.PublicKeyID(key.Public()).Short() + " was created for the next root."}
 	}
 	answer.Request, err = identity.NewRootRequest(r.Members.TrustDomain, key)
 	return answer, rev.plan, err
