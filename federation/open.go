@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/federation/internal/admission"
 	"github.com/federator/federator/federation/internal/drillrun"
+	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/federation/internal/hostendpoints"
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/publisher"
@@ -224,7 +225,8 @@ const callWorkers = 24
 
 func (r *Replica) openServers() (err error) {
 	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.role, Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
-	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), grpc.ChainUnaryInterceptor(r.markStaleReads)}
+	intercept := grpc.ChainUnaryInterceptor(r.markStaleReads, hide.FromViewers(access.RequireRole))
+	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept}
 	if r.servers, err = rpc.NewServersWith(access, r.metrics, options...); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/kinds"
@@ -144,6 +145,9 @@ func (o *objectsServer) accept(ctx context.Context, r *kindspb.ChangeRequest, wi
 			return nil, reworded(err, "%s: %s", c.label())
 		}
 		if withSpecs {
+			if bytes.Contains(given.GetSpec(), []byte(`"`+hide.Mark+`"`)) {
+				return nil, invalid("%s: it has the value %s, which a viewer gets instead of the real one; write that value", c.label(), hide.Mark)
+			}
 			if c.Spec, err = k.Check(c.Name, given.GetSpec()); err != nil {
 				return nil, invalid("%s: %v", c.label(), err)
 			}

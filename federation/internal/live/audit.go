@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/internal/api/livepb"
 )
 
@@ -26,7 +27,7 @@ func (s *Server) WatchAudit(r *livepb.AuditRequest, stream grpc.ServerStreamingS
 func (s *Server) recentAudit() *livepb.Audit {
 	byPeople, automatic := s.Operator.RecentAudit(maxRows)
 	for _, e := range slices.Concat(byPeople, automatic) {
-		hideInAudit(e)
+		hide.InAudit(e)
 	}
 	return &livepb.Audit{ByPeople: byPeople, Automatic: automatic}
 }

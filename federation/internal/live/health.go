@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/internal/health"
+	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/peering/pb"
@@ -28,7 +29,7 @@ func healthProto(h health.Health) *livepb.Health {
 	for _, r := range h.Reasons {
 		out.Reasons = append(out.Reasons, &livepb.Reason{
 			Level: r.Level.String(), Code: r.Code, Subject: r.Subject, Service: r.Service,
-			Text: brief.Characters(hideInMessage(r.Text), maxReasonText),
+			Text: brief.Characters(hide.InMessage(r.Text), maxReasonText),
 		})
 	}
 	return out
@@ -117,7 +118,7 @@ func (s *Server) WatchProblems(_ *livepb.ProblemsRequest, stream grpc.ServerStre
 
 func problemProto(p *pb.Problem) *livepb.Problem {
 	out := &livepb.Problem{Problem: proto.CloneOf(p)}
-	out.Problem.Found = hideInMessage(p.GetFound())
+	out.Problem.Found = hide.InMessage(p.GetFound())
 	for _, c := range diagnose.Commands(p.GetAction()) {
 		out.Commands = append(out.Commands, &livepb.Command{Line: c.Line, Destructive: c.Destructive})
 	}

@@ -1,19 +1,15 @@
 package live
 
 import (
-	"regexp"
 	"slices"
-	"strings"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/maintenance"
+	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/peering/pb"
 )
 
 // hidden replaces each value that a route or a policy sets or matches for a header or a query parameter. Any of
 // them can be a credential, whatever its name. The functions of this file change copies, and never the catalog.
-const hidden = "(hidden)"
+const hidden = hide.Mark
 
 func hideInMatch(m traffic.Match) traffic.Match {
 	for _, list := range []*[]traffic.ValueMatch{&m.Headers, &m.Query} {
@@ -51,25 +47,4 @@ func hideInSettings(s traffic.Settings) traffic.Settings {
 		}
 	}
 	return s
-}
-
-// beforeValue matches a message up to where it may quote a value. Validation names the field and then quotes what
-// it found, and an xDS client may repeat any part of the configuration that it rejects.
-var beforeValue = regexp.MustCompile(`(?:\.value: |keeps its previous configuration: )[^"]*"`)
-
-// hideInMessage cuts a message off at the first such quotation. Its end cannot be told if the message was shortened.
-func hideInMessage(message string) string {
-	if at := beforeValue.FindStringIndex(message); at != nil {
-		return message[:at[1]-1] + hidden
-	}
-	return message
-}
-
-// hideInAudit removes the content of a written object from an entry, unless its kind has no headers.
-func hideInAudit(e *pb.AuditEntry) {
-	plain := []catalog.ObjectKind{catalog.KindPolicy, catalog.KindEvacuation, catalog.KindExportRule, maintenance.StoredAs}
-	kind, _, _ := strings.Cut(e.GetSubject(), "/")
-	if strings.HasPrefix(e.GetDetail(), "{") && !slices.Contains(plain, catalog.ObjectKind(kind)) {
-		e.Detail = ""
-	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/federation/internal/health"
+	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/federation/internal/ingresscheck"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/livepb"
@@ -143,7 +144,7 @@ func gatewayRule(port uint16, host string, r *ingress.Rule) *livepb.Rule {
 		out.Conditions = slices.Insert(out.Conditions, 0, "host is "+host)
 	}
 	if r.Failure != "" {
-		out.Effects = append(out.Effects, "answer with status 500: "+hideInMessage(r.Failure))
+		out.Effects = append(out.Effects, "answer with status 500: "+hide.InMessage(r.Failure))
 	}
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/traffic/access"
@@ -58,7 +59,7 @@ func describeRule(origin traffic.Origin, port uint16, match traffic.Match, actio
 
 func backends(list []traffic.Backend) (all []*livepb.Backend) {
 	for _, b := range list {
-		all = append(all, &livepb.Backend{Service: b.Service.String(), Weight: b.Weight, Problem: hideInMessage(b.Problem)})
+		all = append(all, &livepb.Backend{Service: b.Service.String(), Weight: b.Weight, Problem: hide.InMessage(b.Problem)})
 	}
 	return all
 }
@@ -124,7 +125,7 @@ func (s *Server) addStatuses(out *livepb.Service, latest *snapshot, service *cat
 	}
 	out.Problems = first(out.Problems, shownReasons)
 	for i, problem := range out.Problems {
-		out.Problems[i] = hideInMessage(problem)
+		out.Problems[i] = hide.InMessage(problem)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/health"
+	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/locality"
@@ -89,7 +90,7 @@ func TestTheMessagesOfValidationAreShownWithoutValues(t *testing.T) {
 	quoting := 0
 	for _, err := range append(route.Validate(traffic.HTTPRoute), policy.Validate()...) {
 		quoting += strings.Count(err.Error(), "s3cret")
-		if shown := hideInMessage(err.Error()); strings.Contains(shown, "s3cret") {
+		if shown := hide.InMessage(err.Error()); strings.Contains(shown, "s3cret") {
 			t.Errorf("found %s", shown)
 		}
 	}

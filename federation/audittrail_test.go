@@ -1,0 +1,96 @@
+package federation
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/federation/internal/ca/keystore"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/peering/pb"
+)
+
+const objectsWithCredentials = `
+{apiVersion: federator.dev/v1alpha1, kind: StaticService, metadata: {name: web, namespace: shop}, spec: {
+  ports: [{name: http, port: 80}], endpoints: [{address: 127.0.0.1}], check: {http: {path: /, headers: {x-key: s3cret}}}}}
+---
+{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: web, namespace: shop}, spec: {
+  parentRefs: [{group: "", kind: Service, name: web}],
+  rules: [
+    {matches: [{headers: [{name: x-key, value: s3cret}]}, {queryParams: [{name: key, value: s3cret}]}], backendRefs: [{name: web, port: 80}]},
+    {filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: x-key, value: s3cret}]}}],
+     backendRefs: [{name: web, port: 80}]}]}}
+---
+{apiVersion: federator.dev/v1alpha1, kind: TrafficPolicy, metadata: {name: web, namespace: shop}, spec: {
+  targetRefs: [{kind: Service, name: web}], rateLimits: [{requests: 1, unit: Hour, header: {name: x-key, value: s3cret}}]}}
+`
+
+func TestAViewerReadsNoValueOfAHeader(t *testing.T) {
+	t.Parallel()
+	a := initialise(t, "us-west", "a", "")
+	admin := newViewer(t, a)
+	admin.apply(objectsWithCredentials)
+	source := got(identity.NewSource())(t)
+	csr := got(source.Request(identity.OperatorID("test.example", "vera"), nil, nil))(t)
+	created := got(a.local(t).CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: "vera", Role: "viewer", Csr: csr}))(t)
+	if err := source.Replace(created.GetChain()); err != nil {
+		t.Fatal(err)
+	}
+	var vera *grpc.ClientConn
+	dialOnce(t, source, a, func(conn *grpc.ClientConn) error {
+		vera = conn
+		_, err := pb.NewOperatorClient(conn).Version(t.Context(), &pb.VersionRequest{})
+		return err
+	})
+
+	reads := map[string]func(*grpc.ClientConn) (proto.Message, error){
+		"audit": func(c *grpc.ClientConn) (proto.Message, error) {
+			return pb.NewOperatorClient(c).ListAudit(t.Context(), &pb.ListAuditRequest{})
+		},
+		"explain": func(c *grpc.ClientConn) (proto.Message, error) {
+			return routespb.NewRoutesClient(c).Explain(t.Context(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/web"}})
+		},
+	}
+	for _, kind := range []string{"StaticService", "HTTPRoute", "TrafficPolicy"} {
+		reads["get "+kind] = func(c *grpc.ClientConn) (proto.Message, error) {
+			return kindspb.NewObjectsClient(c).List(t.Context(), &kindspb.ListRequest{Kind: kind})
+		}
+	}
+	for name, read := range reads {
+		await.Until(t, patience, "an admin to read the value with "+name, func() error {
+			return containsAll(prototext.Format(got(read(admin.conn))(t)), "s3cret")
+		})
+		if text := prototext.Format(got(read(vera))(t)); strings.Contains(text, "s3cret") || !strings.Contains(text, "web") {
+			t.Errorf("%s shows a viewer:\n%s", name, text)
+		}
+	}
+
+	objects := got(kindspb.NewObjectsClient(vera).List(t.Context(), &kindspb.ListRequest{Kind: "HTTPRoute"}))(t).GetObjects()
+	_, err := kindspb.NewObjectsClient(admin.conn).Apply(t.Context(), &kindspb.ChangeRequest{Objects: objects})
+	refusedWith(t, err, "which a viewer gets instead of the real one")
+}
+
+// A leader may fail between two writes. An entry that comes first cannot be missing afterwards.
+func TestTheAuditEntryOfARotationPrecedesItsChange(t *testing.T) {
+	t.Parallel()
+	a, _ := founded(t, time.Now())
+	a.audited(t, "ca-activate") // the last step of a new region
+	await.Until(t, 2*patience, "a pause", func() error {
+		_, err := a.local(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "pause"})
+		return err
+	})
+	var trail string
+	a.region.Read(func(s *state.State) { trail = fmt.Sprint(s.Audit(0)) })
+	if _, after, _ := strings.Cut(trail, "ca-pause"); !strings.Contains(after, keystore.SecretLineage+" (generation") {
+		t.Errorf("expected the plan to be written after its entry, found %s", trail)
+	}
+}
