@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"time"
 
 	"github.com/google/nftables"
-	"github.com/mdlayher/netlink"
 )
 
 // tableName is the name of the table in the family inet.
@@ -64,14 +62,7 @@ func deleteTable(conn *nftables.Conn, name string) *nftables.Table {
 }
 
 func transact(namespace string, change func(*nftables.Conn) error) error {
-	options := []nftables.ConnOption{nftables.WithSockOptions(func(socket *netlink.Conn) error {
-		// The kernel queues all its answers before the first is read.
-		if err := socket.SetReadBuffer(1 << 20); err != nil {
-			return err
-		}
-		// A kernel without nftables answers only once, and the library would wait for the other answers forever.
-		return socket.SetDeadline(time.Now().Add(10 * time.Second))
-	})}
+	options := []nftables.ConnOption{nftables.WithSockOptions(prepareSocket)}
 	if namespace != "" {
 		file, err := os.Open(namespace)
 		if err != nil {

@@ -12,9 +12,13 @@ type Program struct {
 	// Cgroup is that of the program. Its connections go only to a listener in SidecarCgroup, and not to another
 	// user who takes the port while the sidecar is down.
 	Cgroup, SidecarCgroup Cgroup
+	// CheckCgroup is that of its health check commands, which reach it directly.
+	CheckCgroup Cgroup
+	// ParentCgroup is the ID of the cgroup that directly contains these three.
+	ParentCgroup uint64
 	// OutboundPort and InboundPort are those of its sidecar, and DNSPort is that of its resolver on loopback.
 	OutboundPort, InboundPort, DNSPort uint16
-	// Ports are those on which it serves. Address is where the sidecars on the same machine reach them.
+	// Ports are those on which it serves. Address is where the other programs of the machine reach them.
 	Ports   []uint16
 	Address netip.Addr
 	// Nameservers are the servers whose queries go to DNSPort instead.

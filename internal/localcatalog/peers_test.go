@@ -15,7 +15,7 @@ func TestSidecarsElsewhereGetMTLSAtTheirAddressesUntilLongAfterTheyLeave(t *test
 		expect(t, w.call("10.2.0.1:80", "shop"), "direct [shop/web]")
 		expect(t, w.call("172.16.0.1:80", "shop"), "direct [shop/db]")
 		expect(t, w.call("172.16.0.1:22", "shop"), "outside")
-		expect(t, w.Ranges(), "[10.2.0.0/16 172.16.0.1/32]")
+		expect(t, w.Ranges(), "[10.2.0.0/24 172.16.0.1/32]")
 		w.federate()
 	}
 	w.update(func() { w.peers.Expire(time.Now().Add(sidecar.RememberPeersFor)) })

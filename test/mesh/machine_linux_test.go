@@ -71,7 +71,8 @@ func TestOtherProgramsAndUndeclaredPortsAreNotAffected(t *testing.T) {
 
 	s.Must(plainGet(caller, m.Machine, 22, "ssh"))
 	s.Await("the undeclared port", func() error { return plainGet(caller, m.Machine, 9090, "undeclared") })
-	s.Must(plainGet(m.Machine, m.Machine, 8080, "web"))
+	s.Must(fails(plainGet(m.Machine, m.Machine, 8080, "web")))
+	s.Must(world.Expect(m.Get("http://127.0.0.1:8080"), "web"))
 	if got := m.Exec("curl", "-sS", "http://"+outsideName).OK(t).Out; got != "outside" {
 		t.Errorf("a program of the same user got %q from the outside", got)
 	}
@@ -114,9 +115,10 @@ func TestTheNextStartCleansUpAfterACrash(t *testing.T) {
 	}
 	// The survivor is not exposed without its sidecar, and its callers do not reach whoever takes the sidecar's port.
 	m.ServeText(27451, "second")
-	s.Must(plainGet(m.Machine, m.Machine, 8081, "second"))
+	s.Must(world.Expect(m.Get("http://127.0.0.1:8081"), "second"))
+	s.Must(fails(plainGet(m.Machine, m.Machine, 8081, "second")))
 	s.Must(fails(plainGet(caller, m.Machine, 8081, "second")))
-	s.Await("the first server to end", func() error { return fails(plainGet(m.Machine, m.Machine, 8080, "first")) })
+	s.Await("the first server to end", func() error { return fails(world.Expect(m.Get("http://127.0.0.1:8080"), "first")) })
 	m.ServeText(8080, "successor")
 	s.Must(plainGet(caller, m.Machine, 8080, "successor"))
 
@@ -124,7 +126,7 @@ func TestTheNextStartCleansUpAfterACrash(t *testing.T) {
 		t.Errorf("the next start said %q", got.Err)
 	}
 	m.isClean()
-	s.Must(fails(plainGet(m.Machine, m.Machine, 8081, "second")))
+	s.Must(fails(world.Expect(m.Get("http://127.0.0.1:8081"), "second")))
 	s.Must(plainGet(caller, m.Machine, 8080, "successor"))
 }
 
@@ -176,6 +178,6 @@ func TestTheSidecarRecoversItsEnvoyAndItsRules(t *testing.T) {
 	s.Must(program.curl(world.URL("shop/web", 8080), "web status 200")) // it waits for the new one
 
 	m.Exec("nft", "flush", "ruleset").OK(t)
-	program.gets(world.URL("shop/web", 8080), "web status 200")
-	s.Must(program.Says("writing them again"))
+	s.Must(program.curl(world.URL("shop/web", 8080), "web status 200"))
+	program.AwaitOutput("writing them again")
 }

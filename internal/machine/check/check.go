@@ -4,7 +4,9 @@ package check
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
+	"os/exec"
 	"sync"
 	"syscall"
 	"time"
@@ -44,6 +46,15 @@ type Environment struct {
 	TTLFile string
 	// Since is when the program started, or zero if that is unknown. Earlier renewals of a TTL do not count.
 	Since time.Time
+	// Bypass is nil unless the program has a sidecar.
+	Bypass Bypass
+}
+
+// Bypass lets checks reach a program without passing its sidecar, whose policies would refuse them.
+type Bypass interface {
+	// DialCheck connects as [net.Dialer.DialContext] does, and StartCheck starts a command.
+	DialCheck(ctx context.Context, network, address string) (net.Conn, error)
+	StartCheck(*exec.Cmd) error
 }
 
 // New prepares a check of an endpoint at an address.
@@ -63,6 +74,9 @@ func (e Environment) New(c definition.Check, endpoint netip.Addr) Check {
 			endpoint = c.Address
 		}
 		checker := probe.NewChecker()
+		if e.Bypass != nil {
+			checker.Dial = e.Bypass.DialCheck
+		}
 		target := probe.Target{Address: netip.AddrPortFrom(endpoint, c.Number).String(), Check: c.Check}
 		out.Once = func(ctx context.Context) error { return checker.Once(ctx, target) }
 	}

@@ -24,7 +24,11 @@ func (e Environment) runCommand(ctx context.Context, c definition.Check) error {
 	cmd.Env, cmd.Stdout, cmd.Stderr = e.Env, &output, &output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: e.User}
 	cmd.WaitDelay = 100 * time.Millisecond // a child of the command may keep the output open
-	if err := cmd.Start(); err != nil {
+	start := (*exec.Cmd).Start
+	if e.Bypass != nil {
+		start = e.Bypass.StartCheck
+	}
+	if err := start(cmd); err != nil {
 		return err
 	}
 	_ = cmd.Wait()                                      // ProcessState has the result

@@ -20,7 +20,6 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/meshpb"
-	"github.com/federator/federator/internal/capture"
 	"github.com/federator/federator/internal/machine/mesh/resolver"
 	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/sidecar"
@@ -36,9 +35,6 @@ import (
 const (
 	// fetchTimeout limits one request for a certificate.
 	fetchTimeout = 30 * time.Second
-	// reviewEvery is how often the rules are checked. The reload of a firewall may have removed them.
-	reviewEvery = time.Second
-	resolvConf  = "/etc/resolv.conf"
 )
 
 // Sidecar is the running sidecar of one program.
@@ -94,7 +90,7 @@ func (s *Sidecar) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.keepCaptured(node, names); err != nil {
+	if err := s.keepRules(node, names); err != nil {
 		return err
 	}
 	return s.runEnvoy(ctx, at, to, node)
@@ -242,46 +238,6 @@ func (s *Sidecar) answerQueries(ctx context.Context, to *replicas, node sidecar.
 		s.loops.Go(func() { server.Serve(s.ctx, names) })
 	}
 	return names, nil
-}
-
-// keepCaptured writes the rules, and writes them again if they vanish or the name servers change.
-func (s *Sidecar) keepCaptured(node sidecar.Node, names *resolver.Resolver) error {
-	o := &s.options
-	rules := capture.Program{
-		Slot: s.slot.number, Cgroup: s.programCgroup.Cgroup, SidecarCgroup: s.envoyCgroup.Cgroup,
-		OutboundPort: node.Machine.OutboundPort, InboundPort: node.Machine.InboundPort, DNSPort: s.slot.dnsPort(),
-		Ports: o.portNumbers(), Address: o.Address,
-		ExcludeOutboundPorts: o.ExcludeOutboundPorts, ExcludeOutboundNetworks: o.ExcludeOutboundNetworks,
-	}
-	review := func() error {
-		text, _ := os.ReadFile(resolvConf) // without it, resolvers use their default
-		next := rules
-		next.Nameservers = nameservers(string(text))
-		next.Address = s.address()
-		slots, err := capture.ProgramSlots()
-		present := slices.Contains(slots, rules.Slot)
-		if err != nil || present && slices.Equal(next.Nameservers, rules.Nameservers) && next.Address == rules.Address {
-			return err
-		}
-		if !present && rules.Nameservers != nil {
-			o.Log.Warn("the program's nftables rules were removed, for example by the reload of a firewall; writing them again")
-		}
-		names.SetNameservers(next.Nameservers, 53)
-		if err := capture.InstallProgram(next); err != nil {
-			return err
-		}
-		rules = next
-		return nil
-	}
-	if err := review(); err != nil {
-		return err
-	}
-	s.loops.Go(func() {
-		for wait.Poll(s.ctx, reviewEvery) {
-			_ = retry.Do(s.ctx, o.Log, "restore the program's nftables rules", retry.Always, review) // it fails only at Stop
-		}
-	})
-	return nil
 }
 
 // runEnvoy returns when Envoy has its configuration.

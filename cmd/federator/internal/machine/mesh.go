@@ -93,6 +93,7 @@ func (f *meshFlags) start(ctx context.Context, s *session) (*mesh.Sidecar, error
 	if err == nil {
 		s.config.Sidecar, s.config.SidecarReady = s.machine.ID.Name, sidecar.Ready
 		s.config.Located = sidecar.MoveTo
+		s.config.Checks.Bypass = sidecar
 	}
 	return sidecar, err
 }

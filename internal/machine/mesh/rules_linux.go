@@ -1,0 +1,88 @@
+package mesh
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/internal/capture"
+	"github.com/federator/federator/internal/machine/mesh/resolver"
+	"github.com/federator/federator/internal/retry"
+	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/wait"
+)
+
+const (
+	// reviewRulesEvery is how often the rules and the name servers are checked.
+	reviewRulesEvery = time.Second
+	nameserversFile  = "/etc/resolv.conf"
+)
+
+// keepRules writes the program's nftables rules, and writes them again if they, the name servers or the address change.
+func (s *Sidecar) keepRules(node sidecar.Node, names *resolver.Resolver) error {
+	rules, err := s.rules(node)
+	if err != nil {
+		return err
+	}
+	var captured capture.ProgramCapture
+	review := func() error {
+		text, _ := os.ReadFile(nameserversFile) // without it, resolvers use their default
+		next := rules
+		next.Nameservers = nameservers(string(text))
+		next.Address = s.address()
+		if slices.Equal(next.Nameservers, rules.Nameservers) && next.Address == rules.Address {
+			if intact, err := captured.Intact(); intact || err != nil {
+				return err
+			}
+			s.options.Log.Warn("the copy of the program's nftables rules that outlives a crash was changed, " +
+				"for example by the reload of a firewall; writing them again")
+		}
+		names.SetNameservers(next.Nameservers, 53)
+		if err := captured.Install(next); err != nil {
+			return err
+		}
+		rules = next
+		return nil
+	}
+	if err := review(); err != nil {
+		return err
+	}
+	s.loops.Go(func() {
+		defer captured.Close()
+		for wait.Poll(s.ctx, reviewRulesEvery) {
+			_ = retry.Do(s.ctx, s.options.Log, "restore the program's nftables rules", retry.Always, review) // it fails only at Stop
+		}
+	})
+	return nil
+}
+
+// rules describes the program, without its address and its name servers.
+func (s *Sidecar) rules(node sidecar.Node) (capture.Program, error) {
+	parent, parentErr := s.cgroupID(s.slot.cgroup())
+	checks, checksErr := s.cgroupID(s.slot.checkCgroup())
+	o := &s.options
+	return capture.Program{
+		Slot:                    s.slot.number,
+		Cgroup:                  s.programCgroup.Cgroup,
+		SidecarCgroup:           s.envoyCgroup.Cgroup,
+		CheckCgroup:             checks,
+		ParentCgroup:            parent.ID,
+		OutboundPort:            node.Machine.OutboundPort,
+		InboundPort:             node.Machine.InboundPort,
+		DNSPort:                 s.slot.dnsPort(),
+		Ports:                   o.portNumbers(),
+		ExcludeOutboundPorts:    o.ExcludeOutboundPorts,
+		ExcludeOutboundNetworks: o.ExcludeOutboundNetworks,
+	}, errors.Join(parentErr, checksErr)
+}
+
+// cgroupID creates a cgroup if necessary, and identifies it.
+func (s *Sidecar) cgroupID(name string) (capture.Cgroup, error) {
+	found, err := s.parent.create(name)
+	if err != nil {
+		return capture.Cgroup{}, fmt.Errorf("prepare the program's nftables rules: %w", err)
+	}
+	return found.Cgroup, found.dir.Close()
+}
