@@ -120,7 +120,7 @@ func steps() []step {
 		{name: "test", command: "make tools test SUITES=long,simulations", needs: packages},
 		{name: "full-packages", suites: fullPackages, needs: packages},
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
-		{name: "machines", suites: "machines mesh", waits: true, needs: network},
+		{name: "machines", suites: "machines mesh encryption", waits: true, needs: network},
 		{name: "servers", suites: "servers sidecars", needs: servers},
 		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},
 		{name: "traffic", suites: "traffic", needs: network},
