@@ -54,7 +54,11 @@ func (r *programRules) write() error {
 	}
 	r.guardInput(served)
 	r.guardOutput(excluded)
-	return nil
+	if !r.owned { // once is enough, and twice would double a delay
+		return nil
+	}
+	r.trackIdleCalls("", r.OutboundPort)
+	return r.orderOpenings(r.InboundPort)
 }
 
 // subchain adds a chain that others go to, and returns the function that appends a rule to it.
@@ -204,7 +208,8 @@ func (r *programRules) guardOutput(excluded match) {
 	add := r.chain("guard_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter)
 	r.ifSocket(r.Cgroup, add, inState(expr.CtStateBitINVALID), drop())
 	r.ifSocket(r.SidecarCgroup, add, inState(expr.CtStateBitINVALID), drop())
-	for _, ofCall := range []match{opensConnection(), fromPortAtLeast(r.firstEphemeralPort)} {
+	opening := slices.Concat(overProtocol(unix.IPPROTO_TCP), withFlags(flagSYN|flagACK, flagSYN))
+	for _, ofCall := range []match{opening, fromPortAtLeast(r.firstEphemeralPort)} {
 		r.ifSocket(r.Cgroup, add, slices.Concat(inState(expr.CtStateBitUNTRACKED), ofCall), enter)
 	}
 }
@@ -216,13 +221,6 @@ func hasOpenSocket() match {
 		&expr.Socket{Key: expr.SocketKeyWildcard, Register: register},
 		&expr.Cmp{Op: expr.CmpOpLte, Register: register, Data: []byte{1}}, // always true
 	}
-}
-
-// opensConnection matches a TCP packet with SYN and without ACK.
-func opensConnection() match {
-	const flagsOffset, syn, ack = 13, 0x02, 0x10
-	flags := &expr.Payload{DestRegister: register, Base: expr.PayloadBaseTransportHeader, Offset: flagsOffset, Len: 1}
-	return append(overProtocol(unix.IPPROTO_TCP), flags, masked([]byte{syn | ack}), equals(syn))
 }
 
 func fromPortAtLeast(port uint16) match {

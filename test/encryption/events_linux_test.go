@@ -188,7 +188,7 @@ func (c *scene) nft(m *world.Machine, args ...string) string {
 
 // breakRules changes the rules of both machines, and waits until they are back.
 func (c *scene) breakRules(change func(*world.Machine)) {
-	lines := func(m *world.Machine) int { return strings.Count(c.nft(m, "list", "ruleset"), "\n") }
+	lines := func(m *world.Machine) int { return strings.Count(c.nft(m, "--terse", "list", "ruleset"), "\n") }
 	var before []int
 	c.staysServed(func() {
 		for _, m := range c.machines() {
