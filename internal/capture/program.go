@@ -21,6 +21,8 @@ type Program struct {
 	// Ports are those on which it serves. Address is where the other programs of the machine reach them.
 	Ports   []uint16
 	Address netip.Addr
+	// Loopback is set if it listens on the loopback address instead of on Address.
+	Loopback bool
 	// Nameservers are the servers whose queries go to DNSPort instead.
 	Nameservers []netip.Addr
 	// ExcludeOutboundPorts and ExcludeOutboundNetworks are destinations that it reaches directly.

@@ -51,6 +51,9 @@ func (r *programRules) write() error {
 	if len(r.Ports) > 0 {
 		r.redirectInbound(served)
 		r.redirectNeighbours(served)
+		if r.Loopback && r.owned { // after a crash, nothing may lead to the program, or keep its ports from another one
+			r.redirectToLoopback(served)
+		}
 	}
 	r.guardInput(served)
 	r.guardOutput(excluded)

@@ -46,6 +46,8 @@ type Environment struct {
 	TTLFile string
 	// Since is when the program started, or zero if that is unknown. Earlier renewals of a TTL do not count.
 	Since time.Time
+	// Loopback makes network checks connect to the loopback address of the endpoint's family, unless they name an address.
+	Loopback bool
 	// Bypass is nil unless the program has a sidecar.
 	Bypass Bypass
 }
@@ -70,8 +72,13 @@ func (e Environment) New(c definition.Check, endpoint netip.Addr) Check {
 		}
 		out.Once = func(context.Context) error { return t.check(time.Now()) }
 	default:
-		if c.Address.IsValid() {
+		switch {
+		case c.Address.IsValid():
 			endpoint = c.Address
+		case e.Loopback && endpoint.Is4():
+			endpoint = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+		case e.Loopback:
+			endpoint = netip.IPv6Loopback()
 		}
 		checker := probe.NewChecker()
 		if e.Bypass != nil {

@@ -23,6 +23,8 @@ type Options struct {
 	Service catalog.ServiceName
 	Ports   []catalog.Port
 	Address netip.Addr
+	// Loopback is set if the program listens on the loopback address of the endpoint's family, instead of on Address.
+	Loopback bool
 	// Cluster and Zone say where the machine is. They may be empty.
 	Cluster, Zone string
 

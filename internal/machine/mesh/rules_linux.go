@@ -73,6 +73,7 @@ func (s *Sidecar) rules(node sidecar.Node) (capture.Program, error) {
 		InboundPort:             node.Machine.InboundPort,
 		DNSPort:                 s.slot.dnsPort(),
 		Ports:                   o.portNumbers(),
+		Loopback:                o.Loopback,
 		ExcludeOutboundPorts:    o.ExcludeOutboundPorts,
 		ExcludeOutboundNetworks: o.ExcludeOutboundNetworks,
 	}, errors.Join(parentErr, checksErr)

@@ -102,10 +102,14 @@ func (s *Sidecar) claim() (err error) {
 	if err := cleanUpCrashes(s.parent, o.Log); err != nil {
 		return err
 	}
+	addresses := []netip.Addr{o.Address}
+	if o.Loopback {
+		addresses = append(addresses, loopbackAddresses()...)
+	}
 	for _, port := range o.portNumbers() {
-		if inUse(o.Address, port) {
+		if i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return inUse(a, port) }); i >= 0 {
 			return fmt.Errorf("another program already listens on %s; stop it, or pass the port of this program with --port",
-				netip.AddrPortFrom(o.Address, port))
+				netip.AddrPortFrom(addresses[i], port))
 		}
 	}
 	if o.Metrics.IsValid() && inUse(o.Metrics.Addr(), o.Metrics.Port()) { // Envoy would share the port with another sidecar

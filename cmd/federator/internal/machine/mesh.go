@@ -25,11 +25,14 @@ type meshFlags struct {
 }
 
 // meshFlagNames have no effect without --mesh.
-var meshFlagNames = []string{"envoy", "envoy-concurrency", "envoy-metrics", "exclude-outbound-ports", "exclude-outbound-networks"}
+var meshFlagNames = []string{
+	"loopback", "envoy", "envoy-concurrency", "envoy-metrics", "exclude-outbound-ports", "exclude-outbound-networks",
+}
 
 func (f *meshFlags) register(cmd *cobra.Command, env func(string) string) {
 	flags := cmd.Flags()
 	flags.BoolVar(&f.wanted, "mesh", false, "also start Envoy, and capture the program's traffic; requires root on Linux")
+	flags.BoolVar(&f.options.Loopback, "loopback", false, "the program listens only on 127.0.0.1; deliver its calls and its checks there")
 	flags.StringVar(&f.options.Envoy, "envoy", cmp.Or(env("FEDERATOR_ENVOY"), "envoy"), "the Envoy program for --mesh")
 	usage.DescribeDefaults(flags, map[string]string{"envoy": "$FEDERATOR_ENVOY, else envoy"})
 	flags.IntVar(&f.options.Concurrency, "envoy-concurrency", 2, "the number of Envoy's worker threads, 1 to 64")
@@ -66,6 +69,9 @@ func (f *meshFlags) preflight(services []definition.Service) error {
 	if !f.wanted {
 		return nil
 	}
+	if f.options.Loopback && len(services) == 0 {
+		return usage.Errorf("--loopback needs --service or --file")
+	}
 	if len(services) > 1 {
 		return usage.Errorf("--mesh registers at most one service, but the file has %d", len(services))
 	}
@@ -91,6 +97,7 @@ func (f *meshFlags) start(ctx context.Context, s *session) (*mesh.Sidecar, error
 	}
 	sidecar, err := mesh.Start(ctx, options)
 	if err == nil {
+		s.config.Checks.Loopback = options.Loopback
 		s.config.Sidecar, s.config.SidecarReady = s.machine.ID.Name, sidecar.Ready
 		s.config.Located = sidecar.MoveTo
 		s.config.Checks.Bypass = sidecar
