@@ -46,12 +46,20 @@ clusters: ## three real Kubernetes clusters on this machine to try federator on,
 # value keeps a $ in the pattern.
 GO_TEST = $(if $(RACE),CGO_ENABLED=1 )go test$(if $(RACE), -race) -timeout 30m$(if $(value RUN), -run '$(value RUN)')
 
-test: ## the package tests; SUITES=long,simulations adds the longer ones; PACKAGES=./dns selects packages
-	FEDERATOR_SUITES=$(SUITES) $(GO_TEST) $(or $(PACKAGES),./...) $(TESTFLAGS)
+comma = ,
+UNKNOWN_SUITES = $(filter-out long simulations full,$(subst $(comma), ,$(SUITES)))
+SUITE_FOLDERS = $(foreach suite,$(SUITE),$(if $(filter ./%,$(suite)),$(suite),./test/$(suite)))
+MISSING_FOLDERS = $(strip $(foreach folder,$(SUITE_FOLDERS),$(if $(wildcard $(folder:/...=)),,$(folder))))
 
-e2e: envoy ## SUITE='mesh xds': these folders of test, or other packages as ./path; FULL=1 adds what CI leaves out; most need root on Linux
-	@[ -n "$(SUITE)" ] || { echo "name a suite, as in make e2e SUITE=mesh; the suites are:"; git grep -l '^//go:build e2e' -- '*_test.go' | xargs -n1 dirname | sed 's|^test/||; t; s|^|./|' | sort -u | fmt; exit 2; } >&2
-	FEDERATOR_SUITES=$(if $(FULL),full) $(GO_TEST) -tags e2e -count=1 $(foreach suite,$(SUITE),$(if $(filter ./%,$(suite)),$(suite),./test/$(suite))) $(TESTFLAGS)
+test: ## the package tests; SUITES=long,simulations adds the longer ones; PACKAGES=./dns selects packages
+	$(if $(UNKNOWN_SUITES),$(error SUITES names $(UNKNOWN_SUITES); expected long, simulations or full))
+	FEDERATOR_SUITES='$(SUITES)' $(GO_TEST) $(or $(PACKAGES),./...) $(TESTFLAGS)
+
+e2e: ## SUITE='mesh xds': these folders of test, or other packages as ./path; FULL=1 adds what CI leaves out; most need root on Linux
+	@[ -n "$(SUITE)" ] && [ -z "$(MISSING_FOLDERS)" ] || { echo "$(if $(MISSING_FOLDERS),there is no folder $(MISSING_FOLDERS); )name a suite, as in make e2e SUITE=mesh; the suites are:"; git grep -l '^//go:build e2e' -- '*_test.go' | xargs -n1 dirname | sed 's|^test/||; t; s|^|./|' | sort -u | fmt; exit 2; } >&2
+	@$(MAKE) --no-print-directory envoy >/dev/null
+	$(if $(FEDERATOR_BINARY),@echo "testing $(FEDERATOR_BINARY) because FEDERATOR_BINARY is set")
+	FEDERATOR_SUITES=$(if $(FULL),full) $(GO_TEST) -tags e2e -count=1 $(SUITE_FOLDERS) $(TESTFLAGS)
 
 lint: ## gofmt, vet and staticcheck, on all code
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { printf 'not formatted, run gofmt -w on:\n%s\n' "$$unformatted"; exit 1; }
