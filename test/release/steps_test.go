@@ -50,7 +50,7 @@ func TestEveryTestThatIsLeftOutRunsInCIOrInAStep(t *testing.T) {
 			inCI := hasSuite(suitesOfCI, folder) && !hasFullCases[folder]
 			inAStep := slices.ContainsFunc(steps(), func(s step) bool { return s.runs(folder, test) })
 			if !inCI && !inAStep && !ofOtherTargets.MatchString(test) {
-				t.Errorf("neither .ci/run nor a step runs all of %s in %s: add its folder to a step in steps.go", test, file)
+				t.Errorf("neither .ci/run nor a step runs all of %s in %s: add its folder to a step in test/release/steps.go", test, file)
 			}
 		}
 	}
