@@ -36,6 +36,7 @@ func (m *Machine) PowerOn() {
 }
 
 // ChangeAddress gives the machine a new address while its processes keep running, and returns the old one.
+// [Machine.Address] then returns the new one, which is the next free address of its region.
 func (m *Machine) ChangeAddress() (old netip.Addr) {
 	m.w.Helper()
 	old = m.IP()

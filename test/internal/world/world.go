@@ -22,7 +22,8 @@ type World struct {
 	*fleet.Fleet
 	// Net is the network between the machines. It is nil on loopback.
 	Net *network.Network
-	// Patience bounds every wait. It is no assertion, and is long enough for a busy machine.
+	// Patience bounds the waits of this package. It is no assertion, and is long enough for a busy machine.
+	// Those of package load end after 90 s.
 	Patience time.Duration
 
 	*shared
