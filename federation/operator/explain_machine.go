@@ -107,7 +107,8 @@ func (c *machineCall) explainAddress() error {
 	c.out.MtlsReason = "the endpoint has no sidecar"
 	decision := noSidecar()
 	if pod, cond, cluster := c.serverAt(destination); pod != nil {
-		c.out.Mtls, c.out.MtlsReason = routespb.MTLSYes, "the endpoint has a sidecar"
+		c.out.Mtls = routespb.MTLSYes
+		c.out.MtlsReason = "the endpoint has a sidecar"
 		decision = c.decideAtSidecar(pod, pod.Port(c.to.Port()), cond, cluster, c.accessRequest(true, c.request.Path))
 	}
 	c.out.Access = append(c.out.Access, decision)

@@ -41,7 +41,8 @@ type Amounts struct {
 func (r Resources) annotations() map[string]string {
 	all := map[string]string{}
 	for container, a := range map[string]Amounts{ProxyContainer: r.Proxy, AgentContainer: r.Agent} {
-		cpu, memory := amountKey(container, corev1.ResourceCPU), amountKey(container, corev1.ResourceMemory)
+		cpu := amountKey(container, corev1.ResourceCPU)
+		memory := amountKey(container, corev1.ResourceMemory)
 		maps.Copy(all, map[string]string{cpu: a.CPU, cpu + "-limit": a.CPULimit, memory: a.Memory, memory + "-limit": a.MemoryLimit})
 	}
 	maps.DeleteFunc(all, func(_, amount string) bool { return amount == "" })

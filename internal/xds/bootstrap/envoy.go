@@ -80,7 +80,10 @@ func (b *Config) replicasCluster(secrets string) *clusterv3.Cluster {
 	c.TransportSocket = envoy.WatchingSVID(envoy.ClientTLS(secrets, []string{"spiffe://" + b.TrustDomain + "/federator/*"}), b.SVID)
 	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(&httpv3.HttpProtocolOptions{UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{
 		ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{
-			Http2ProtocolOptions: &corev3.Http2ProtocolOptions{ConnectionKeepalive: &corev3.KeepaliveSettings{Interval: durationpb.New(7 * time.Second), Timeout: durationpb.New(5 * time.Second)}},
+			Http2ProtocolOptions: &corev3.Http2ProtocolOptions{ConnectionKeepalive: &corev3.KeepaliveSettings{
+				Interval: durationpb.New(7 * time.Second),
+				Timeout:  durationpb.New(5 * time.Second),
+			}},
 		}},
 	}})
 	return c

@@ -142,7 +142,8 @@ func (r *Relay) dial(ctx context.Context) (net.Conn, error) {
 func DialAny(ctx context.Context, addresses []string, dial func(context.Context, string) (net.Conn, error)) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	conns, errs := make([]net.Conn, len(addresses)), make([]error, len(addresses))
+	conns := make([]net.Conn, len(addresses))
+	errs := make([]error, len(addresses))
 	var attempts sync.WaitGroup
 	for _, i := range rand.Perm(len(addresses)) {
 		turn, endTurn := context.WithTimeout(ctx, headStart)
