@@ -4,17 +4,12 @@ package machines
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/federator/federator/internal/test/fleet"
@@ -41,23 +36,6 @@ type client struct {
 func calls(call load.Call) func(*machine) error {
 	return func(server *machine) error { return world.Expect(call.Within(callWithin), server.ip) }
 }
-
-// grpcCallerRole answers each HTTP request to port 8000 with the address of the server that a call of [checkout] has reached.
-var grpcCallerRole = world.Role{Name: "grpc-caller", Run: func([]string) error {
-	conn, err := grpc.NewClient("xds:///checkout.shop:9000", grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		return err
-	}
-	answer := func(w http.ResponseWriter, r *http.Request) {
-		var from peer.Peer
-		if _, err := healthpb.NewHealthClient(conn).Check(r.Context(), &healthpb.HealthCheckRequest{}, grpc.Peer(&from)); err != nil {
-			http.Error(w, err.Error(), http.StatusBadGateway)
-			return
-		}
-		_, _ = io.WriteString(w, strings.TrimSuffix(from.Addr.String(), ":9000"))
-	}
-	return (&http.Server{Addr: ":8000", Handler: http.HandlerFunc(answer), ReadHeaderTimeout: patience}).ListenAndServe()
-}}
 
 const edge = `
 {apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {namespace: shop, name: edge},

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/peer"
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/parallel"
@@ -29,6 +31,23 @@ func TestMain(m *testing.M) {
 }
 
 var serverRole = world.Role{Name: "server", Run: func(args []string) error { return serve(args[0]) }}
+
+// grpcCallerRole answers each HTTP request to port 8000 with the address of the server that a call of shop/checkout has reached.
+var grpcCallerRole = world.Role{Name: "grpc-caller", Run: func([]string) error {
+	conn, err := grpc.NewClient("xds:///checkout.shop:9000", grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		return err
+	}
+	answer := func(w http.ResponseWriter, r *http.Request) {
+		var from peer.Peer
+		if _, err := healthpb.NewHealthClient(conn).Check(r.Context(), &healthpb.HealthCheckRequest{}, grpc.Peer(&from)); err != nil {
+			http.Error(w, err.Error(), http.StatusBadGateway)
+			return
+		}
+		_, _ = io.WriteString(w, strings.TrimSuffix(from.Addr.String(), ":9000"))
+	}
+	return (&http.Server{Addr: ":8000", Handler: http.HandlerFunc(answer), ReadHeaderTimeout: patience}).ListenAndServe()
+}}
 
 // serve serves HTTP and gRPC at an address. It has no graceful shutdown, so a request fails unless its client has moved before SIGTERM.
 func serve(ip string) error {
