@@ -78,7 +78,7 @@ type setting struct {
 
 // settings returns what to write, in order.
 func (g *Group) settings(limits Limits) (all []setting) {
-	quota := fmt.Sprint(limits.MilliCPU*period/1000)
+	quota := fmt.Sprint(limits.MilliCPU * period / 1000)
 	memory := fmt.Sprint(limits.Memory)
 	switch {
 	case g.cpu != "" && g.unified:
