@@ -110,13 +110,15 @@ func (e *events) record(on *corev1.ObjectReference, warning bool, reason, messag
 	e.recorder.Event(on, kind, reason, message)
 }
 
-// note records an Event on an import or export.
+// note records an Event on an import or export. It skips deleted objects, whose Events would not be visible.
 func (e *events) note(name catalog.ServiceName, n Note) {
 	kind := kindImport
 	if n.OnExport {
 		kind = kindExport
 	}
-	e.record(e.reference(kind, name), n.Warning, n.Reason, n.Message)
+	if on := e.reference(kind, name); on.UID != "" {
+		e.record(on, n.Warning, n.Reason, n.Message)
+	}
 }
 
 // foreign records that an unmanaged object blocks an import.
@@ -124,19 +126,15 @@ func (e *events) foreign(name catalog.ServiceName, object string) {
 	e.record(e.reference(kindImport, name), true, "ForeignObject", object+" has a name that this import needs, but is not managed by it and is left unchanged; delete or rename it")
 }
 
-// contested records that another controller keeps reverting an object. It skips deleted
-// objects, whose Events would not be visible.
+// contested records that another controller keeps reverting an object.
 func (e *events) contested(name catalog.ServiceName, object string) {
 	n := Note{Warning: true, Reason: "ChangedBack",
 		Message: object + ": an admission webhook or another controller keeps reverting it, so it is written less often; configure that controller to ignore objects with the label " + LabelImport}
-	kind := kindImport
 	if strings.HasPrefix(object, kindExport+" ") {
-		kind, n.OnExport = kindExport, true
+		n.OnExport = true
 		n.Message = object + ": another controller keeps overwriting its conditions, so they are written less often; let only one implementation of the Multi-Cluster Services API write this status"
 	}
-	if e.uid(kind, name) != "" {
-		e.note(name, n)
-	}
+	e.note(name, n)
 }
 
 func (e *events) reference(kind string, name catalog.ServiceName) *corev1.ObjectReference {
