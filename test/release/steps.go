@@ -145,7 +145,7 @@ func steps() []step {
 		{name: "lab-schedule", suites: "lab", waits: true, skip: "^Test(FederatorKeepsItsPromises|Soak)", needs: tools},
 		{name: "lab-controls", suites: "lab/checker internal/network", serial: true, needs: tools},
 		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
-		{name: "lab-upgrades", suites: "upgrade", waits: true, needs: tools},
+		{name: "lab-upgrades", suites: "upgrade", needs: tools},
 		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
 		{name: "lab-networks", suites: "networks", waits: true, needs: network},
 		{name: "soak", command: "make soak", waits: true},
