@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -94,15 +93,7 @@ func TestACallWaitsForTheSidecarToListen(t *testing.T) {
 	t.Parallel()
 	pod, _ := connectedNamespaces(t)
 	must(t, Install(Config{Namespace: pod.path()}))
-	answer := make(chan string, 1)
-	go func() { answer <- caller{in: pod}.call("192.0.2.2:80") }()
-	for synSent := false; !synSent && len(answer) == 0; time.Sleep(5 * time.Millisecond) {
-		must(t, pod.do(func() error {
-			sockets, err := os.ReadFile("/proc/thread-self/net/tcp")
-			synSent = strings.Contains(string(sockets), ":0050 02 ")
-			return err
-		}))
-	}
+	answer := caller{in: pod}.startCall("192.0.2.2:80")
 	pod.serve("outbound", port(sidecar.OutboundPort))
 	if got := <-answer; got != "outbound" {
 		t.Errorf("got %q, want the outbound listener", got)

@@ -87,6 +87,11 @@ func loadFlags(mask byte) match {
 // withFlags matches a packet that has exactly the wanted ones of some flags of TCP.
 func withFlags(among, want byte) match { return append(loadFlags(among), equals(want)) }
 
+// opening matches the first packet of a TCP connection, whatever its state in connection tracking is.
+func opening() match {
+	return append(overProtocol(unix.IPPROTO_TCP), withFlags(flagSYN|flagACK, flagSYN)...)
+}
+
 func withAnyFlag(flags byte) match { return append(loadFlags(flags), differs(0)) }
 
 // shorterThan matches by the length of a packet, which must be a power of two.

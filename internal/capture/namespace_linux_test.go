@@ -156,10 +156,15 @@ type caller struct {
 	user, priority int
 }
 
-func (c caller) dial(address string) (conn net.Conn, err error) {
+func (c caller) dial(address string) (net.Conn, error) { return c.dialFrom(0, address) }
+
+func (c caller) dialFrom(sourcePort int, address string) (conn net.Conn, err error) {
 	dialer := net.Dialer{Timeout: time.Minute, Control: func(_, _ string, raw syscall.RawConn) error {
 		return raw.Control(func(fd uintptr) { unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PRIORITY, c.priority) })
 	}}
+	if sourcePort != 0 {
+		dialer.LocalAddr = &net.TCPAddr{Port: sourcePort}
+	}
 	err = c.in.do(func() error {
 		if err := unix.Setfsuid(c.user); err != nil {
 			return err
@@ -171,8 +176,10 @@ func (c caller) dial(address string) (conn net.Conn, err error) {
 }
 
 // call returns the name of the server that answers for an address, or "refused".
-func (c caller) call(address string) string {
-	conn, err := c.dial(address)
+func (c caller) call(address string) string { return c.callFrom(0, address) }
+
+func (c caller) callFrom(sourcePort int, address string) string {
+	conn, err := c.dialFrom(sourcePort, address)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return "refused"
 	}
@@ -182,4 +189,18 @@ func (c caller) call(address string) string {
 	defer conn.Close()
 	greeting, _ := bufio.NewReader(conn).ReadString('\n')
 	return strings.TrimSuffix(greeting, " "+address+"\n")
+}
+
+// startCall begins a call to port 80, and returns when it has ended or is waiting for an answer to its SYN.
+func (c caller) startCall(address string) <-chan string {
+	answer := make(chan string, 1)
+	go func() { answer <- c.call(address) }()
+	for synSent := false; !synSent && len(answer) == 0; time.Sleep(5 * time.Millisecond) {
+		must(c.in.t, c.in.do(func() error {
+			sockets, err := os.ReadFile("/proc/thread-self/net/tcp")
+			synSent = strings.Contains(string(sockets), ":0050 02 ")
+			return err
+		}))
+	}
+	return answer
 }

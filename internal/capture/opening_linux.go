@@ -19,8 +19,9 @@ const (
 	firstBytesTimeout = 70 * time.Second
 	// acceptTimeout is how long a half-close waits for Envoy to accept the connection.
 	acceptTimeout = 5 * time.Second
-	// inspectionTime is how long it waits after that. It is above the timeout of the listener's filters.
-	inspectionTime = 300 * time.Millisecond
+	// inspectionTime is how long it waits after that. It is well above the timeout of the listener's filters, because an
+	// Envoy that is short of CPU gets to the connection late.
+	inspectionTime = time.Second
 
 	// leastDataLength is more than the headers of a packet can take.
 	leastDataLength = 128

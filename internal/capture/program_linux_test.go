@@ -28,6 +28,12 @@ func (n *namespace) nft(script string) string {
 
 // capturedProgram installs rules with every option. Their cgroups do not exist, as after a boot.
 func capturedProgram(t *testing.T) (n *namespace, c *ProgramCapture, install func()) {
+	n = newNamespace(t)
+	c, install = captureProgram(n)
+	return n, c, install
+}
+
+func captureProgram(n *namespace) (c *ProgramCapture, install func()) {
 	inCgroup := func(id uint64) Cgroup { return Cgroup{ID: 1<<40 + id, MinLevel: 2, MaxLevel: 14} }
 	p := Program{
 		Cgroup:                  inCgroup(1),
@@ -43,11 +49,11 @@ func capturedProgram(t *testing.T) (n *namespace, c *ProgramCapture, install fun
 		ExcludeOutboundPorts:    []uint16{25},
 		ExcludeOutboundNetworks: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")},
 	}
-	n, c = newNamespace(t), &ProgramCapture{}
-	t.Cleanup(c.Close)
-	install = func() { must(t, n.do(func() error { return c.Install(p) })) }
+	c = &ProgramCapture{}
+	n.t.Cleanup(c.Close)
+	install = func() { must(n.t, n.do(func() error { return c.Install(p) })) }
 	install()
-	return n, c, install
+	return c, install
 }
 
 func TestASavedRulesetLoadsAfterABootAndWhileTheProgramRuns(t *testing.T) {

@@ -60,14 +60,8 @@ func (r *programRules) write() error {
 	if !r.owned { // once is enough, and twice would double a delay
 		return nil
 	}
-	r.trackIdleCalls("", r.OutboundPort)
+	r.setTimeouts("", r.OutboundPort)
 	return r.orderOpenings(r.InboundPort)
-}
-
-// subchain adds a chain that others go to, and returns the function that appends a rule to it.
-func (r *programRules) subchain(name string) (enter match, add func(...match)) {
-	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: name})
-	return goTo(chain), func(parts ...match) { r.rule(chain, parts...) }
 }
 
 // redirectTo repeats the protocol, because nft refuses a port in a rule that has none.
@@ -139,6 +133,10 @@ func (r *programRules) redirectInbound(served match) {
 	toSidecar(redirectInboundTo(r.InboundPort))
 	add := r.chain("inbound", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, r.natPriority(0))
 	r.ifSocket(r.Cgroup, add, slices.Concat(served, toLocalAddress()), enter)
+	if r.owned { // a connection in TIME-WAIT, from before the program had a sidecar, hides the listener
+		add(hasOpenSocket(), accept())
+		add(served, toAddress(r.Address), toLocalAddress(), hasSocket(), enter)
+	}
 
 	// The connection of any sidecar on this machine is an inbound one too, unless it is the last hop to the program.
 	add = r.chain("local_sidecars", nftables.ChainTypeNAT, nftables.ChainHookOutput, r.natPriority(0))
@@ -164,8 +162,9 @@ func (r *programRules) redirectNeighbours(served match) {
 	})
 	toProgram := slices.Concat(served, toAddress(r.Address), toLocalAddress())
 	add := r.chain("find_neighbours", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityMangle)
-	add(inState(expr.CtStateBitNEW), toProgram, enter)
-	add(inState(expr.CtStateBitUNTRACKED), toProgram, enter)
+	for _, unseen := range []match{opening(), inState(expr.CtStateBitNEW), inState(expr.CtStateBitUNTRACKED)} {
+		add(unseen, toProgram, enter)
+	}
 
 	if r.owned { // after a crash, another program may have the ports
 		add = r.chain("neighbours", nftables.ChainTypeNAT, nftables.ChainHookOutput, r.natPriority(1))
@@ -203,17 +202,20 @@ func (r *programRules) guardInput(served match) {
 	r.ifSocket(r.Cgroup, add, served, drop())
 }
 
-// guardOutput drops the packets that NAT leaves unchanged, which would leave the machine in plaintext: invalid ones, and those
-// that another rule exempts from connection tracking. The answers from a port on which the program listens may be untracked.
+// guardOutput drops the packets that NAT leaves unchanged, which would leave the machine in plaintext: invalid ones, those
+// that another rule exempts from connection tracking, and a SYN that Linux takes for part of an earlier connection with the same
+// addresses and ports. The answers from a port on which the program listens may be untracked.
 func (r *programRules) guardOutput(excluded match) {
-	enter, untracked := r.subchain("program_untracked")
-	r.ifCaptured(untracked, excluded, drop())
+	enter, untranslated := r.subchain("program_untranslated")
+	r.ifCaptured(untranslated, excluded, drop())
 	add := r.chain("guard_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter)
 	r.ifSocket(r.Cgroup, add, inState(expr.CtStateBitINVALID), drop())
 	r.ifSocket(r.SidecarCgroup, add, inState(expr.CtStateBitINVALID), drop())
-	opening := slices.Concat(overProtocol(unix.IPPROTO_TCP), withFlags(flagSYN|flagACK, flagSYN))
-	for _, ofCall := range []match{opening, fromPortAtLeast(r.firstEphemeralPort)} {
-		r.ifSocket(r.Cgroup, add, slices.Concat(inState(expr.CtStateBitUNTRACKED), ofCall), enter)
+	ofProgram, program := r.subchain("program_guard")
+	ifUntranslated(program, enter)
+	program(inState(expr.CtStateBitUNTRACKED), fromPortAtLeast(r.firstEphemeralPort), enter)
+	for _, ofCall := range []match{opening(), inState(expr.CtStateBitUNTRACKED)} {
+		r.ifSocket(r.Cgroup, add, ofCall, ofProgram)
 	}
 }
 

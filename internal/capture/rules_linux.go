@@ -40,7 +40,8 @@ func (r *ruleset) write(c Config, kernel features) error {
 	r.redirectOutbound(excludedInbound, excludedOutbound, c.ExcludeOutboundNetworks)
 	r.redirectInbound(excludedInbound)
 	r.guard()
-	r.trackIdleCalls(c.Namespace, sidecar.OutboundPort)
+	r.requireRedirection(excludedInbound, excludedOutbound, c.ExcludeOutboundNetworks)
+	r.setTimeouts(c.Namespace, sidecar.OutboundPort)
 	if !kernel.socket {
 		return nil
 	}
@@ -92,6 +93,32 @@ func (r *ruleset) guard() {
 	add(inState(expr.CtStateBitINVALID), drop())
 }
 
+// requireRedirection drops the SYN of a connection that should be captured, but has not passed the NAT rules.
+func (r *ruleset) requireRedirection(excludedInbound, excludedOutbound match, excludedNetworks []netip.Prefix) {
+	enter, inbound := r.subchain("untranslated_inbound")
+	inbound(metaIs(expr.MetaKeyIIF, loopbackIndex), accept())
+	inbound(excludedInbound, accept())
+	inbound(drop())
+	ifUntranslated(r.chain("require_inbound", nftables.ChainTypeFilter, nftables.ChainHookInput, nftables.ChainPriorityFilter), enter)
+
+	enter, outbound := r.subchain("untranslated_outbound")
+	outbound(metaIs(expr.MetaKeySKUID, sidecar.User), accept())
+	outbound(metaIs(expr.MetaKeyOIF, loopbackIndex), accept())
+	outbound(excludedOutbound, accept())
+	for _, network := range excludedNetworks {
+		outbound(toNetwork(network), accept())
+	}
+	outbound(drop())
+	ifUntranslated(r.chain("require_outbound", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityFilter), enter)
+}
+
+// ifUntranslated adds the rules that apply an action to a SYN whose destination is unchanged. The NAT rules never see a SYN
+// that is exempt from tracking, or one that Linux takes for part of an earlier connection with the same addresses and ports.
+func ifUntranslated(add func(...match), action match) {
+	add(opening(), inState(expr.CtStateBitUNTRACKED), action)
+	add(opening(), redirected(false), action)
+}
+
 // checkListeners treats the first packet of a connection by whether anything listens for it.
 //
 // A caller is refused if the program does not listen, as it is without a sidecar, so that it can try another pod.
@@ -124,6 +151,12 @@ func (r *ruleset) chain(name string, kind nftables.ChainType, hook *nftables.Cha
 	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: name, Type: kind, Hooknum: hook, Priority: priority})
 	r.rule(chain, notTCP(), accept())
 	return func(parts ...match) { r.rule(chain, parts...) }
+}
+
+// subchain adds a chain that others go to, and returns the function that appends a rule to it.
+func (r *ruleset) subchain(name string) (enter match, add func(...match)) {
+	chain := r.conn.AddChain(&nftables.Chain{Table: r.table, Name: name})
+	return goTo(chain), func(parts ...match) { r.rule(chain, parts...) }
 }
 
 func (r *ruleset) rule(chain *nftables.Chain, parts ...match) {

@@ -52,6 +52,7 @@ func events() []event {
 		{"the rulesets are saved and loaded", (*scene).reloadRulesets},
 		{"connections are not tracked", (*scene).stopTracking},
 		{"source ports are used again", (*scene).reusePorts},
+		{"source ports of reset connections are used again", (*scene).reuseResetPorts},
 	}
 	if suite.Full.Selected() {
 		all = append(all, event{"a replica stops during a drain", (*scene).drainWithoutReplica}, event{"the lease ends", (*scene).endLease})
@@ -239,14 +240,28 @@ func (c *scene) stopTracking() {
 
 // reusePorts leaves the caller so few source ports that its connections meet the remains of earlier ones.
 func (c *scene) reusePorts() {
-	const setting = "net.ipv4.ip_local_port_range"
-	m := c.caller.Machine
-	before := strings.TrimSpace(m.Exec("sysctl", "-n", setting).OK(c).Out)
 	began := time.Now()
-	m.Exec("sysctl", "-w", setting+"=50000 50127").OK(c)
+	defer c.narrowPorts(c.caller.Machine)()
 	c.byAddress.AwaitMore(5 * enough)
 	if failed := c.byAddress.Stop().Since(began).Failures(); len(failed) > 0 { // some would hang
 		c.Errorf("%d meshed calls have failed, first %v", len(failed), failed[0])
 	}
-	m.Exec("sysctl", "-w", setting+"="+before).OK(c)
+}
+
+// reuseResetPorts does that on both machines, while the strict port resets the plaintext calls of both. Linux takes a new
+// connection from the source port of such a call for the old one.
+func (c *scene) reuseResetPorts() {
+	for _, m := range c.machines() {
+		defer c.narrowPorts(m)()
+	}
+	reset := load.Start(c, 10*time.Millisecond, get(c.caller.Machine, c.server.address(port), ""))
+	reset.AwaitMore(20 * enough)
+	reset.Stop()
+}
+
+func (c *scene) narrowPorts(m *world.Machine) (restore func()) {
+	const setting = "net.ipv4.ip_local_port_range"
+	before := strings.TrimSpace(m.Exec("sysctl", "-n", setting).OK(c).Out)
+	m.Exec("sysctl", "-w", setting+"=50000 50127").OK(c)
+	return func() { m.Exec("sysctl", "-w", setting+"="+before).OK(c) }
 }

@@ -165,11 +165,15 @@ func (p *pod) inject() *pod {
 		p.editBootstrap(config)
 	}
 	p.startEnvoy(config)
-	w.Must(capture.Install(capture.Config{Namespace: fmt.Sprintf("/proc/%d/ns/net", p.process.PID())}))
+	p.capture()
 	w.Await("the sidecar of "+p.spec.Name+" to be ready", func() error {
 		return expect(p.get(fmt.Sprintf("127.0.0.1:%d", sidecar.StatusPort), sidecar.ReadyPath), "200 LIVE")
 	})
 	return p
+}
+
+func (p *pod) capture() {
+	p.w.Must(capture.Install(capture.Config{Namespace: fmt.Sprintf("/proc/%d/ns/net", p.process.PID())}))
 }
 
 func (p *pod) writeIdentity() *bootstrap.Config {
