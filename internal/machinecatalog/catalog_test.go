@@ -192,6 +192,8 @@ func TestAnEndpointNeedsMTLSWhileItsProgramMayStillRun(t *testing.T) {
 	web, at := service("web", "10.0.0.1", "web"), netip.MustParseAddrPort("10.0.0.1:80")
 	web.Set.Endpoints[0].Origin = "machine"
 	copied := service("copy", "10.0.0.1", "")
+	foreign := service("copy", "10.0.0.1", "")
+	foreign.Set.Service.Namespace = "other"
 	inMaintenance := object(maintenance.StoredAs, "m", `{"cluster": "w1", "endpoint": "10.0.0.1", "reason": "test"}`)
 	for name, c := range map[string]struct {
 		play      func(*world)
@@ -203,6 +205,7 @@ func TestAnEndpointNeedsMTLSWhileItsProgramMayStillRun(t *testing.T) {
 		"it is in maintenance":         {func(w *world) { w.put(inMaintenance); w.wait() }, true},
 		"it has lost its sidecar":      {func(w *world) { w.put(service("web", "10.0.0.1", "")) }, false},
 		"another program has the port": {func(w *world) { w.remove(web); w.put(copied) }, false},
+		"another namespace lists it":   {func(w *world) { w.remove(web); w.put(foreign) }, true},
 		"another service had listed it": {func(w *world) {
 			w.put(copied)
 			w.remove(web)

@@ -81,19 +81,26 @@ func (x *Peers) Set(name catalog.ServiceName, backends []catalog.Backend, keep f
 		delete(x.former, p)
 	}
 	for p := range old.peers {
-		switch {
-		case next.peers[p]:
-		case len(x.former) < maxFormerPeers:
-			x.former[p] = now.Add(RememberPeersFor)
-		default:
-			x.forget(p)
+		if !next.peers[p] {
+			x.remember(p, now)
 		}
 	}
-	x.forgetReplaced(old.sets, next.sets)
+	x.forgetReplaced(name.Namespace, old.sets, next.sets)
 	x.byService[name] = next
 	if len(backends) == 0 {
 		delete(x.byService, name)
 	}
+}
+
+// remember keeps a peer that has left. At the limit it forgets the older half, whose programs are the least likely to run.
+func (x *Peers) remember(p Peer, now time.Time) {
+	if len(x.former) >= maxFormerPeers {
+		byAge := slices.SortedFunc(maps.Keys(x.former), func(a, b Peer) int { return x.former[a].Compare(x.former[b]) })
+		for _, older := range byAge[:len(byAge)/2] {
+			x.forget(older)
+		}
+	}
+	x.former[p] = now.Add(RememberPeersFor)
 }
 
 func peersOf(name catalog.ServiceName, backends []catalog.Backend, keep func(*catalog.EndpointSet, Peer) bool) map[Peer]bool {
@@ -132,16 +139,16 @@ func TCPPorts(set *catalog.EndpointSet, e *catalog.Endpoint) (all []netip.AddrPo
 	return all
 }
 
-// forgetReplaced forgets the former peers whose port a new endpoint without a sidecar has taken. An endpoint that was listed
-// all along says nothing about that, because any namespace can list any address.
-func (x *Peers) forgetReplaced(before, after []*catalog.EndpointSet) {
+// forgetReplaced forgets the former peers of a namespace whose port its new endpoint without a sidecar has taken. An endpoint
+// that was listed all along says nothing about that. Neither does one of another namespace, which can list any address.
+func (x *Peers) forgetReplaced(namespace string, before, after []*catalog.EndpointSet) {
 	if len(x.former) == 0 {
 		return
 	}
 	listed := x.listedWithoutSidecar(before)
 	for at := range x.listedWithoutSidecar(after) {
 		for _, p := range slices.Clone(x.byAddress[at]) {
-			if _, remembered := x.former[p]; remembered && !listed[at] {
+			if _, remembered := x.former[p]; remembered && !listed[at] && p.Service.Namespace == namespace {
 				x.forget(p)
 			}
 		}
