@@ -159,11 +159,7 @@ func burst() testCase {
 	return testCase{
 		name: "burst of connections", tcp: true,
 		client: func(cl *client) {
-			connections := 100
-			if cl.path.Traits&CrossesGateways != 0 { // a larger burst can exceed the connect timeout, as the manual says
-				connections = 10
-			}
-			cl.atOnce(connections, func(c *conn) {
+			cl.atOnce(100, func(c *conn) {
 				_, _ = c.in.Peek(1)
 				c.send("hello\n")
 			})

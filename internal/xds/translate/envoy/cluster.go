@@ -51,6 +51,9 @@ func envoyCluster(o *ir.Config, name string, spec ir.ClusterSpec, secrets string
 const (
 	plaintextConnectTimeout = 900 * time.Millisecond
 	mtlsConnectTimeout      = 2 * plaintextConnectTimeout
+	// tunnelConnectTimeout is for a sidecar whose handshake may pass gateways. They first open a connection and a tunnel in
+	// it, so the handshake ends after four round trips and not after two.
+	tunnelConnectTimeout = 2 * mtlsConnectTimeout
 )
 
 // connectTimeout returns how long Envoy waits for a connection to an endpoint.

@@ -31,7 +31,11 @@ func SidecarCluster(o *ir.Config, name string, spec ir.ClusterSpec, secrets stri
 		c.TransportSocket = offering("h2", secrets, o.Servers) // a proxyless gRPC server demands it
 	}
 	if len(o.Sidecars) > 0 {
-		c.ConnectTimeout = durationpb.New(shortened(mtlsConnectTimeout, o, name))
+		timeout := mtlsConnectTimeout
+		if o.SeparateNetworks {
+			timeout = tunnelConnectTimeout
+		}
+		c.ConnectTimeout = durationpb.New(shortened(timeout, o, name))
 		limitConnectionAge(c) // so that a dry run or telemetry soon sees every caller
 		tls := offering(sidecar.Protocol, secrets, o.Sidecars)
 		if !o.MTLS.Covers(spec.Port) {

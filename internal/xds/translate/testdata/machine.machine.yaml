@@ -389,7 +389,7 @@ listeners:
                           status: 403
                           body:
                             inline_string: |
-                              federator: a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which
+                              federator: a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which. For a caller on a machine, pass its identity and --machine
               http_filters:
                 - name: router
                   typed_config:

@@ -364,7 +364,7 @@ listeners:
                           status: 403
                           body:
                             inline_string: |
-                              federator: a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which
+                              federator: a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which. For a caller on a machine, pass its identity and --machine
                     request_body_buffer_limit: "65536"
               http_filters:
                 - name: router

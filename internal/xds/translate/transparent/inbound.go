@@ -164,7 +164,8 @@ func callersListener(own uint16, ports []inboundPort) *listenerv3.Listener {
 	return l
 }
 
-const deniedMessage = `a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which`
+const deniedMessage = `a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which. ` +
+	`For a caller on a machine, pass its identity and --machine`
 
 // programCluster connects to the address that the caller has dialed, so a port that listens only on localhost stays private.
 func programCluster() *clusterv3.Cluster {
