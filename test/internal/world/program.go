@@ -28,8 +28,11 @@ func (wl *Workload) Program(flags ...string) *Program {
 	p := &Program{control: wl.w.Path("program.sock")}
 	p.Process = wl.Run("program", slices.Concat(flags, []string{"--"}, Self(socketsRole, p.control))...)
 	p.Await("the program to start", func() error {
-		_, err := os.Stat(p.control)
-		return err
+		conn, err := net.Dial("unix", p.control) // the file exists a moment before the program listens
+		if err != nil {
+			return err
+		}
+		return conn.Close()
 	})
 	return p
 }
