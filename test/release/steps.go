@@ -110,19 +110,21 @@ func steps() []step {
 		servers  = slices.Concat(network, []string{"openssl", "nginx", "haproxy", "prometheus", "javac", "mvn", "/usr/lib/postgresql/*/bin/initdb"})
 	)
 	const (
-		sharedClusters = "^Test(SidecarCluster|IngressCluster|IPv4Federation|Programs)"
-		ownClusters    = "^Test(Expose|Helm|Networks)"
-		simulations    = "./federation/gossip/verdict ./federation/internal/ca/rotation ./federation/internal/rollout"
-		fullPackages   = "./cmd/federator ./federation/drill ./federation/internal/errorfailover ./internal/spiffe/upstreamca"
+		withSidecars = "^Test(SidecarCluster|Programs)"
+		conformance  = "^Test(IngressCluster|IPv4Federation)"
+		ownClusters  = "^Test(Expose|Helm|Networks)"
+		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./federation/internal/rollout"
+		fullPackages = "./cmd/federator ./federation/drill ./federation/internal/errorfailover ./internal/spiffe/upstreamca"
 	)
 	return []step{
 		// CI runs the package tests under the race detector, which leaves some out and shortens others.
 		{name: "test", command: "make tools test SUITES=long,simulations", needs: packages},
 		{name: "full-packages", suites: fullPackages, needs: packages},
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
-		{name: "machines", suites: "machines mesh encryption", waits: true, needs: network},
+		{name: "machines", suites: "machines", waits: true, needs: network},
+		{name: "mesh", suites: "mesh encryption", needs: network},
 		{name: "servers", suites: "servers", needs: servers},
-		{name: "sidecars", suites: "sidecars", waits: true, needs: network},
+		{name: "sidecars", suites: "sidecars", needs: network},
 		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},
 		{name: "traffic", suites: "traffic", needs: network},
 		{name: "global-failover", suites: "globalfailover", waits: true, needs: network},
@@ -131,8 +133,9 @@ func steps() []step {
 		{name: "packages", suites: "packages", waits: true, needs: slices.Concat(tools, []string{"debootstrap", "rpm"})},
 		{name: "image", command: "env FEDERATOR_SUITES=full go test -C tools -count=1 -timeout 30m -v ./image", needs: nodes},
 
-		{name: "clusters-federation", suites: "clusters", skip: sharedClusters + "|" + ownClusters, needs: nodes},
-		{name: "clusters-conformance", suites: "clusters", run: sharedClusters, needs: nodes},
+		{name: "clusters-federation", suites: "clusters", skip: withSidecars + "|" + conformance + "|" + ownClusters, needs: nodes},
+		{name: "clusters-sidecars", suites: "clusters", run: withSidecars, needs: nodes},
+		{name: "clusters-conformance", suites: "clusters", run: conformance, needs: nodes},
 		{name: "clusters-installations", suites: "clusters", run: ownClusters, needs: nodes},
 		{name: "clusters-oldest", command: "make tools e2e SUITE=clusters FEDERATOR_KUBERNETES=oldest", needs: nodes},
 		{name: "kube-oldest", command: "make e2e SUITE=kube RUN=WhatTheAPIServerSays|TwoEmptyClusters FEDERATOR_KUBERNETES=oldest", needs: nodes},
@@ -147,7 +150,7 @@ func steps() []step {
 		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
 		{name: "lab-upgrades", suites: "upgrade", needs: tools},
 		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
-		{name: "lab-networks", suites: "networks", waits: true, needs: network},
+		{name: "lab-networks", suites: "networks", needs: network},
 		{name: "soak", command: "make soak", waits: true},
 		{name: "verdicts", command: "make verdicts", waits: true},
 
