@@ -54,6 +54,8 @@ func sidecarsKeepWhatPodFieldsMean(t *testing.T, f *federation, c *cluster) {
 		running.SetLimit(4) // the node starts no more pods at a time than two cores can bear
 		for name, test := range map[string]func(podSuite){
 			"job":                   podSuite.job,
+			"last data of a job":    podSuite.lastData,
+			"LimitRange":            podSuite.limitRange,
 			"probes and hooks":      podSuite.probesAndHooks,
 			"failing probes":        podSuite.failingProbes,
 			"termination":           podSuite.termination,
@@ -208,6 +210,25 @@ func (s podSuite) job() {
 		}
 		return err
 	})
+}
+
+// What a program has written arrives, although its pod ends long before the server has read it.
+func (s podSuite) lastData() {
+	s.pod("upload", "", `restartPolicy: Never, containers: [{$app, args: [upload, "server:7000"]}]`)
+	s.succeeds("upload")
+	s.prints("server", fmt.Sprint("received ", 12<<20, " bytes"))
+}
+
+func (s podSuite) limitRange() {
+	limited := podSuite{space: s.injectedSpace(s.T, s.namespace+"-limited"), f: s.f}
+	limited.apply(`{apiVersion: v1, kind: LimitRange, metadata: {name: limits}, spec: {limits: [{type: Container,
+  min: {cpu: 50m, memory: 48Mi}, max: {cpu: 500m, memory: 256Mi}, maxLimitRequestRatio: {cpu: "4", memory: "2"}}]}}`)
+	pod := podYAML("limited", "", fmt.Sprintf(`restartPolicy: Never, containers: [{$app, args: [get, "http://server.%s"],
+  resources: {requests: {cpu: 50m, memory: 48Mi}, limits: {cpu: 100m, memory: 64Mi}}}]`, s.namespace))
+	eventually(s.T, time.Minute, "the replica to know the LimitRange", func(context.Context) error {
+		return limited.tryApply(pod)
+	})
+	limited.succeeds("limited")
 }
 
 // Probes and hooks reach the program as declared, on strict ports too.

@@ -2,6 +2,7 @@
 //
 //	serve [URL]  serves until SIGTERM; then it waits two seconds, fetches URL and prints the result
 //	get URL      fetches URL once, and fails unless it answers with 200
+//	upload ADDR  writes 12 MiB to /slow, and ends without waiting for an answer
 //	kill NAME    ends the process with that argument, in a pod that shares its process namespace
 //	read GLOB    prints the files that match and that it can read
 //
@@ -10,6 +11,7 @@
 //	/             the pod's name
 //	/fetch?url=U  the response of U
 //	/note/...     200, and prints the request
+//	/slow         reads the body at 1 MiB/s, and prints its size
 //	/moved        a redirect to /note/moved
 //	/fail?what=W  makes the probes of W fail: http, grpc or tcp
 package main
@@ -52,12 +54,14 @@ func run(args []string) error {
 		return serve(args[1])
 	case "get":
 		return fetch(os.Stdout, args[1])
+	case "upload":
+		return upload(args[1])
 	case "kill":
 		return kill(args[1])
 	case "read":
 		return read(args[1])
 	}
-	return fmt.Errorf("expected serve, get, kill or read, found %q", args[0])
+	return fmt.Errorf("expected serve, get, upload, kill or read, found %q", args[0])
 }
 
 // fetch makes one attempt on a new connection.
@@ -73,6 +77,29 @@ func fetch(w io.Writer, url string) error {
 	}
 	_, err = io.Copy(w, response.Body)
 	return err
+}
+
+func upload(address string) error {
+	const size = 12 << 20
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_, err = fmt.Fprintf(conn, "POST /slow HTTP/1.1\r\nHost: server\r\nContent-Length: %d\r\n\r\n%s", size, make([]byte, size))
+	return err
+}
+
+func readSlowly(_ http.ResponseWriter, r *http.Request) {
+	var size int64
+	for range time.Tick(time.Second / 16) {
+		n, err := io.CopyN(io.Discard, r.Body, 64<<10)
+		size += n
+		if err != nil {
+			fmt.Println("received", size, "bytes")
+			return
+		}
+	}
 }
 
 func kill(argument string) error {
@@ -130,6 +157,7 @@ func handler(checks *health.Server, plain net.Listener) http.Handler {
 	var seen sync.Map
 	mux := http.NewServeMux()
 	mux.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, name) })
+	mux.HandleFunc("/slow", readSlowly)
 	mux.Handle("/moved", http.RedirectHandler("/note/moved", http.StatusFound))
 	mux.HandleFunc("/fetch", func(w http.ResponseWriter, r *http.Request) {
 		if err := fetch(w, r.URL.Query().Get("url")); err != nil {
