@@ -75,7 +75,7 @@ func TestNoPodOfAnotherNetworkGetsAToken(t *testing.T) {
 		{func() { joining.templateNetwork, joining.Revision = "gcp", "" }, stepWait},
 		{func() { joining.Revision = "2" }, stepRestart},
 		{func() { joining.Pods[0].Trouble = terminating }, stepWait},
-		{func() { joining.Pods[0] = Pod{Name: firstPod, Revision: "2", network: "gcp"} }, stepInvite},
+		{func() { joining.Pods[0] = Pod{Name: firstPod, Revision: "2", Running: true, network: "gcp"} }, stepInvite},
 	} {
 		stage.change()
 		if got, why := next(joining, to, Wanted{Install: true, Network: "gcp"}, now); got != stage.want {

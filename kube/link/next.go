@@ -77,8 +77,9 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 		}
 		return stepWait, fmt.Sprintf("%s: pod %s to join: %s", joining.Context, firstPod, said)
 	}
-	switch {
-	case joining.Waits && to.Agent != nil:
+	switch first := joining.first(); {
+	// The pod can ask for a token before its kubelet has reported its address, which the test of the network needs.
+	case joining.Waits && to.Agent != nil && (first == nil || first.Running):
 		return stepInvite, "pod " + firstPod + " of " + joining.Context + " waits for a token"
 	case to.Agent == nil:
 		return stepWait, to.Context + ": a replica that answers: " + to.Silent

@@ -35,6 +35,11 @@ func TestWhatComesNextWhileAClusterJoins(t *testing.T) {
 			f.Pods[0].Trouble = "ImagePullBackOff"
 			return f
 		}(), member("a"), Wanted{}, stepWait, "ImagePullBackOff"},
+		"the pod waits before its kubelet has reported it": {func() *Facts {
+			f := waitingCluster("b")
+			f.Pods[0] = Pod{Name: firstPod, Trouble: "ContainerCreating"}
+			return f
+		}(), member("a"), Wanted{}, stepWait, "ContainerCreating"},
 		"the pod waits":                    {waitingCluster("b"), member("a"), Wanted{}, stepInvite, "waits for a token"},
 		"the pod waits, nobody can invite": {waitingCluster("b"), func() *Facts { f := cluster("a"); f.Silent = "gone"; return f }(), Wanted{}, stepWait, "a: a replica that answers: gone"},
 		"the pod has a token": {func() *Facts {
