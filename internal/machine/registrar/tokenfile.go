@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/spiffe/machinekey"
@@ -54,7 +55,8 @@ func StateBelow(base string, t *token.Token) (string, error) {
 	case len(states) == 0:
 		return "", fmt.Errorf("%s: %w", base, machinekey.ErrNoToken)
 	case len(states) > 1:
-		return "", fmt.Errorf("%s has the keys of %d tokens; choose one with --join or --state", base, len(states))
+		return "", fmt.Errorf("%s has the keys of %d tokens; choose one with --join, or pass one of these with --state: %s",
+			base, len(states), strings.Join(states, ", "))
 	}
 	return states[0], nil
 }
@@ -65,8 +67,8 @@ func statesBelow(base string) (states []string, err error) {
 		return nil, err
 	}
 	for _, e := range entries {
-		if e.IsDir() && token.ValidID(e.Name()) {
-			states = append(states, filepath.Join(base, e.Name()))
+		if state := filepath.Join(base, e.Name()); e.IsDir() && token.ValidID(e.Name()) && machinekey.Redeemed(state) {
+			states = append(states, state)
 		}
 	}
 	return states, nil

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -48,6 +49,12 @@ type Machine struct {
 	mu    sync.Mutex
 	known enroll.Machine
 	kept  []string // see [Machine.Keep]
+}
+
+// Redeemed reports whether a directory may have a credential. One whose token was refused has only a key.
+func Redeemed(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, stateFile))
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // Open loads the credential in dir. If t is a token that dir has not used yet, Open redeems it
