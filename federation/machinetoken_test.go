@@ -99,7 +99,8 @@ func TestAGroupOfCallersSharesATokenAndLosesOneMachineAtATime(t *testing.T) {
 	for revoked := range len(machines) {
 		for i, m := range machines {
 			_, err := joiner.MachineSVID(t.Context(), &m, identity.WorkloadID("test.example", "shop", "web"), got(identity.NewKey())(t))
-			if i < revoked && !errors.Is(err, enroll.ErrMachineToken) || i >= revoked && err != nil {
+			isRevoked := errors.Is(err, enroll.ErrMachineToken) && strings.Contains(err.Error(), "this machine was revoked")
+			if i < revoked && !isRevoked || i >= revoked && err != nil {
 				t.Errorf("with %d machines revoked, machine %d got %v", revoked, i, err)
 			}
 		}

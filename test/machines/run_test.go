@@ -320,7 +320,7 @@ func revokesOneMachine(w site) {
 	stolen.AwaitOutput("revoked")
 	stolen.Restart()
 	stolen.AwaitExit("exit status 1")
-	w.Exec(w.command("register", group, args("127.0.4.3")...), "").Fails(w, 1, "it expired")
+	w.Exec(w.command("register", group, args("127.0.4.3")...), "").Fails(w, 1, "closed to new machines")
 	w.Must(inDNS(west, "shop/group", kept))
 }
 

@@ -34,10 +34,15 @@ func (r Record) Grant(tokenID string, key identity.KeyID) Grant {
 // Admits reports whether a machine has redeemed the token with this key.
 func (r Record) Admits(key identity.KeyID, ticket []byte) bool {
 	if r.Group != nil {
-		return !slices.Contains(r.Group.Revoked, ShortKey(key)) &&
+		return !r.Revokes(key) &&
 			len(r.Group.TicketKey) == ed25519.PublicKeySize && ed25519.Verify(r.Group.TicketKey, ticketMessage(key), ticket)
 	}
 	return !key.IsZero() && r.Key == key
+}
+
+// Revokes reports whether the machine with this key was revoked from the token's group.
+func (r Record) Revokes(key identity.KeyID) bool {
+	return r.Group != nil && slices.Contains(r.Group.Revoked, ShortKey(key))
 }
 
 // Group is the part of a record that lets many machines redeem the token.

@@ -20,6 +20,8 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
+var errMachineRevoked = fmt.Errorf("%w: this machine was revoked", enroll.ErrMachineToken)
+
 // MachineSVID binds a token to the key of a machine, and certifies the keys of its workload from then on.
 func (w *Workloads) MachineSVID(ctx context.Context, a enroll.MachineAttempt) (*pb.MachineSVIDResponse, error) {
 	ca, voter := w.Certs.Signer()
@@ -83,6 +85,9 @@ func (w *Workloads) Authenticate(ctx context.Context, proof machinetoken.Proof, 
 		return machinetoken.Grant{}, err
 	}
 	m, _, err := w.current(ctx, proof.TokenID, func(m machinetoken.Record, _ bool) bool { return m.Admits(key, proof.Ticket) })
+	if m.Revokes(key) {
+		return machinetoken.Grant{}, errMachineRevoked
+	}
 	if err != nil {
 		return machinetoken.Grant{}, err
 	}
@@ -126,12 +131,17 @@ func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (m machi
 		return m.Admits(a.Key, []byte(a.Ticket)) || (caughtUp || m.Group != nil) && a.Secret.Matches(m.SecretHash)
 	})
 	switch {
+	case m.Revokes(a.Key):
+		return m, nil, errMachineRevoked
 	case err != nil:
 		return m, nil, err
 	case m.Admits(a.Key, []byte(a.Ticket)):
 		return m, []byte(a.Ticket), nil
 	case !m.Key.IsZero():
 		return m, nil, fmt.Errorf("%w: it was used already, from %s; if that was not you, revoke it", enroll.ErrMachineToken, m.From)
+	case m.Group != nil && len(m.Group.Revoked) > 0:
+		return m, nil, fmt.Errorf("%w: it is closed to new machines, because one of its machines was revoked; create another token",
+			enroll.ErrMachineToken)
 	case !w.Certs.Clock.Now().Before(m.Expires):
 		return m, nil, fmt.Errorf("%w: it expired at %s", enroll.ErrMachineToken, m.Expires.Format(time.RFC3339))
 	case time.Unix(0, version.HLC).Before(w.Certs.Plan().TaintedAt):
