@@ -137,21 +137,26 @@ func (r *ruleset) connectionSet(name string, ip ipHeader, timeout time.Duration)
 }
 
 // loadKey loads the address and the port of the caller, and then those of the server. Each takes whole registers of four bytes.
+//
+// The server's port is the one that the caller has dialed. After their redirection, the connections from one source port
+// to different ports would have the same key.
 func (s connectionSet) loadKey(d direction) match {
 	size := s.ip.addressType.Bytes
-	ends := []uint32{0, 1}
+	var caller, server uint32 = 0, 1 // the source comes first in each header
 	if d == toCaller {
-		slices.Reverse(ends)
+		caller, server = server, caller
 	}
-	key := ofFamily(s.ip.family)
-	next := uint32(unix.NFT_REG32_00)
-	for _, end := range ends {
-		key = append(key,
-			&expr.Payload{DestRegister: next, Base: expr.PayloadBaseNetworkHeader, Offset: s.ip.source + end*size, Len: size},
-			&expr.Payload{DestRegister: next + size/4, Base: expr.PayloadBaseTransportHeader, Offset: 2 * end, Len: 2})
-		next += size/4 + 1
+	address := func(register, end uint32) expr.Any {
+		return &expr.Payload{DestRegister: register, Base: expr.PayloadBaseNetworkHeader, Offset: s.ip.source + end*size, Len: size}
 	}
-	return key
+	const first = unix.NFT_REG32_00
+	words := size / 4
+	return slices.Concat(ofFamily(s.ip.family), overProtocol(unix.IPPROTO_TCP), match{
+		address(first, caller),
+		&expr.Payload{DestRegister: first + words, Base: expr.PayloadBaseTransportHeader, Offset: 2 * caller, Len: 2},
+		address(first+words+1, server),
+		&expr.Ct{Register: first + 2*words + 1, Key: expr.CtKeyPROTODST},
+	})
 }
 
 func (s connectionSet) contains() match {

@@ -40,8 +40,13 @@ func (n *namespace) listenAsSidecar(address string) (accept func(within time.Dur
 
 // dialAsSidecar connects with a TTL.
 func (n *namespace) dialAsSidecar(address string, ttl int) *net.TCPConn {
-	dialer := net.Dialer{Timeout: time.Minute, Control: func(_, _ string, raw syscall.RawConn) error {
+	return n.dialAsSidecarFrom(nil, address, ttl)
+}
+
+func (n *namespace) dialAsSidecarFrom(source net.Addr, address string, ttl int) *net.TCPConn {
+	dialer := net.Dialer{Timeout: time.Minute, LocalAddr: source, Control: func(_, _ string, raw syscall.RawConn) error {
 		return raw.Control(func(fd uintptr) {
+			unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
 			unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ttl)
 			unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, ttl)
 		})
@@ -108,11 +113,30 @@ func TestAnAnnouncedConnectionIsAcceptedWithItsFirstBytes(t *testing.T) {
 	})
 }
 
+// Linux gives one source port to connections to different ports, which all lead to the one port of the sidecar.
+func TestTheDataOfAnotherConnectionFromTheSameSourcePortDoesNotEndTheWait(t *testing.T) {
+	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
+		pod.serve("program", ":8080")
+		accept := pod.listenAsSidecar(port(sidecar.InboundPort))
+		source := &net.TCPAddr{Port: reusedPort}
+		first := peer.dialAsSidecarFrom(source, podAddress, sidecar.AnnouncingTTL)
+		peer.dialAsSidecarFrom(source, podAddress+"80", sidecar.AnnouncingTTL)
+		_, err := first.Write([]byte("hello"))
+		must(t, err)
+		_, err = accept(firstBytesTimeout / 2)
+		must(t, err)
+		// The second one acknowledges again when the server repeats its answer after a second.
+		if _, err := accept(2 * time.Second); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("expected no second connection before its first bytes, found the error %v", err)
+		}
+	})
+}
+
 func TestAHalfCloseArrivesOnlyAfterTheInspection(t *testing.T) {
 	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
 		accept := pod.listenAsSidecar(port(sidecar.InboundPort))
 		must(t, peer.dialAsSidecar(podAddress, 64).CloseWrite())
-		time.Sleep(2 * inspectionTime) // the sidecar is busy
+		time.Sleep(inspectionTime + inspectionTime/10) // the sidecar is busy
 		accepting := time.Now()
 		server, err := accept(time.Minute)
 		must(t, err)
