@@ -22,6 +22,8 @@ import (
 // gatewayMemory is the default memory limit of a gateway.
 const gatewayMemory = 1 << 30
 
+const gatewayAdmin = "127.0.0.1:7448"
+
 // startGateway runs an east-west gateway in a pod without a sidecar, and returns it as its replica registers it.
 func (w *site) startGateway() catalog.Gateway {
 	p := w.pod("federator-system/" + w.Self.Region)
@@ -30,7 +32,7 @@ func (w *site) startGateway() catalog.Gateway {
 	p.spec.Account = catalog.GatewayAccount
 	gateway := eastwest.Gateway{Name: "g", Address: p.IP(), Advertise: []string{p.port(catalog.GatewayTunnelPort).String()}}
 	p.relayToReplica()
-	config := p.writeIdentity().Gateway(gateway, p.dir, netip.MustParseAddrPort("127.0.0.1:7448"))
+	config := p.writeIdentity().Gateway(gateway, p.dir, netip.MustParseAddrPort(gatewayAdmin))
 	p.startEnvoy(bootstrap.LimitMemory(config, fmt.Sprint(gatewayMemory)))
 	w.Await("the gateway to accept its configuration", func() error {
 		if len(w.Gateways()) == 0 {
@@ -94,9 +96,22 @@ func (n networks) export(server *pod, protocol string, names []string, ports []u
 		lanes = append(lanes, catalog.Lane{Number: catalog.FirstLanePort + uint16(2*i), LaneTarget: target, State: catalog.LaneOpen})
 	}
 	n.east.Export(sets...)
+	n.east.awaitExports(len(sets))
 	n.west.Export(sets...)
 	n.object(region, catalog.LanePageKey(region, lanes[0].Page()), catalog.LanePage{Lanes: lanes})
 	return addresses
+}
+
+// awaitExports waits until the gateway has its routes to a number of exports with sidecars. Between real regions they are
+// there before the other region has opened its lanes.
+func (w *site) awaitExports(want int) {
+	w.Await("the routes of the gateway", func() error {
+		routes := w.gateway.get(gatewayAdmin, "/config_dump?resource=dynamic_route_configs")
+		if found := strings.Count(routes, "/announcing"); found < want {
+			return fmt.Errorf("it has %d of %d", found, want)
+		}
+		return nil
+	})
 }
 
 // The far gateway connects to the pod one round trip before the caller's first bytes can arrive.

@@ -33,7 +33,7 @@ func TestTransparencyOfTheOtherPaths(t *testing.T) {
 		transparency.Sidecars{Protocol: "tcp", Strict: true, Rules: true},
 		transparency.Sidecars{Protocol: "http", Strict: true},
 		transparency.Sidecars{Protocol: "http", Strict: true, Rules: true},
-		transparency.Sidecars{Protocol: "tcp", PlainCaller: true, Rules: true},
+		transparency.Sidecars{Protocol: "http", PlainCaller: true, Rules: true},
 		transparency.Sidecars{Protocol: "tcp", Gateways: true},
 		transparency.Sidecars{Protocol: "http", Gateways: true},
 		transparency.Sidecars{Protocol: "tcp", Gateways: true, Strict: true},

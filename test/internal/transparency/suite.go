@@ -110,10 +110,10 @@ func play(t *testing.T, path Path) map[string]observations {
 		}
 	}
 	addresses := path.Open(t, servers)
-	var clients errgroup.Group
+	clients, untilFailure := errgroup.WithContext(t.Context())
 	clients.SetLimit(concurrentCases)
 	for i, s := range running {
-		clients.Go(func() error { return s.awaitPath(t.Context(), addresses[i]) })
+		clients.Go(func() error { return s.awaitPath(untilFailure, addresses[i]) })
 	}
 	if err := clients.Wait(); err != nil {
 		t.Fatal(err)
