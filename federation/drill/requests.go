@@ -10,7 +10,7 @@ import (
 
 const (
 	// requestGrace is added to the objective for xDS requests, which clients report up to a second
-	// after they end.
+	// after they end. Their bucket may begin almost another second later.
 	requestGrace = 2 * time.Second
 	// lateRequestPercent is the share of the requests after the objective that may still be served
 	// by the scope. A request is reported when it ends, so a long one may have begun in time.

@@ -29,7 +29,9 @@ func (r *recording) countRequests(load *loadreport.Store, now time.Time) {
 			continue
 		}
 		b := &r.samples.Buckets[i]
-		for _, row := range load.Read(loadreport.Query{Service: r.scope.Service, Since: from, Until: r.countedUntil}).Rows {
+		// The store's seconds are not those of the buckets. Rounding up would count requests from after the return as late.
+		query := loadreport.Query{Service: r.scope.Service, Since: load.RoundDown(from), Until: load.RoundDown(r.countedUntil)}
+		for _, row := range load.Read(query).Rows {
 			counts := catalog.RequestCounts{Total: row.Requests, Errors: row.Errors}
 			if inScope(r.scope, row.Key) {
 				counts.Scope = row.Requests

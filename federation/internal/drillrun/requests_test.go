@@ -1,6 +1,7 @@
 package drillrun
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,6 +56,34 @@ func TestSamplerCountsEachReportedRequestOnce(t *testing.T) {
 			t.Error("the samples for the Raft command still have requests, at which earlier releases halt")
 		}
 	})
+}
+
+func TestARequestIsNotCountedBeforeItWasReported(t *testing.T) {
+	for offset := time.Duration(0); offset < time.Second; offset += 130 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			store := loadreport.NewStore()
+			time.Sleep(time.Minute + offset)
+			s := NewSampler(nil, nil, store)
+			d := standing(catalog.DrillRunning)
+			d.Scope = catalog.Scope{Region: "us-west", Service: checkoutService}
+			var reportedAt time.Time
+			for second := range 10 {
+				s.sample(time.Now(), []catalog.DrillView{d})
+				time.Sleep(10 * time.Millisecond)
+				if second == 3 {
+					reportedAt = time.Now()
+					store.Add(reportedAt, reported(checkoutService, "us-west", 1, 0))
+				}
+				time.Sleep(990 * time.Millisecond)
+			}
+			samples, _ := s.samplesOf(d.ID)
+			i := slices.IndexFunc(samples.Buckets, func(b catalog.SampleBucket) bool { return b.Requests.Scope == 1 })
+			from := samples.Start.Add(time.Duration(i) * sampleStep)
+			if late := from.Sub(reportedAt); late <= -sampleStep || late >= time.Second {
+				t.Errorf("with samples %s after the store's seconds, the bucket begins %s after the report", offset, late)
+			}
+		})
+	}
 }
 
 func TestMeasuredTrafficIncludesOtherRegions(t *testing.T) {

@@ -108,10 +108,12 @@ func NewSampler(d Tally, c *catalog.Catalog, load *loadreport.Store) *sampler {
 	return &sampler{dns: d, catalog: c, load: load, drills: map[string]*recording{}}
 }
 
-// Run takes a sample each second until ctx ends.
+// Run takes a sample at each whole second until ctx ends. The buckets of all replicas then cover the same times, so that
+// adding them moves no answer across the objective or the return.
 func (s *sampler) Run(ctx context.Context) error {
-	due := time.Now().Add(sampleStep)
-	t := time.NewTicker(sampleStep)
+	now := time.Now()
+	due := now.Add(sampleStep - now.Sub(now.Truncate(sampleStep))) // keeps the monotonic clock
+	t := time.NewTimer(time.Until(due))
 	defer t.Stop()
 	for {
 		select {
@@ -119,6 +121,7 @@ func (s *sampler) Run(ctx context.Context) error {
 			return nil
 		case <-t.C:
 			due = s.catchUp(due, time.Now(), s.catalog.Drills())
+			t.Reset(time.Until(due))
 		}
 	}
 }

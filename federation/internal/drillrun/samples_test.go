@@ -1,9 +1,11 @@
 package drillrun
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/federator/federator/dns"
@@ -187,4 +189,19 @@ func TestLookupsAfterAPauseKeepTheirTime(t *testing.T) {
 	if want := "[10 10 0 0 0 0 10]"; fmt.Sprint(lookups) != want {
 		t.Errorf("expected the lookups of each second to be %s, found %v", want, lookups)
 	}
+}
+
+func TestReplicasSampleAtWholeSecondsWheneverTheyStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(400 * time.Millisecond)
+		s := NewSampler(nil, catalog.New("us-west", "us-west"), loadreport.NewStore())
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if err := s.Run(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if len(s.before) != 4 || s.lastAt.Nanosecond() != 0 {
+			t.Errorf("expected 4 buckets that end at a whole second, found %d that end at %s", len(s.before), s.lastAt)
+		}
+	})
 }

@@ -105,6 +105,9 @@ type Query struct {
 	Until time.Time
 }
 
+// RoundDown returns the latest time up to t that a query does not round. A query until then has no report from after t.
+func (s *Store) RoundDown(t time.Time) time.Time { return s.time(s.second(t)) }
+
 // Last returns the query for the most recent counts of a service, or of all with a zero name.
 func Last(service catalog.ServiceName, window time.Duration) Query {
 	return Query{Service: service, Since: time.Now().Add(-window)}
