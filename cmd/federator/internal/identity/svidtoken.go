@@ -41,7 +41,7 @@ func (a *app) svidTokenDeleteCmd() *cobra.Command {
 			written := strings.TrimPrefix(args[0], "machine/") // as in the origin of an endpoint
 			r, err := agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: written})
 			if id, key, isMachine := strings.Cut(written, "/"); isMachine {
-				return r, output.Line("the key %s is revoked; its current certificate stays valid until it expires. "+
+				return r, output.Line("the key %s is revoked; its machine's current certificate stays valid until it expires. "+
 					"The other machines of token %s keep working, but new machines need a new token.\n"+
 					"Replicas keep no list of a group's machines, so a mistyped key is accepted too; compare it with the machine's", key, id), err
 			}
