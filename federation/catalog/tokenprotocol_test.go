@@ -1,0 +1,15 @@
+package catalog
+
+import "testing"
+
+func TestTheOptionsOfTokensRequireTheirProtocol(t *testing.T) {
+	for provider, want := range map[string]int{
+		`{"issuer": "a", "jwks": {"url": "https://a"}}`: ObjectKind("edgepolicy").Protocol(),
+		`{"requireExpiration": true}`:                   16,
+		`{"jwks": {"maxAge": "10s"}}`:                   16,
+	} {
+		if found := ObjectKind("edgepolicy").ProtocolFor([]byte(`{"jwt": {"providers": [{}, ` + provider + `]}}`)); found != want {
+			t.Errorf("%s: expected protocol %d, found %d", provider, want, found)
+		}
+	}
+}
