@@ -37,17 +37,20 @@ func (p *plan) excludeForbidden() {
 
 // excludeOutRegions leaves out the regions that are out or whose path is down, unless nothing else exists.
 func (p *plan) excludeOutRegions() {
-	reach := p.in.Conditions.Reach
-	elsewhere := p.any(func(r *region) bool { return reach[r.name] != catalog.Out && !p.pathDown(r) })
+	elsewhere := p.any(func(r *region) bool { return !p.isOut(r) && !p.pathDown(r) })
 	for i := range p.regions {
 		switch r := &p.regions[i]; {
 		case r.out:
-		case reach[r.name] == catalog.Out:
+		case p.isOut(r):
 			p.omitIf(elsewhere, r, RegionOut)
 		case p.pathDown(r):
 			p.omitIf(elsewhere, r, NoPath)
 		}
 	}
+}
+
+func (p *plan) isOut(r *region) bool {
+	return p.in.Conditions.Reach[r.name] == catalog.Out && !probesGateways(p.in.Service, r.name)
 }
 
 // dropOthersIfIsolated excludes all other regions while this region is isolated, if it has usable
@@ -59,7 +62,7 @@ func (p *plan) dropOthersIfIsolated() {
 	own := p.in.Conditions.Region
 	home := p.any(func(r *region) bool { return r.name == own && r.serving > 0 })
 	for i := range p.regions {
-		if r := &p.regions[i]; !r.out && r.name != own {
+		if r := &p.regions[i]; !r.out && r.name != own && !probesGateways(p.in.Service, r.name) {
 			p.omitIf(home, r, WeIsolated)
 		}
 	}

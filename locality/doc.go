@@ -12,7 +12,7 @@
 //  3. Rank. Order the rest into priorities: the client's cluster if the traffic policy
 //     prefers it, the client's zone, its region, the regions in
 //     the policy's order, and then by round-trip time and name. Regions with weights share
-//     one priority.
+//     one priority. A fixed order comes before the client's own region.
 //  4. Load. Divide the traffic as Envoy does, with overprovisioning, spill-over, degraded
 //     endpoints, panic mode and locality weights. The arithmetic uses integers, so that
 //     every replica gets the same numbers.
@@ -26,6 +26,8 @@
 //
 // A headless service never uses an endpoint that its source reports as not ready or terminating
 // ([catalog.Backend.Closed]), even in panic mode.
+//
+// A host name of the public zone leads only to healthy gateways while it has one (public.go).
 //
 // # Safety and drills
 //

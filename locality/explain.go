@@ -154,6 +154,9 @@ func (e *explainer) policyTerms() string {
 	} else if len(p.RegionOrder) > 0 {
 		add("region order %s", strings.Join(p.RegionOrder, ", "))
 	}
+	if p.FixedOrder {
+		add("that order comes before the client's own region")
+	}
 	if len(p.Weights) > 0 {
 		add("weights %s", weightList(p.Weights))
 	}
@@ -284,6 +287,8 @@ func (e *explainer) reason(l *Locality) string {
 func (e *explainer) staleness(l *Locality) string {
 	c := e.conditions()
 	switch reach := c.Reach[l.Region]; {
+	case reach >= catalog.ControlPlaneLost && probesGateways(e.res.in.Service, l.Region):
+		return "its replicas are unreachable, so this replica probes its gateways"
 	case reach == catalog.Out:
 		return "neither replicas nor endpoints answer, so this is the last known state"
 	case reach == catalog.ControlPlaneLost:

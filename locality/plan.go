@@ -71,7 +71,8 @@ type region struct {
 	out            bool   // left out of the priority order
 	stale          bool
 	why            Reason
-	position       int // in the policy's order
+	position       int  // in the policy's order
+	fixed          bool // that position also ranks it before the client's region
 	rtt            time.Duration
 	rank           int // in the priority order, once ranked
 	// weighted is true if the policy's weights list the region or one of its zones, and zoned if

@@ -57,6 +57,7 @@ func (p *plan) classify(r *region) {
 	}
 	rtt, measured := p.distances[r.name]
 	r.position = slices.Index(order, r.name)
+	r.fixed = p.policy.FixedOrder && r.position >= 0
 	switch {
 	case r.name == p.client.Region:
 		r.why = SameRegion
@@ -70,6 +71,14 @@ func (p *plan) classify(r *region) {
 }
 
 func compareRegions(a, b *region) int {
+	switch {
+	case a.fixed && b.fixed:
+		return cmp.Compare(a.position, b.position)
+	case a.fixed:
+		return -1
+	case b.fixed:
+		return 1
+	}
 	if c := cmp.Compare(a.why, b.why); c != 0 {
 		return c
 	}

@@ -145,7 +145,11 @@ func refRank(in Input, policy catalog.Policy, regions []string) []string {
 	if !ok {
 		order = policy.RegionOrder
 	}
-	out := []string{in.Client.Region}
+	var out []string
+	if policy.FixedOrder {
+		out = append(out, order...)
+	}
+	out = append(out, in.Client.Region)
 	out = append(out, order...)
 	rtt, published := in.Conditions.Distances[in.Client.Region]
 	if !published {

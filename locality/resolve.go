@@ -29,7 +29,7 @@ func resolveOnce(in Input, options setOptions) Resolution {
 		rest = p.without()
 	}
 	levels := p.levels(p.rank())
-	spread(levels, p.overprovisioning(), p.panicThreshold())
+	spread(levels, p.overprovisioning(), p.thresholdFor(levels))
 	p.load(levels)
 	if rest != nil {
 		p.blend(rest, levels)
@@ -55,6 +55,7 @@ func (p *plan) levels(n int) []level {
 		l.degraded += at.degraded
 		l.admitted += at.healthy * at.factor
 	}
+	p.preferWorkingGateways(levels)
 	return levels
 }
 

@@ -39,6 +39,9 @@ func ValidatePolicy(name string, p catalog.Policy) []error {
 		v.add(from.key(region), catalog.ValidateLabel("region", region))
 		v.regions(from.key(region), p.RegionOrderFrom[region])
 	}
+	if p.FixedOrder && len(p.RegionOrder)+len(p.RegionOrderFrom) == 0 {
+		v.expect(named("fixedOrder"), "a regionOrder that starts with the active region; found none")
+	}
 	v.weights(named("weights"), p.Weights)
 	if o := p.OverprovisioningPercent; o != 0 && (o < 100 || o > 1000) {
 		v.expect(named("overprovisioningPercent"), "100 to 1000, or nothing for the default %d; found %d", DefaultOverprovisioning, o)

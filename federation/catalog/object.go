@@ -63,6 +63,9 @@ type Policy struct {
 	RegionOrder []string `json:"regionOrder,omitempty"`
 	// RegionOrderFrom overrides RegionOrder for clients in the named region.
 	RegionOrderFrom map[string][]string `json:"regionOrderFrom,omitempty"`
+	// FixedOrder ranks the regions of the order before the client's own, so that one region
+	// is active for all clients and the others stand by.
+	FixedOrder bool `json:"fixedOrder,omitempty"`
 	// Weights gives localities ("region" or "region/zone") a relative weight, 0 to
 	// 1000000. Regions with a weight share one priority instead of being ranked, and
 	// a zone that is not named beside others of its region has 1.

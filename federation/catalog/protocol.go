@@ -19,6 +19,12 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 	if (k == KindAccessPolicy || k == KindClusterAccessPolicy) && access.UsesPathParsing(spec) {
 		return pathParsingProtocol
 	}
+	if k == KindPolicy && hasFixedOrder(spec) {
+		return fixedOrderProtocol
+	}
+	if k == "edgepolicy" && hasTokenOptions(spec) {
+		return tokenOptionsProtocol
+	}
 	if k == "machine" && hasMachineScope(spec) {
 		return machineProtocol
 	}

@@ -145,6 +145,11 @@ func (s *Server) ApplyPolicy(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb
 	if err != nil {
 		return nil, refused(err)
 	}
+	if policy.FixedOrder {
+		if err := s.Known.RequireProtocol(catalog.KindPolicy.ProtocolFor(spec)); err != nil {
+			return nil, unmet("OLD_REPLICAS", "policy %s: fixedOrder: %v", r.GetName(), err)
+		}
+	}
 	out := &pb.ApplyPolicyResponse{Action: "created", Warnings: s.policyWarnings(r.GetName(), policy)}
 	out.Policy = &pb.PolicyInfo{Name: r.GetName(), Spec: spec}
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: r.GetName()}

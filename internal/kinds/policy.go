@@ -32,6 +32,7 @@ type policySpec struct {
 	Service                 string            `json:"service,omitempty"`
 	RegionOrder             []string          `json:"regionOrder,omitempty"`
 	RegionOrderFrom         []regionOrderFrom `json:"regionOrderFrom,omitempty"`
+	FixedOrder              bool              `json:"fixedOrder,omitempty"`
 	Weights                 []weight          `json:"weights,omitempty"`
 	OverprovisioningPercent uint32            `json:"overprovisioningPercent,omitempty"`
 	PanicThresholdPercent   *uint32           `json:"panicThresholdPercent,omitempty"`
@@ -55,6 +56,7 @@ func readPolicy(d *Document) catalog.Policy {
 	d.Decode(d.Spec, "spec", &s)
 	p := catalog.Policy{
 		RegionOrder: s.RegionOrder, RegionOrderFrom: map[string][]string{}, Weights: map[string]uint32{}, FailoverRegions: s.FailoverRegions,
+		FixedOrder:              s.FixedOrder,
 		OverprovisioningPercent: s.OverprovisioningPercent, PanicThresholdPercent: s.PanicThresholdPercent, Ramp: s.Ramp, Safety: s.Safety,
 	}
 	if !d.OK() {
@@ -83,7 +85,7 @@ func readPolicy(d *Document) catalog.Policy {
 
 func printPolicy(name string, p catalog.Policy) any {
 	s := policySpec{
-		RegionOrder: p.RegionOrder, FailoverRegions: p.FailoverRegions,
+		RegionOrder: p.RegionOrder, FixedOrder: p.FixedOrder, FailoverRegions: p.FailoverRegions,
 		OverprovisioningPercent: p.OverprovisioningPercent, PanicThresholdPercent: p.PanicThresholdPercent, Ramp: p.Ramp, Safety: p.Safety,
 	}
 	_, s.Service, _ = strings.Cut(name, "/")

@@ -107,7 +107,7 @@ func settingPlaces() []settingPlace {
 			prepare: func(r *replica) { r.require("n/s00000", "{}") },
 		},
 		{name: "a service", kind: "MTLSPolicy", fields: reflect.TypeFor[declared.MTLS](), spec: `{}`},
-		{name: "a service", kind: "ResolutionPolicy", fields: reflect.TypeFor[catalog.Policy](), spec: `{}`, prepare: withThreeRegions},
+		{name: "a service", kind: "ResolutionPolicy", fields: reflect.TypeFor[catalog.Policy](), spec: `{regionOrder: [east]}`, prepare: withThreeRegions},
 	}
 }
 

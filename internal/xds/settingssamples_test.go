@@ -66,6 +66,7 @@ var samples = map[string]string{
 
 	"Policy.regionOrder": `[[east, west], [west, east]]`, "Policy.regionOrderFrom": `[[{from: r, order: [east]}], [{from: r, order: [west]}]]`,
 	"Policy.weights":                 `[[{place: r, weight: 1}, {place: east, weight: 1}], [{place: r, weight: 1}, {place: east, weight: 2}]]`,
+	"Policy.fixedOrder":              `[false, true]`,
 	"Policy.failoverRegions":         `[[r, east], [r, west]]`,
 	"Policy.overprovisioningPercent": `[100, 200]`, "Policy.panicThresholdPercent": `[0, 100]`, "Policy.ramp": `[0s, 10m]`,
 	"Safety.minRegions": `[1, 3]`, "Safety.minEndpointsPercent": `[1, 99]`, "Safety.gates": `[[a], [b]]`,

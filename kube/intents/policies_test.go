@@ -272,6 +272,7 @@ func TestEveryFieldOfAResolutionPolicyIsTranslated(t *testing.T) {
 	p.Spec.RegionOrderFrom = []v1alpha1.RegionOrderFrom{{From: "asia", Order: v1alpha1.Labels{"east"}}}
 	p.Spec.Weights = []v1alpha1.Weight{{Place: "west/a", Weight: 90}, {Place: "east", Weight: 0}}
 	p.Spec.OverprovisioningPercent, p.Spec.PanicThresholdPercent = 200, new(int32(0))
+	p.Spec.FixedOrder = true
 	p.Spec.FailoverRegions, p.Spec.Ramp = v1alpha1.Labels{"west", "east"}, new(v1alpha1.Duration("30s"))
 	p.Spec.Safety = &v1alpha1.Safety{MinRegions: 2, MinEndpointsPercent: 50, Gates: v1alpha1.Labels{"till"}}
 	got, err := translate(p)
@@ -281,7 +282,7 @@ func TestEveryFieldOfAResolutionPolicyIsTranslated(t *testing.T) {
 	want := catalog.ClusterPolicy{Service: "checkout", CreatedAt: t0, Policy: catalog.Policy{
 		RegionOrder: []string{"west", "east"}, RegionOrderFrom: map[string][]string{"asia": {"east"}},
 		Weights: map[string]uint32{"west/a": 90, "east": 0}, OverprovisioningPercent: 200, PanicThresholdPercent: new(uint32(0)),
-		FailoverRegions: []string{"west", "east"}, Ramp: new(catalog.Duration(30 * time.Second)),
+		FixedOrder: true, FailoverRegions: []string{"west", "east"}, Ramp: new(catalog.Duration(30 * time.Second)),
 		Safety: &catalog.Safety{MinRegions: 2, MinEndpointsPercent: 50, Gates: []string{"till"}},
 	}}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -18,7 +18,7 @@ func translate(p *v1alpha1.ResolutionPolicy) (catalog.ClusterPolicy, error) {
 	out := catalog.ClusterPolicy{
 		Service: string(s.Service), CreatedAt: p.CreationTimestamp.UTC(),
 		Policy: catalog.Policy{
-			RegionOrder: names(s.RegionOrder), FailoverRegions: names(s.FailoverRegions),
+			RegionOrder: names(s.RegionOrder), FixedOrder: s.FixedOrder, FailoverRegions: names(s.FailoverRegions),
 			OverprovisioningPercent: uint32(max(0, s.OverprovisioningPercent)), Ramp: ramp,
 		},
 	}

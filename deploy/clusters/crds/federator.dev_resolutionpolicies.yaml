@@ -79,6 +79,11 @@ spec:
                 x-kubernetes-validations:
                 - message: expected each name once
                   rule: self.all(x, self.exists_one(y, x == y))
+              fixedOrder:
+                description: |-
+                  FixedOrder ranks the regions of the order before the client's own, so that one
+                  region is active for all clients and the others stand by.
+                type: boolean
               overprovisioningPercent:
                 description: |-
                   OverprovisioningPercent: a priority keeps all of its traffic while its healthy

@@ -109,9 +109,17 @@ type Envoy struct {
 	// IP:PORT of its readiness check.
 	Status string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
 	// The IP address at which clients reach it, unless its Gateway has addresses.
-	Address       string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Address string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	// Its public address of the other family, if it has one.
+	SecondAddress string `protobuf:"bytes,5,opt,name=second_address,json=secondAddress,proto3" json:"second_address,omitempty"`
+	// True if the operator has stated these addresses. They then replace those of its Gateway.
+	Advertised bool `protobuf:"varint,6,opt,name=advertised,proto3" json:"advertised,omitempty"`
+	// The IP address at which replicas reach its listeners.
+	Listeners string `protobuf:"bytes,7,opt,name=listeners,proto3" json:"listeners,omitempty"`
+	// The names of the SDS secrets that it has not loaded.
+	UnloadedSecrets []string `protobuf:"bytes,8,rep,name=unloaded_secrets,json=unloadedSecrets,proto3" json:"unloaded_secrets,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Envoy) Reset() {
@@ -172,6 +180,34 @@ func (x *Envoy) GetAddress() string {
 	return ""
 }
 
+func (x *Envoy) GetSecondAddress() string {
+	if x != nil {
+		return x.SecondAddress
+	}
+	return ""
+}
+
+func (x *Envoy) GetAdvertised() bool {
+	if x != nil {
+		return x.Advertised
+	}
+	return false
+}
+
+func (x *Envoy) GetListeners() string {
+	if x != nil {
+		return x.Listeners
+	}
+	return ""
+}
+
+func (x *Envoy) GetUnloadedSecrets() []string {
+	if x != nil {
+		return x.UnloadedSecrets
+	}
+	return nil
+}
+
 var File_federator_publicdns_v1_publicdns_proto protoreflect.FileDescriptor
 
 const file_federator_publicdns_v1_publicdns_proto_rawDesc = "" +
@@ -179,12 +215,18 @@ const file_federator_publicdns_v1_publicdns_proto_rawDesc = "" +
 	"&federator/publicdns/v1/publicdns.proto\x12\x16federator.publicdns.v1\"\x13\n" +
 	"\x11ListEnvoysRequest\"K\n" +
 	"\x12ListEnvoysResponse\x125\n" +
-	"\x06envoys\x18\x01 \x03(\v2\x1d.federator.publicdns.v1.EnvoyR\x06envoys\"q\n" +
+	"\x06envoys\x18\x01 \x03(\v2\x1d.federator.publicdns.v1.EnvoyR\x06envoys\"\x81\x02\n" +
 	"\x05Envoy\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x16\n" +
 	"\x06status\x18\x03 \x01(\tR\x06status\x12\x18\n" +
-	"\aaddress\x18\x04 \x01(\tR\aaddress2p\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\x12%\n" +
+	"\x0esecond_address\x18\x05 \x01(\tR\rsecondAddress\x12\x1e\n" +
+	"\n" +
+	"advertised\x18\x06 \x01(\bR\n" +
+	"advertised\x12\x1c\n" +
+	"\tlisteners\x18\a \x01(\tR\tlisteners\x12)\n" +
+	"\x10unloaded_secrets\x18\b \x03(\tR\x0funloadedSecrets2p\n" +
 	"\tPublicDNS\x12c\n" +
 	"\n" +
 	"ListEnvoys\x12).federator.publicdns.v1.ListEnvoysRequest\x1a*.federator.publicdns.v1.ListEnvoysResponseB9Z7github.com/federator/federator/internal/api/publicdnspbb\x06proto3"

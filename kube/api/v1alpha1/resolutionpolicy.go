@@ -79,6 +79,10 @@ type ResolutionPolicySpec struct {
 	// +listType=map
 	// +listMapKey=from
 	RegionOrderFrom []RegionOrderFrom `json:"regionOrderFrom,omitempty"`
+	// FixedOrder ranks the regions of the order before the client's own, so that one
+	// region is active for all clients and the others stand by.
+	// +optional
+	FixedOrder bool `json:"fixedOrder,omitempty"`
 	// Weights are relative weights of regions and zones, one above 0 at least.
 	// +optional
 	// +kubebuilder:validation:MaxItems=64
