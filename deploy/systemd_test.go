@@ -13,6 +13,8 @@ const unit = "systemd/federator.service"
 func TestSystemdTakesTheUnits(t *testing.T) {
 	t.Run("agent", func(t *testing.T) { verifyUnit(t, unit, "2.0") })
 	t.Run("register", func(t *testing.T) { verifyUnit(t, "systemd/federator-register.service", "2.5") }) // check commands need more
+	t.Run("ingress", func(t *testing.T) { verifyUnit(t, "systemd/federator-ingress.service", "2.0") })
+	t.Run("its certificate", func(t *testing.T) { verifyUnit(t, "systemd/federator-ingress-svid.service", "2.0") })
 }
 
 func verifyUnit(t *testing.T, unit, exposure string) {
@@ -33,7 +35,7 @@ func verifyUnit(t *testing.T, unit, exposure string) {
 		t.Fatalf("expected the unit to start %s", installed)
 	}
 	file := filepath.Join(t.TempDir(), filepath.Base(unit))
-	if err := os.WriteFile(file, []byte(strings.Replace(string(text), installed, program+" ", 1)), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(text), installed, program+" ")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	// What it finds wrong it prints, and may end well all the same.

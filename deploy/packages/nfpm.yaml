@@ -14,6 +14,8 @@ contents:
   - {src: "${PREFIX}/bin/federator", dst: /usr/bin/federator, expand: true}
   - {src: "${PREFIX}/lib/systemd/system/federator.service", dst: /usr/lib/systemd/system/federator.service, expand: true}
   - {src: "${PREFIX}/lib/systemd/system/federator-register.service", dst: /usr/lib/systemd/system/federator-register.service, expand: true}
+  - {src: "${PREFIX}/lib/systemd/system/federator-ingress.service", dst: /usr/lib/systemd/system/federator-ingress.service, expand: true}
+  - {src: "${PREFIX}/lib/systemd/system/federator-ingress-svid.service", dst: /usr/lib/systemd/system/federator-ingress-svid.service, expand: true}
   - {src: sysusers.conf, dst: /usr/lib/sysusers.d/federator.conf, file_info: {mode: 0644}}
   - {src: "${PREFIX}/share/man/man1/*", dst: /usr/share/man/man1/, expand: true}
   - {src: "${PREFIX}/share/bash-completion/completions/federator", dst: /usr/share/bash-completion/completions/federator, expand: true}

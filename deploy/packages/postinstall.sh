@@ -12,6 +12,11 @@ if ! getent passwd federator-register >/dev/null; then
 	useradd --system --gid federator-register --home-dir /var/lib/federator-register --no-create-home \
 		--shell /usr/sbin/nologin --comment "federator service registration" federator-register
 fi
+if ! getent passwd federator-ingress >/dev/null; then
+	getent group federator-ingress >/dev/null || groupadd --system federator-ingress
+	useradd --system --gid federator-ingress --home-dir /var/lib/federator-ingress --no-create-home \
+		--shell /usr/sbin/nologin --comment "federator ingress gateway" federator-ingress
+fi
 [ -d /var/lib/federator ] || install -d -o federator -g federator -m 0700 /var/lib/federator
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
 

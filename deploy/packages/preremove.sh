@@ -3,5 +3,8 @@
 set -e
 
 case "$1" in
-remove | 0) [ ! -d /run/systemd/system ] || systemctl disable --now federator-register.service federator.service || true ;;
+remove | 0)
+	[ ! -d /run/systemd/system ] || systemctl disable --now federator-ingress.service federator-ingress-svid.service \
+		federator-register.service federator.service || true
+	;;
 esac

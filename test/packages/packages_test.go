@@ -89,11 +89,14 @@ func TestPackages(t *testing.T) {
 		expect(t, root.shell(t, "cd /srv/"+newer+" && sha256sum -c SHA256SUMS"), ".deb: OK", ".rpm: OK", ".tar.gz: OK")
 		expect(t, run(t, "rpm", "--query", "--list", "--scripts", "--package", string(root)+file(newer, ".rpm")),
 			"/usr/bin/federator\n", "/etc/federator/config.yaml", "/usr/lib/systemd/system/federator.service",
+			"/usr/lib/systemd/system/federator-ingress.service", "/usr/lib/systemd/system/federator-ingress-svid.service",
 			"/usr/lib/systemd/system/federator-register.service", "/etc/federator/register.d", "/usr/share/man/man1/federator-ca-status.1.gz", "useradd")
 	})
 	t.Run("the deb installs a replica", func(t *testing.T) {
 		expect(t, root.shell(t, "dpkg -i "+file(older, ".deb")+`
 			stat -c '%U %a' /var/lib/federator
+			id federator-ingress
+			grep 'ExecStop=-/usr/bin/federator ' /usr/lib/systemd/system/federator-ingress.service
 			ls /usr/share/man/man1/federator-drill-start.1.gz /usr/share/bash-completion/completions/federator
 			as_user federator init --trust-domain acme.example --region west --cluster west-1 \
 				--peer-address 127.0.0.1:7443 --gossip-address 127.0.0.1:7946 --dns-address 127.0.0.1:8600

@@ -23,10 +23,12 @@ type files map[string][]byte
 
 const (
 	programPath = "bin/federator"
-	unitPath    = "lib/systemd/system/federator.service"
-	// registerUnitPath is the unit of "federator register".
-	registerUnitPath = "lib/systemd/system/federator-register.service"
+	unitsDir    = "lib/systemd/system/"
+	unitPath    = unitsDir + "federator.service"
 )
+
+// otherUnits are the systemd units besides the agent's.
+var otherUnits = []string{"federator-register.service", "federator-ingress.service", "federator-ingress-svid.service"}
 
 type builder struct {
 	source, out, work string
@@ -141,12 +143,14 @@ func (b *builder) buildPlatform(ctx context.Context, platform string, all files)
 		return err
 	}
 	if goos == "linux" {
-		err := b.addSources(all, map[string]string{
+		sources := map[string]string{
 			unitPath:                        "deploy/systemd/federator.service",
-			registerUnitPath:                "deploy/systemd/federator-register.service",
 			"lib/sysusers.d/federator.conf": "deploy/packages/sysusers.conf",
-		})
-		if err != nil {
+		}
+		for _, name := range otherUnits {
+			sources[unitsDir+name] = "deploy/systemd/" + name
+		}
+		if err := b.addSources(all, sources); err != nil {
 			return err
 		}
 	}
@@ -166,8 +170,10 @@ func (b *builder) writePackages(ctx context.Context, name, arch string, all file
 		return fmt.Errorf("expected the systemd unit to start %s", started)
 	}
 	all[unitPath] = bytes.Replace(unit, []byte(started), []byte("/usr/bin/federator agent --config /etc/federator/config.yaml"), 1)
-	_, unit, _ = bytes.Cut(all[registerUnitPath], []byte("\n\n"))
-	all[registerUnitPath] = bytes.Replace(unit, []byte("/usr/local/bin/federator "), []byte("/usr/bin/federator "), 1)
+	for _, name := range otherUnits {
+		_, unit, _ = bytes.Cut(all[unitsDir+name], []byte("\n\n"))
+		all[unitsDir+name] = bytes.ReplaceAll(unit, []byte("/usr/local/bin/federator "), []byte("/usr/bin/federator "))
+	}
 	prefix := filepath.Join(b.work, name)
 	for path, content := range all {
 		to := filepath.Join(prefix, path)

@@ -2,10 +2,13 @@ package identity
 
 import (
 	"context"
+	"crypto"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +19,7 @@ import (
 	"github.com/federator/federator/internal/host/accounts"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/spiffe/reload"
+	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/svid"
 )
@@ -77,6 +81,14 @@ func (a *app) svidKeeper(s svidFiles) (*svid.Keeper, error) {
 
 // keepSVID writes a certificate to a directory. With renew, it keeps renewing it until ctx ends.
 func (a *app) keepSVID(ctx context.Context, k *svid.Keeper, renew bool) error {
+	fetch := k.Fetch
+	k.Fetch = func(ctx context.Context, key crypto.Signer) (svid.Fetched, error) {
+		got, err := fetch(ctx, key)
+		if err == nil {
+			restoreEnvoySecrets(k.Dir)
+		}
+		return got, err
+	}
 	if renew {
 		return k.Run(ctx)
 	}
@@ -85,6 +97,21 @@ func (a *app) keepSVID(ctx context.Context, k *svid.Keeper, renew bool) error {
 		return err
 	}
 	return a.printSVID(k.ID.String(), k.Dir, got)
+}
+
+// restoreEnvoySecrets adds the SDS files that a bootstrap expects beside the certificate, because a reboot removes both
+// from /run. Existing files stay, since Envoy may know the directory by another path.
+func restoreEnvoySecrets(dir string) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return
+	}
+	missing := (&bootstrap.Config{SVID: dir}).EnvoySecrets()
+	maps.DeleteFunc(missing, func(name string, _ []byte) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return err == nil
+	})
+	_ = cli.WriteEnvoySecrets(dir, missing) // the keeper reports a directory that cannot be written
 }
 
 func (a *app) printSVID(id, dir string, got svid.Fetched) error {
