@@ -36,8 +36,28 @@ func (r *Replica) ingressGateways() feature.Feature {
 		r.applied.Run(ctx)
 		return nil
 	}
-	return feature.Feature{
-		Run:      []func(context.Context) error{follow},
-		Snapshot: func() feature.Snapshot { return ingresscheck.Snapshot{Source: r.ingress, Faults: r.xds.IngressFaults} },
+	expiries := &ingresscheck.ExpiryWatch{
+		Self:    r.info.Replica,
+		Catalog: r.catalog,
+		Store:   r.applied.Store,
+		Envoys:  r.clusterEnvoys,
+		Raft:    r.region,
+		Log:     r.log,
 	}
+	return feature.Feature{
+		Run: []func(context.Context) error{follow, expiries.Run},
+		Snapshot: func() feature.Snapshot {
+			return ingresscheck.FederationSnapshot{
+				Snapshot: ingresscheck.Snapshot{Source: r.ingress, Faults: r.xds.IngressFaults},
+				Expiries: func() []ingresscheck.ClusterExpiries { return ingresscheck.StoredExpiries(r.catalog) },
+			}
+		},
+	}
+}
+
+func (r *Replica) clusterEnvoys(ctx context.Context) (envoys []ingresscheck.Envoy) {
+	for _, e := range r.public.replicas.Envoys(ctx) {
+		envoys = append(envoys, ingresscheck.Envoy{Gateway: e.Gateway, Status: e.Status})
+	}
+	return envoys
 }

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"cmp"
+	"context"
 	"net/netip"
 	"sync/atomic"
 
@@ -29,7 +30,12 @@ func (r *Replica) publicFeeds() []*publisher.Feed {
 	p := &r.public
 	p.replicas = publicdns.Replicas{Self: r.info.Replica, All: r.members.All, Connect: r.peers.Client, Own: r.ingressEnvoys}
 	p.source = publicdns.Source{
-		Zone: r.cfg.PublicDNS.Zone, Cluster: r.info.Replica.Cluster, Directory: r.ingress, Catalog: r.catalog, Envoys: p.replicas.Envoys,
+		Zone:      r.cfg.PublicDNS.Zone,
+		Region:    r.info.Replica.Region,
+		Cluster:   r.info.Replica.Cluster,
+		Directory: r.ingress,
+		Catalog:   r.catalog,
+		Envoys:    p.replicas.Envoys,
 	}
 	if r.cfg.PublicDNS.Zone == "" {
 		return nil
@@ -37,13 +43,17 @@ func (r *Replica) publicFeeds() []*publisher.Feed {
 	return []*publisher.Feed{{Origin: publiczone.Source, Source: &p.source}}
 }
 
-func (r *Replica) ingressEnvoys() (envoys []publicdns.Envoy) {
+func (r *Replica) ingressEnvoys() (envoys []publicdns.Connection) {
 	for _, e := range r.xds.Ingresses() {
-		envoys = append(envoys, publicdns.Envoy{
-			Gateway: e.Gateway,
-			Status:  netip.AddrPortFrom(e.Node.Address, e.Node.StatusPort),
-			Address: cmp.Or(e.Node.Advertise, e.Node.Address),
-		})
+		envoy := publicdns.Envoy{
+			Gateway:       e.Gateway,
+			Status:        netip.AddrPortFrom(e.Node.Address, e.Node.StatusPort),
+			Address:       cmp.Or(e.Node.Advertise, e.Node.Address),
+			SecondAddress: e.Node.AdvertiseSecond,
+			Advertised:    e.Node.Advertise.IsValid(),
+			Listeners:     e.Node.ListenersAddress(),
+		}
+		envoys = append(envoys, publicdns.Connection{Envoy: envoy, UnloadedSecrets: e.UnloadedSecrets})
 	}
 	return envoys
 }
@@ -72,10 +82,15 @@ func (r *Replica) notePublicRefusals(refusals []dns.Refusal) {
 }
 
 func (r *Replica) publicDNSFeature() feature.Feature {
+	var loops []func(context.Context) error
+	if zone := r.cfg.PublicDNS.Zone; zone != "" {
+		loops = append(loops, publicdns.Remote{Zone: zone, Catalog: r.catalog}.Run)
+	}
 	return feature.Feature{
+		Run:      loops,
 		Register: r.public.replicas.Register,
 		Snapshot: func() feature.Snapshot {
-			s := publicdns.Snapshot{Config: r.cfg.PublicDNS, Replica: r.info.Replica.Name, Refusals: r.public.source.Refusals()}
+			s := publicdns.Snapshot{Config: r.cfg.PublicDNS, Replica: r.info.Replica.Name, Report: r.public.source.Report()}
 			if obstacles := r.public.obstacles.Load(); obstacles != nil {
 				s.Obstacles = *obstacles
 			}

@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/federator/federator/internal/traffic"
 )
@@ -31,6 +32,8 @@ type Node struct {
 	StatusPort uint16     `json:"statusPort"`
 	// Advertise, if set, is the public address of a plain machine that differs from Address.
 	Advertise netip.Addr `json:"advertise,omitzero"`
+	// AdvertiseSecond, if set, is its public address of the other family. Releases before 0.5 ignore it.
+	AdvertiseSecond netip.Addr `json:"advertiseSecond,omitzero"`
 	// Secrets is the directory of the SDS files of its own identity.
 	Secrets string `json:"secrets"`
 	// Files is the directory on a plain machine that has NAMESPACE/NAME/tls.crt and tls.key for each [Certificate],
@@ -40,6 +43,23 @@ type Node struct {
 	// /etc/ssl/certs/ca-certificates.crt.
 	SystemRoots string `json:"systemRoots,omitempty"`
 }
+
+// ListenersAddress returns the address at which a replica can try its listeners. It is invalid if they have only
+// addresses that may mean something else on another machine.
+func (n *Node) ListenersAddress() netip.Addr {
+	for _, candidate := range []netip.Addr{n.Address, n.Advertise, n.AdvertiseSecond} {
+		includes := func(a netip.Addr) bool {
+			return a == candidate || candidate == n.Address && a.IsUnspecified() && a.Is4() == candidate.Is4()
+		}
+		if slices.ContainsFunc(n.Listen, includes) {
+			return candidate
+		}
+	}
+	return netip.Addr{}
+}
+
+// SDSName is the name of the certificate in Envoy's configuration and in its metrics.
+func (c Certificate) SDSName() string { return "keypair/" + c.Secret.String() }
 
 // Fault says why a connected Envoy does not serve its Gateway as that was written.
 type Fault struct {

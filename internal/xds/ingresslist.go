@@ -19,6 +19,8 @@ type Ingress struct {
 	Node     ingress.Node
 	// Zone is the one in its bootstrap. It may be empty.
 	Zone string
+	// UnloadedSecrets are the names of the secrets that it has rejected, or has yet to accept.
+	UnloadedSecrets []string
 }
 
 // Ingresses returns the Envoys of ingress gateways that have an open stream to this replica and have accepted their
@@ -31,12 +33,28 @@ func (s *Server) Ingresses() []Ingress {
 	newest := map[place]Ingress{}
 	for _, c := range s.connected() {
 		if in := c.listed.Load(); in != nil {
-			newest[place{in.Gateway, netip.AddrPortFrom(in.Node.Address, in.Node.StatusPort)}] = *in
+			current := *in
+			current.UnloadedSecrets = c.unloadedSecrets()
+			newest[place{in.Gateway, netip.AddrPortFrom(in.Node.Address, in.Node.StatusPort)}] = current
 		}
 	}
 	return slices.SortedFunc(maps.Values(newest), func(a, b Ingress) int {
 		return cmp.Or(a.Gateway.Compare(b.Gateway), a.Node.Address.Compare(b.Node.Address), cmp.Compare(a.Node.StatusPort, b.Node.StatusPort))
 	})
+}
+
+func (c *client) unloadedSecrets() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	names := slices.Clone(c.ingress.unloaded)
+	secrets := &c.subscriptions[translate.SDS]
+	for name, have := range secrets.held {
+		if secrets.refused[name] != "" || have.version != "" && !secrets.repliedTo(name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // IngressFaults returns those of the Envoys that have an open stream to this replica.

@@ -11,7 +11,7 @@ const module = "github.com/federator/federator/"
 
 // ground is what every package may import. These import each other in this order only.
 var ground = strings.Fields(`
-	internal/wait internal/host/fileaccess internal/host/interfaces internal/host/cpuwait internal/host/child internal/brief internal/yamlinput
+	internal/specsize internal/wait internal/host/fileaccess internal/host/interfaces internal/host/cpuwait internal/host/child internal/brief internal/yamlinput
 	identity internal/traffic internal/traffic/access internal/traffic/canary internal/maintenance federation/catalog internal/tenancy internal/sidecar peering/pb peering/throttle strictyaml
 `)
 
@@ -163,7 +163,7 @@ internal/kube/ingressreport: internal/host/files internal/ingress/compile peerin
 internal/kube/ingresssetup:
 internal/kube/installed: internal/kube/ingresssetup internal/kube/inject internal/kube/sidecarsetup
 internal/xds/translate/edgeproxy: internal/ingress internal/xds/ir internal/xds/translate internal/xds/translate/edgefilters internal/xds/translate/envoy
-federation/internal/ingresscheck: federation/internal/feature internal/ingress/applied internal/ingress/compile internal/ingress
+federation/internal/ingresscheck: federation/internal/feature federation/internal/reconcile federation/state internal/ingress/applied internal/ingress/compile internal/ingress
 internal/spiffe/machinetoken: peering/enroll peering/token
 federation/internal/hostendpoints: federation/internal/feature federation/state internal/hostnames internal/hostnames/lookup source
 internal/hostnames:

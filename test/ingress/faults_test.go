@@ -37,7 +37,8 @@ func TestTheFaultsOfAnEnvoyAreReported(t *testing.T) {
 	awaitCauses()
 
 	// The manual names these metrics, because no replica learns of a failed renewal.
-	documented := regexp.MustCompile(`(?s)envoy_sds_key_rotation_failed\{[^}]*\} [1-9].*envoy_server_days_until_first_cert_expiring`)
+	documented := regexp.MustCompile(
+		`(?s)envoy_sds_key_rotation_failed\{[^}]*\} [1-9].*envoy_listener_ssl_certificate_expiration_unix_time_seconds\{[^}]*\} [1-9]`)
 	await.True(t, patience, "a failed renewal", func() bool {
 		e.WriteFile("shop/site", "tls.crt", ca.Issue("without its key", "app.test").Chain)
 		page, _ := e.Status("/stats/prometheus")

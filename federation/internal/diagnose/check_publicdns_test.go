@@ -24,6 +24,12 @@ var _ = provoke([]problemCase{
 	{"a host name is refused", withPublicDNS(func(s *publicdns.Snapshot) {
 		s.Refusals = []publicdns.Refusal{{Gateway: traffic.Name{Namespace: "shop", Name: "web"}, Host: "www.app.example.com", Reason: "it is taken"}}
 	}), "warning public-name-refused Gateway shop/web", "www.app.example.com is not published: it is taken"},
+	{"a gateway lacks its certificate", withPublicDNS(func(s *publicdns.Snapshot) {
+		s.Defects = map[traffic.Name][]string{{Namespace: "shop", Name: "web"}: {"it cannot load its files"}}
+	}), "warning public-gateway-degraded Gateway shop/web", "it cannot load its files"},
+	{"two regions publish the addresses of a Gateway", withPublicDNS(func(s *publicdns.Snapshot) {
+		s.SharedAddresses = map[traffic.Name][]string{{Namespace: "shop", Name: "web"}: {"203.0.113.1"}}
+	}), "warning public-address-shared Gateway shop/web", "--advertise"},
 	{"a region of its clients is misspelt", withPublicDNS(func(s *publicdns.Snapshot) { s.Config.Clients["eu-centrl"] = nil }),
 		"warning public-dns-unknown-region replica a", "it lists eu-centrl,"},
 }...)

@@ -13,16 +13,23 @@ import (
 
 // Snapshot is the state of public DNS in one replica.
 type Snapshot struct {
-	Config   publiczone.Config
-	Replica  string
-	Refusals []Refusal
+	Config  publiczone.Config
+	Replica string
+	Report
 	// Obstacles say why addresses of the server could not be opened.
 	Obstacles []string
 }
 
+// Report says what is wrong with the host names of a cluster.
+type Report struct {
+	Refusals []Refusal
+	// Defects say why addresses of a Gateway are degraded. SharedAddresses are those that another region publishes too.
+	Defects, SharedAddresses map[traffic.Name][]string
+}
+
 // Examine implements [feature.Snapshot].
 func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
-	problems := slices.Concat(s.closedSockets(), s.unpublishedNames(), s.unknownRegions(f))
+	problems := slices.Concat(s.closedSockets(), s.unpublishedNames(), s.degradedGateways(), s.sharedAddresses(), s.unknownRegions(f))
 	for i := range problems {
 		if problems[i].Affects.IsZero() {
 			problems[i].Affects = feature.OfRegion(f.Region)
@@ -55,6 +62,37 @@ func (s Snapshot) unpublishedNames() (problems []feature.Problem) {
 			Expected: "its host names in zone " + s.Config.Zone + " lead to it",
 			Found:    brief.List(reasons[gateway], feature.MaxListed),
 			Action:   "choose another host name, or use Gateways of one namespace for it in all clusters",
+		})
+	}
+	return problems
+}
+
+func (s Snapshot) degradedGateways() (problems []feature.Problem) {
+	for _, gateway := range slices.SortedFunc(maps.Keys(s.Defects), traffic.Name.Compare) {
+		problems = append(problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     "public-gateway-degraded",
+			Subject:  "Gateway " + gateway.String(),
+			Affects:  feature.OfGateway(gateway),
+			Expected: "each of its Envoys completes a TLS handshake for its public host names",
+			Found:    brief.List(s.Defects[gateway], 3),
+			Action:   "give it a valid certificate for that name; until then, public DNS leads to it only if no other gateway works",
+		})
+	}
+	return problems
+}
+
+func (s Snapshot) sharedAddresses() (problems []feature.Problem) {
+	for _, gateway := range slices.SortedFunc(maps.Keys(s.SharedAddresses), traffic.Name.Compare) {
+		problems = append(problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     "public-address-shared",
+			Subject:  "Gateway " + gateway.String(),
+			Affects:  feature.OfGateway(gateway),
+			Expected: "each region publishes its own addresses, so that public DNS can choose between the regions",
+			Found:    "several regions publish " + brief.List(s.SharedAddresses[gateway], feature.MaxListed) + " from its field addresses",
+			Action: "print the bootstrap of each Envoy again, with --advertise and the address that leads to it, and restart it; " +
+				"or give each region a Gateway of its own",
 		})
 	}
 	return problems

@@ -20,14 +20,53 @@ const maxNamespaceHosts = 1000
 
 // inputs are what the published sets depend on.
 type inputs struct {
-	zone, cluster string
-	gateways      []*ingress.Gateway
-	envoys        map[traffic.Name]map[Envoy]envoyState
-	balancers     map[string][]netip.Addr
+	zone, region, cluster string
+	gateways              []*ingress.Gateway
+	envoys                map[traffic.Name]map[Envoy]envoyState
+	balancers             map[string][]netip.Addr
 	// published returns the sets that the gateways of all clusters have published for a service.
 	published func(catalog.ServiceName) []catalog.Backend
 	// starting is true while Envoys may not have connected again after the start of this replica.
 	starting bool
+	// reconnecting is true during the first seconds of that, which a working Envoy usually needs.
+	reconnecting bool
+	// accounted has the IDs of the endpoints that a known Envoy has had since the start. The plan adds to it.
+	accounted map[string]bool
+	probes    map[target]probeState
+
+	findings
+}
+
+// findings are the results of a plan besides its sets.
+type findings struct {
+	// targets are those whose probes it has read.
+	targets map[target]bool
+	// defects are the reasons for degraded addresses, and shared the addresses that another region publishes too.
+	defects, shared notes
+}
+
+// notes has some texts for each Gateway.
+type notes map[traffic.Name]map[string]bool
+
+func (n notes) add(gateway traffic.Name, text string) {
+	if n[gateway] == nil {
+		n[gateway] = map[string]bool{}
+	}
+	n[gateway][text] = true
+}
+
+func (n notes) sorted() map[traffic.Name][]string {
+	lists := map[traffic.Name][]string{}
+	for gateway, texts := range n {
+		lists[gateway] = slices.Sorted(maps.Keys(texts))
+	}
+	return lists
+}
+
+// probed returns what is known about a target, and has it probed from now on.
+func (in *inputs) probed(t target) probeState {
+	in.targets[t] = true
+	return in.probes[t]
 }
 
 // Refusal says why a host name of a Gateway is not published.
@@ -40,9 +79,8 @@ type Refusal struct {
 func (in *inputs) plan() (sets []*catalog.EndpointSet, refusals []Refusal) {
 	claims := map[string][]*ingress.Gateway{}
 	tenants := map[string]string{}
-	endpoints := map[traffic.Name][]catalog.Endpoint{}
+	in.findings = findings{targets: map[target]bool{}, defects: notes{}, shared: notes{}}
 	for _, g := range in.gateways {
-		endpoints[g.Name] = in.endpointsOf(g)
 		for host, namespace := range hostsOf(g) {
 			claims[host] = append(claims[host], g)
 			tenants[host] = cmp.Or(tenants[host], namespace)
@@ -70,10 +108,10 @@ func (in *inputs) plan() (sets []*catalog.EndpointSet, refusals []Refusal) {
 				continue
 			}
 			claimed = true
-			set.Endpoints = append(set.Endpoints, endpoints[g.Name]...)
+			set.Endpoints = append(set.Endpoints, in.endpointsOf(g, host, published)...)
 		}
 		if claimed {
-			set.Endpoints = withoutRepeats(append(set.Endpoints, in.kept(published, set, holder)...))
+			set.Endpoints = withoutRepeats(append(set.Endpoints, in.kept(published, set, host, holder)...))
 		}
 		if len(set.Endpoints) > 0 {
 			sets = append(sets, set)
@@ -119,35 +157,6 @@ func hostsOf(g *ingress.Gateway) map[string]string {
 	return hosts
 }
 
-// endpointsOf returns the public addresses of a Gateway of which an Envoy is known. The address of a load
-// balancer is healthy while any Envoy is.
-func (in *inputs) endpointsOf(g *ingress.Gateway) (endpoints []catalog.Endpoint) {
-	var shared []netip.Addr
-	for _, written := range g.Addresses {
-		if address, err := netip.ParseAddr(written); err == nil {
-			shared = append(shared, address)
-		}
-		shared = append(shared, in.balancers[written]...)
-	}
-	for envoy, state := range in.envoys[g.Name] {
-		addresses := shared
-		if len(g.Addresses) == 0 && g.Cluster == "" { // the address of a pod is never public
-			addresses = []netip.Addr{envoy.Address}
-		}
-		for _, address := range addresses {
-			address = address.Unmap().WithZone("")
-			e := catalog.Endpoint{ID: g.Name.Namespace + "/" + address.String(), Address: address, Weight: 1, Health: catalog.Unhealthy}
-			if state.healthy {
-				e.Health = catalog.Healthy
-			}
-			if isRoutable(address) {
-				endpoints = append(endpoints, e)
-			}
-		}
-	}
-	return withoutRepeats(endpoints)
-}
-
 // withoutRepeats orders endpoints, and keeps the healthiest with each ID.
 func withoutRepeats(endpoints []catalog.Endpoint) []catalog.Endpoint {
 	slices.SortFunc(endpoints, func(a, b catalog.Endpoint) int {
@@ -180,9 +189,9 @@ func (in *inputs) holderOf(published []catalog.Backend, claims []*ingress.Gatewa
 	return ""
 }
 
-// kept returns the published endpoints that stay although no known Envoy has them: all of them after a start, and
-// else those without which the host name would have no address.
-func (in *inputs) kept(published []catalog.Backend, next *catalog.EndpointSet, holder string) (endpoints []catalog.Endpoint) {
+// kept returns the published endpoints that stay although no known Envoy has them: after a start those whose Envoys
+// have yet to connect, and else those without which the host name would have no address.
+func (in *inputs) kept(published []catalog.Backend, next *catalog.EndpointSet, host, holder string) (endpoints []catalog.Endpoint) {
 	var own catalog.Backend
 	servedElsewhere := false
 	for _, b := range published {
@@ -192,18 +201,36 @@ func (in *inputs) kept(published []catalog.Backend, next *catalog.EndpointSet, h
 			servedElsewhere = servedElsewhere || slices.Contains(b.Health, catalog.Healthy)
 		}
 	}
-	if own.Set == nil || namespaceOf(own.Set) != holder || !in.starting && (servedElsewhere || len(next.Endpoints) > 0) {
+	if own.Set == nil || namespaceOf(own.Set) != holder {
 		return nil
 	}
+	isLast := !servedElsewhere && len(next.Endpoints) == 0
 	for i, e := range own.Set.Endpoints {
 		if slices.ContainsFunc(next.Endpoints, func(known catalog.Endpoint) bool { return known.ID == e.ID }) {
 			continue
 		}
 		e.Health, e.Slot = catalog.Unhealthy, 0
-		if in.starting {
-			e.Health = own.Health[i]
+		switch {
+		case in.starting && !in.accounted[e.ID]:
+			e.Health = in.healthWithoutEnvoy(&e, host, own.Health[i])
+		case !isLast:
+			continue
 		}
 		endpoints = append(endpoints, e)
 	}
 	return endpoints
+}
+
+// healthWithoutEnvoy probes the public address of a gateway that may have died while the replicas were down. Some
+// networks drop the packets from inside to that address, so silence counts only when an Envoy could have connected.
+func (in *inputs) healthWithoutEnvoy(e *catalog.Endpoint, host string, published catalog.Health) catalog.Health {
+	t, ok := publicTarget(e, host)
+	if !ok || published == catalog.Draining {
+		return published
+	}
+	r := in.probed(t).result
+	if health, ok := publicHealth(t, r, host); ok && (r.verdict != unreachable || !in.reconnecting) {
+		return health
+	}
+	return published
 }

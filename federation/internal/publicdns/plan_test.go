@@ -15,6 +15,16 @@ import (
 	"github.com/federator/federator/internal/traffic"
 )
 
+func newInputs() *inputs {
+	return &inputs{
+		zone:      "app.example.com",
+		region:    "west",
+		cluster:   "west",
+		envoys:    map[traffic.Name]map[Envoy]envoyState{},
+		accounted: map[string]bool{},
+	}
+}
+
 // addGateway adds a Gateway with routes for hosts, and one Envoy for each health, at 192.0.2.N.
 func (in *inputs) addGateway(namespace string, hosts []string, healthy ...bool) *ingress.Gateway {
 	listener := &ingress.Listener{Hostname: "*.app.example.com"}
@@ -118,10 +128,8 @@ func TestWhatAClusterPublishes(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			in := &inputs{
-				zone: "app.example.com", cluster: "west", envoys: map[traffic.Name]map[Envoy]envoyState{},
-				published: func(catalog.ServiceName) []catalog.Backend { return c.published },
-			}
+			in := newInputs()
+			in.published = func(catalog.ServiceName) []catalog.Backend { return c.published }
 			c.arrange(in)
 			sets, refusals := in.plan()
 			var got []string
@@ -141,7 +149,7 @@ func TestWhatAClusterPublishes(t *testing.T) {
 }
 
 func TestANamespacePastItsLimitLosesOnlyItsOwnNewHostNames(t *testing.T) {
-	in := &inputs{zone: "app.example.com", cluster: "west", envoys: map[traffic.Name]map[Envoy]envoyState{}}
+	in := newInputs()
 	in.published = func(name catalog.ServiceName) []catalog.Backend {
 		if name.Name != "old" {
 			return nil

@@ -23,11 +23,11 @@ type Replicas struct {
 	All     func() []catalog.Replica
 	Connect func(catalog.Replica) (*grpc.ClientConn, error)
 	// Own returns the Envoys that are connected to this replica.
-	Own func() []Envoy
+	Own func() []Connection
 }
 
 // Envoys asks all other replicas at once. One that does not answer serves no Envoy for long.
-func (r *Replicas) Envoys(ctx context.Context) []Envoy {
+func (r *Replicas) Envoys(ctx context.Context) []Connection {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	envoys := r.Own()
@@ -48,7 +48,7 @@ func (r *Replicas) Envoys(ctx context.Context) []Envoy {
 	return envoys
 }
 
-func (r *Replicas) ask(ctx context.Context, other catalog.Replica) (envoys []Envoy) {
+func (r *Replicas) ask(ctx context.Context, other catalog.Replica) (envoys []Connection) {
 	conn, err := r.Connect(other)
 	if err != nil {
 		return nil
@@ -61,7 +61,15 @@ func (r *Replicas) ask(ctx context.Context, other catalog.Replica) (envoys []Env
 		status, statusErr := netip.ParseAddrPort(e.GetStatus())
 		address, addressErr := netip.ParseAddr(e.GetAddress())
 		if statusErr == nil && addressErr == nil {
-			envoys = append(envoys, Envoy{Gateway: traffic.Name{Namespace: e.GetNamespace(), Name: e.GetGateway()}, Status: status, Address: address})
+			envoy := Envoy{
+				Gateway:    traffic.Name{Namespace: e.GetNamespace(), Name: e.GetGateway()},
+				Status:     status,
+				Address:    address,
+				Advertised: e.GetAdvertised(),
+			}
+			envoy.SecondAddress, _ = netip.ParseAddr(e.GetSecondAddress()) // these two are optional
+			envoy.Listeners, _ = netip.ParseAddr(e.GetListeners())
+			envoys = append(envoys, Connection{envoy, e.GetUnloadedSecrets()})
 		}
 	}
 	return envoys
@@ -74,15 +82,29 @@ func (r *Replicas) Register(registrar grpc.ServiceRegistrar) {
 
 type server struct {
 	publicdnspb.UnimplementedPublicDNSServer
-	own func() []Envoy
+	own func() []Connection
 }
 
 func (s server) ListEnvoys(context.Context, *publicdnspb.ListEnvoysRequest) (*publicdnspb.ListEnvoysResponse, error) {
 	response := &publicdnspb.ListEnvoysResponse{}
 	for _, e := range s.own() {
 		response.Envoys = append(response.Envoys, &publicdnspb.Envoy{
-			Namespace: e.Gateway.Namespace, Gateway: e.Gateway.Name, Status: e.Status.String(), Address: e.Address.String(),
+			Namespace:       e.Gateway.Namespace,
+			Gateway:         e.Gateway.Name,
+			Status:          e.Status.String(),
+			Address:         e.Address.String(),
+			SecondAddress:   optional(e.SecondAddress),
+			Advertised:      e.Advertised,
+			Listeners:       optional(e.Listeners),
+			UnloadedSecrets: e.UnloadedSecrets,
 		})
 	}
 	return response, nil
+}
+
+func optional(a netip.Addr) string {
+	if !a.IsValid() {
+		return ""
+	}
+	return a.String()
 }

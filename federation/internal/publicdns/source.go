@@ -22,17 +22,19 @@ const (
 	round = 500 * time.Millisecond
 	// startTime is how long Envoys may take to connect again, with their backoff, after all replicas were down.
 	startTime = time.Minute
+	// reconnectTime is how long they usually take.
+	reconnectTime = 3 * time.Second
 )
 
 // Source is the [source.Source] of the cluster's public host names.
 type Source struct {
-	Zone, Cluster string
-	Directory     ingress.Directory
-	Catalog       *catalog.Catalog
+	Zone, Region, Cluster string
+	Directory             ingress.Directory
+	Catalog               *catalog.Catalog
 	// Envoys returns those that are connected to a replica of the cluster.
-	Envoys func(context.Context) []Envoy
+	Envoys func(context.Context) []Connection
 
-	refusals atomic.Pointer[[]Refusal]
+	report atomic.Pointer[Report]
 }
 
 // Run implements [source.Source].
@@ -47,6 +49,8 @@ func (s *Source) Run(ctx context.Context, out func(source.Update)) error {
 	defer watch.Close()
 
 	envoys := &fleet{check: checkReadiness, states: map[traffic.Name]map[Envoy]envoyState{}}
+	listeners := &prober{probe: probeListener, timeout: checkTimeout}
+	accounted := map[string]bool{}
 	var last *inputs
 	var sets []*catalog.EndpointSet
 	var readySince time.Time
@@ -57,26 +61,56 @@ func (s *Source) Run(ctx context.Context, out func(source.Update)) error {
 		if last == nil {
 			readySince = time.Now()
 		}
-		changed := envoys.update(ctx, s.Envoys(ctx), time.Now())
+		changed := s.checkAll(ctx, envoys, listeners)
 		changed = concernsPublicNames(watch.Take()) || changed
 		in := &inputs{
-			zone: s.Zone, cluster: s.Cluster, gateways: s.Directory.Gateways(), envoys: envoys.states, balancers: names.current(),
-			published: s.published, starting: time.Since(readySince) < startTime,
+			zone:         s.Zone,
+			region:       s.Region,
+			cluster:      s.Cluster,
+			gateways:     s.Directory.Gateways(),
+			envoys:       envoys.states,
+			balancers:    names.current(),
+			published:    s.published,
+			starting:     time.Since(readySince) < startTime,
+			reconnecting: time.Since(readySince) < reconnectTime,
+			accounted:    accounted,
+			probes:       listeners.states,
 		}
-		if ctx.Err() != nil || !changed && in.isLike(last) { // checks that were canceled say nothing
+		if !changed && in.isLike(last) {
 			continue
 		}
 		next, refusals := in.plan()
-		s.refusals.Store(&refusals)
+		if listeners.setTargets(in.targets) { // no address is published before its first probe
+			listeners.update(ctx, time.Now())
+			in.probes = listeners.states
+			next, refusals = in.plan()
+		}
+		if ctx.Err() != nil { // checks that were canceled say nothing
+			break
+		}
+		s.report.Store(&Report{Refusals: refusals, Defects: in.defects.sorted(), SharedAddresses: in.shared.sorted()})
 		last, sets = in, keepUnchanged(sets, next)
 		out(source.Update{Sets: sets})
 	}
 	return nil
 }
 
+// checkAll runs one round of checks and probes side by side, and reports whether a result has changed.
+func (s *Source) checkAll(ctx context.Context, envoys *fleet, listeners *prober) bool {
+	var probing sync.WaitGroup
+	listenersChanged := false
+	if len(listeners.states) > 0 {
+		probing.Go(func() { listenersChanged = listeners.update(ctx, time.Now()) })
+	}
+	envoysChanged := envoys.update(ctx, s.Envoys(ctx), time.Now())
+	probing.Wait()
+	return envoysChanged || listenersChanged
+}
+
 // isLike compares what has no signal of change. last may be nil.
 func (in *inputs) isLike(last *inputs) bool {
-	return last != nil && in.starting == last.starting && slices.Equal(in.gateways, last.gateways) && sameAddresses(in.balancers, last.balancers)
+	return last != nil && in.starting == last.starting && in.reconnecting == last.reconnecting &&
+		slices.Equal(in.gateways, last.gateways) && sameAddresses(in.balancers, last.balancers)
 }
 
 func concernsPublicNames(ch catalog.Changes) bool {
@@ -101,10 +135,10 @@ func keepUnchanged(old, next []*catalog.EndpointSet) []*catalog.EndpointSet {
 	return next
 }
 
-// Refusals returns the host names in the zone that are not published.
-func (s *Source) Refusals() []Refusal {
-	if refusals := s.refusals.Load(); refusals != nil {
-		return *refusals
+// Report returns what is wrong with the cluster's host names.
+func (s *Source) Report() Report {
+	if report := s.report.Load(); report != nil {
+		return *report
 	}
-	return nil
+	return Report{}
 }

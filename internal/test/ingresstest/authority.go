@@ -43,7 +43,10 @@ func (a *Authority) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.
 	if parent == nil {
 		parent, signer = template, key
 	}
-	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
+	template.NotBefore = time.Now().Add(-time.Hour)
+	if template.NotAfter.IsZero() {
+		template.NotAfter = time.Now().AddDate(0, 0, 90)
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
 	check(a.t, err)
 	certificate, err := x509.ParseCertificate(der)
@@ -53,7 +56,12 @@ func (a *Authority) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.
 
 // Issue returns a certificate for servers and clients, with a common name and some host names.
 func (a *Authority) Issue(commonName string, hosts ...string) ingress.KeyPair {
-	certificate, key := a.sign(&x509.Certificate{Subject: pkix.Name{CommonName: commonName}, DNSNames: hosts})
+	return a.IssueUntil(time.Time{}, commonName, hosts...)
+}
+
+// IssueUntil is like [Authority.Issue] for a certificate that expires at a time, and not in 90 days.
+func (a *Authority) IssueUntil(end time.Time, commonName string, hosts ...string) ingress.KeyPair {
+	certificate, key := a.sign(&x509.Certificate{Subject: pkix.Name{CommonName: commonName}, DNSNames: hosts, NotAfter: end})
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	check(a.t, err)
 	return ingress.KeyPair{

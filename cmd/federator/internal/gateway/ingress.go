@@ -69,7 +69,7 @@ For the gateways between networks, see "federator gateway bootstrap".`,
 	f := cmd.Flags()
 	f.StringVar(&flags.address, "ip", "", "the IP address at which the replicas reach this machine")
 	f.StringSliceVar(&flags.listen, "listen", nil, "the IP address of the listeners, or one of each family, such as 0.0.0.0,:: (default: --ip)")
-	f.StringVar(&flags.advertise, "advertise", "", "the public IP address, for public DNS (default: --ip)")
+	f.StringVar(&flags.advertise, "advertise", "", "IP or IPV4,IPV6 for public DNS (default: the Gateway's addresses, or --ip)")
 	f.Uint16Var(&flags.statusPort, "status-port", ingress.StatusPort, "the port on --ip for readiness and metrics")
 	f.StringVar(&flags.zone, "zone", "", "the zone of this machine, if its address is in no client network")
 	f.StringVar(&flags.certificates, "certificates", defaultCertificates, "the directory with NAMESPACE/NAME/tls.crt, tls.key and ca.crt")
@@ -93,10 +93,8 @@ func (flags *ingressFlags) node(gateway string) (node ingress.Node, err error) {
 	if node.Address, err = parseIP("ip", flags.address); err != nil {
 		return node, err
 	}
-	if flags.advertise != "" {
-		if node.Advertise, err = parseIP("advertise", flags.advertise); err != nil {
-			return node, err
-		}
+	if err := advertise(&node, flags.advertise); err != nil {
+		return node, err
 	}
 	for _, text := range flags.listen {
 		address, err := parseIP("listen", text)
@@ -164,6 +162,12 @@ func (a *app) printIngressBootstrap(ctx context.Context, written string, flags *
 		strings.Join(envoyprocess.IngressFlags(), " "))
 	a.Progress(fmt.Sprintf("It is ready when http://%s%s answers 200. Do not open that port to the internet.",
 		netip.AddrPortFrom(node.Address, node.StatusPort), ingress.ReadyPath))
+	for _, warning := range unservedAddresses(&node) {
+		a.Progress(warning)
+	}
+	if node.Secrets != b.SVID && strings.HasPrefix(node.Secrets, "/run/") {
+		a.Progress("warning: a reboot empties " + node.Secrets + ", and Envoy then does not start; leave out --sds-dir, or choose another one")
+	}
 	format := output.YAML
 	if a.MachineReadable() {
 		format = a.Format

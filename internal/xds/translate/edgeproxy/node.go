@@ -31,6 +31,7 @@ func ParseNode(metadata *structpb.Value) (*ingress.Node, error) {
 // ValidateNode reports the first mistake.
 func ValidateNode(node *ingress.Node) error {
 	unusable := func(a netip.Addr) bool { return !ir.IsHostAddress(a) && !a.IsUnspecified() }
+	second := node.AdvertiseSecond
 	switch listen := node.Listen; {
 	case !traffic.IsSubdomain(node.Gateway):
 		return fmt.Errorf("gateway %.80q: expected the name of a Gateway", node.Gateway)
@@ -40,6 +41,8 @@ func ValidateNode(node *ingress.Node) error {
 		return fmt.Errorf("address %.80q: expected the IP address at which the replicas reach the gateway", node.Address)
 	case node.Advertise.IsValid() && !ir.IsHostAddress(node.Advertise):
 		return fmt.Errorf("advertised address %.80q: expected the IP address at which clients reach the gateway", node.Advertise)
+	case second.IsValid() && (!ir.IsHostAddress(second) || !node.Advertise.IsValid() || second.Is4() == node.Advertise.Is4()):
+		return fmt.Errorf("advertised address %.80q: expected one address to advertise, or one of IPv4 and one of IPv6", second)
 	case node.StatusPort == 0:
 		return errors.New("expected a status port from 1 to 65535")
 	}

@@ -74,7 +74,7 @@ func (b *build) addKeyPair(c ingress.Certificate) string {
 		}
 		pair.CertificateChain, pair.PrivateKey = inline(found.Chain), inline(found.Key)
 	}
-	return b.addSecret(&tlsv3.Secret{Name: "keypair/" + c.Secret.String(), Type: &tlsv3.Secret_TlsCertificate{TlsCertificate: pair}})
+	return b.addSecret(&tlsv3.Secret{Name: c.SDSName(), Type: &tlsv3.Secret_TlsCertificate{TlsCertificate: pair}})
 }
 
 // addAuthorities returns the name of a secret with CAs: those in PEM, those in a file, or else those of the system.

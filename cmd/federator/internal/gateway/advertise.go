@@ -1,0 +1,48 @@
+package gateway
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/ingress"
+)
+
+// advertise gives a node the addresses of --advertise. IPv4 comes first, because older replicas publish only the first.
+func advertise(node *ingress.Node, written string) error {
+	if written == "" {
+		return nil
+	}
+	list := strings.Split(written, ",")
+	if len(list) > 2 {
+		return usage.Errorf("--advertise: expected one address, or one of IPv4 and one of IPv6; found %d", len(list))
+	}
+	addresses := make([]netip.Addr, len(list), 2)
+	for i, text := range list {
+		address, err := parseIP("advertise", strings.TrimSpace(text))
+		if err != nil {
+			return err
+		}
+		addresses[i] = address
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	addresses = addresses[:2]
+	node.Advertise, node.AdvertiseSecond = addresses[0], addresses[1]
+	return nil
+}
+
+// unservedAddresses returns warnings about the published addresses at which a node does not listen. A load balancer or
+// NAT in front of it may still serve them.
+func unservedAddresses(node *ingress.Node) (warnings []string) {
+	if !node.Advertise.IsValid() && !node.ListenersAddress().IsValid() {
+		return []string{"warning: public DNS would answer with --ip, on which Envoy does not listen; pass the public address with --advertise"}
+	}
+	for _, public := range []netip.Addr{node.Advertise, node.AdvertiseSecond} {
+		if public.IsValid() && !slices.ContainsFunc(node.Listen, func(a netip.Addr) bool { return a.Is4() == public.Is4() }) {
+			warnings = append(warnings, "warning: Envoy listens on no address of the family of "+public.String()+
+				"; unless a load balancer translates it, pass --listen 0.0.0.0,::")
+		}
+	}
+	return warnings
+}
