@@ -18,12 +18,19 @@ func probesGateways(s *catalog.Service, region string) bool {
 }
 
 // preferWorkingGateways gives no traffic to the degraded gateways of a public host name while one is healthy.
+//
+// Unless the policy sets an overprovisioning, the gateways that fail also move no clients away from those that work.
+// Nothing tells a failed gateway from one that has moved to another address, so they say little about capacity.
 func (p *plan) preferWorkingGateways(levels []level) {
 	if !publiczone.IsPublic(p.in.Service) || !slices.ContainsFunc(levels, func(l level) bool { return l.healthy > 0 }) {
 		return
 	}
 	for i := range levels {
-		levels[i].degraded = 0
+		l := &levels[i]
+		l.degraded = 0
+		if l.healthy > 0 && p.policy.OverprovisioningPercent == 0 {
+			l.total = l.healthy
+		}
 	}
 }
 

@@ -31,7 +31,12 @@ func TestAPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 		in   Input
 		want string
 	}{
-		"one of three works":                  {world("us-west/a huu").public(https), "100[us-west/a 100]"},
+		"one of three works":         {world("us-west/a huu").public(https), "100[us-west/a 100]"},
+		"a dead one moves no client": {world("eu-central/a h", "us-west/a hu").public(https), "100[us-west/a 100] 0[eu-central/a 0]"},
+		"unless the policy asks for that": {
+			world("eu-central/a h", "us-west/a hu").public(https).policy(catalog.Policy{OverprovisioningPercent: 140}),
+			"70[us-west/a 70] 30[eu-central/a 30]",
+		},
 		"none works":                          {world("us-west/a uu").public(https), "100![us-west/a 100]"},
 		"its region is out":                   {two().public(https).reach("eu-central", catalog.Out), "100[~eu-central/a 100] 0[us-west/a 0]"},
 		"this region is isolated":             {two().public(https).isolated(), "100[~eu-central/a 100] 0[us-west/a 0]"},

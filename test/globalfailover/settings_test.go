@@ -170,7 +170,8 @@ func (w *edge) reboot() {
 		return r.gateway.Launch(name, r.gateway.Command("sh", "-c", line))
 	}
 	token := w.Admin(r.name, "svid", "token", "create", "shop/web-gateway")
-	bootstrap := w.Admin(r.name, "ingress", "bootstrap", "shop/web", "--ip", r.gateway.Address(), "--svid", run, "--certificates", r.certificates)
+	bootstrap := w.Admin(r.name, "ingress", "bootstrap", "shop/web", "--ip", r.gateway.Address(),
+		"--svid", run, "--certificates", r.certificates)
 	w.Must(os.WriteFile(filepath.Join(etc, "token"), []byte(token), 0o600))
 	w.Must(os.WriteFile(filepath.Join(etc, "ingress.yaml"), []byte(bootstrap), 0o600))
 

@@ -29,9 +29,10 @@ const (
 
 	watchEvery = 2 * time.Second
 	// Envoy walks all its statistics for each answer. It is asked more often while an operator waits for a warning to end.
-	readEvery, readExpiringEvery = 30 * time.Second, 5 * time.Second
-	readTimeout                  = 5 * time.Second
-	maxConcurrentReads           = 16
+	readEvery          = 30 * time.Second
+	readExpiringEvery  = 5 * time.Second
+	readTimeout        = 5 * time.Second
+	maxConcurrentReads = 16
 )
 
 // Expiring is a certificate that expires soon.

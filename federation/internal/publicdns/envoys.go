@@ -112,8 +112,10 @@ func (f *fleet) update(ctx context.Context, connections []Connection, now time.T
 	current := f.currentAtEachPort(connected)
 	for e, result := range f.checkAll(ctx) {
 		states := f.states[e.Gateway]
-		before, connection := states[e], connected[e]
-		next, remembered := before.after(result, connection != nil, now), forgetAfter
+		before := states[e]
+		connection := connected[e]
+		next := before.after(result, connection != nil, now)
+		remembered := forgetAfter
 		if current[e.Status] != e {
 			next = envoyState{answered: before.answered, since: before.since, lastAlive: before.lastAlive}
 			remembered = replacedFor

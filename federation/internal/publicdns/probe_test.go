@@ -23,7 +23,8 @@ func TestWhatAProbeOfAPublicAddressFinds(t *testing.T) {
 		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 		s.Config.DisableGeneralOptionsHandler = true
 		s.Config.ErrorLog = log.New(io.Discard, "", 0)
-		if s.TLS = config; config != nil {
+		s.TLS = config
+		if config != nil {
 			s.StartTLS()
 		} else {
 			s.Start()

@@ -10,8 +10,10 @@ import (
 )
 
 const (
-	// probeEvery is the least time between two probes of a target that works, and retryEvery of one that has failed.
-	probeEvery, retryEvery = 900 * time.Millisecond, 400 * time.Millisecond
+	// probeEvery is the least time between two probes of a target that works.
+	probeEvery = 900 * time.Millisecond
+	// retryEvery is that time for a target that has failed.
+	retryEvery = 400 * time.Millisecond
 	// maxProbesOfPort limits the probes of one address and port in a round. Further targets take turns.
 	maxProbesOfPort = 8
 )
