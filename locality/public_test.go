@@ -9,6 +9,9 @@ import (
 
 // public makes the service a public host name. Without a probe, an earlier release has published it.
 func (in Input) public(probe publiczone.Probe) Input {
+	if policy, ok := in.Conditions.Policies[in.Service.Name.String()]; ok {
+		in.Conditions.Policies[catalog.DefaultPolicy] = policy
+	}
 	in.Service.Name.Namespace = publiczone.Namespace
 	for _, b := range in.Service.Backends {
 		b.Set.Source = publiczone.Source
@@ -34,7 +37,7 @@ func TestAPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 		"one of three works":         {world("us-west/a huu").public(https), "100[us-west/a 100]"},
 		"a dead one moves no client": {world("eu-central/a h", "us-west/a hu").public(https), "100[us-west/a 100] 0[eu-central/a 0]"},
 		"unless the policy asks for that": {
-			world("eu-central/a h", "us-west/a hu").public(https).policy(catalog.Policy{OverprovisioningPercent: 140}),
+			world("eu-central/a h", "us-west/a hu").policy(catalog.Policy{OverprovisioningPercent: 140}).public(https),
 			"70[us-west/a 70] 30[eu-central/a 30]",
 		},
 		"none works":                          {world("us-west/a uu").public(https), "100![us-west/a 100]"},

@@ -147,7 +147,7 @@ func (s *Server) ApplyPolicy(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb
 	}
 	if policy.FixedOrder {
 		if err := s.Known.RequireProtocol(catalog.KindPolicy.ProtocolFor(spec)); err != nil {
-			return nil, unmet("OLD_REPLICAS", "policy %s: fixedOrder: %v", r.GetName(), err)
+			return nil, unmet("OLD_REPLICAS", "fixedOrder: %v", err)
 		}
 	}
 	out := &pb.ApplyPolicyResponse{Action: "created", Warnings: s.policyWarnings(r.GetName(), policy)}
