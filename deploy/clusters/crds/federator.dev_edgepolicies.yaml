@@ -122,7 +122,7 @@ spec:
                     items:
                       maxLength: 49
                       type: string
-                    maxItems: 256
+                    maxItems: 20000
                     minItems: 1
                     type: array
                   deny:
@@ -130,7 +130,7 @@ spec:
                     items:
                       maxLength: 49
                       type: string
-                    maxItems: 256
+                    maxItems: 20000
                     type: array
                 type: object
               compression:
@@ -249,15 +249,26 @@ spec:
                                 only public keys.
                               maxLength: 32768
                               type: string
+                            maxAge:
+                              description: MaxAge is the longest time until a change
+                                of the keys at the URL takes effect, from 3s to 24h.
+                                The default is 1m.
+                              pattern: ^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$
+                              type: string
                             url:
                               description: URL is an https URL with a host name. The
-                                gateway fetches it, and again every five minutes.
+                                gateway fetches it, and keeps the last keys while
+                                it fails.
                               maxLength: 1024
                               type: string
                           type: object
                           x-kubernetes-validations:
                           - message: expected either url or inline
                             rule: has(self.url) != has(self.inline)
+                        requireExpiration:
+                          description: RequireExpiration refuses the tokens without
+                            the claim exp, which are otherwise valid forever.
+                          type: boolean
                       required:
                       - issuer
                       - jwks

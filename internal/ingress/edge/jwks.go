@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/rsa"
+	"crypto/sha256"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
@@ -14,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/go-jose/go-jose/v4"
 
@@ -24,6 +26,10 @@ const (
 	maxInlineBytes    = 32 << 10
 	maxAuthorityBytes = 16 << 10
 	maxURLBytes       = 1024
+
+	defaultKeySetAge  = time.Minute
+	shortestKeySetAge = 3 * time.Second
+	longestKeySetAge  = 24 * time.Hour
 )
 
 // The last label of the host starts with a letter, which rules out every way to write an IP address.
@@ -46,6 +52,20 @@ func (j JWKS) Server() (host string, port uint16, err error) {
 	}
 	return "", 0, errors.New("expected an https URL with a host name in lower case, such as https://login.example.com/jwks.json; " +
 		"for a server without TLS, copy its keys to inline")
+}
+
+// ID identifies a key set with a URL. Policies that trust different authorities do not share it.
+func (j JWKS) ID() string {
+	sum := sha256.Sum256([]byte(j.URL + " " + j.CACertificates))
+	return fmt.Sprintf("%x", sum[:16])
+}
+
+// Age returns MaxAge, or its default.
+func (j JWKS) Age() time.Duration {
+	if j.MaxAge == nil {
+		return defaultKeySetAge
+	}
+	return time.Duration(*j.MaxAge)
 }
 
 // Authorities returns the CA certificates in plain PEM, or "" if there are none.

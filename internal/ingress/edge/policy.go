@@ -131,14 +131,18 @@ type Provider struct {
 	// Cookie is a cookie that has the token, in addition to the header.
 	// +kubebuilder:validation:MaxLength=256
 	Cookie string `json:"cookie,omitempty"`
+	// RequireExpiration refuses the tokens without the claim exp, which are otherwise valid forever.
+	RequireExpiration bool `json:"requireExpiration,omitempty"`
 }
 
 // JWKS is a JSON Web Key Set. Exactly one of URL and Inline is set.
 // +kubebuilder:validation:XValidation:rule="has(self.url) != has(self.inline)",message="expected either url or inline"
 type JWKS struct {
-	// URL is an https URL with a host name. The gateway fetches it, and again every five minutes.
+	// URL is an https URL with a host name. The gateway fetches it, and keeps the last keys while it fails.
 	// +kubebuilder:validation:MaxLength=1024
 	URL string `json:"url,omitempty"`
+	// MaxAge is the longest time until a change of the keys at the URL takes effect, from 3s to 24h. The default is 1m.
+	MaxAge *traffic.Duration `json:"maxAge,omitempty"`
 	// CACertificates, in PEM, verify the server of the URL. The default is the authorities of the operating system.
 	// +kubebuilder:validation:MaxLength=16384
 	CACertificates string `json:"caCertificates,omitempty"`
@@ -201,11 +205,11 @@ type KeySource struct {
 type ClientAddresses struct {
 	// Allow, if set, denies all other addresses.
 	// +kubebuilder:validation:MinItems=1
-	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:MaxItems=20000
 	// +kubebuilder:validation:items:MaxLength=49
 	Allow []string `json:"allow,omitzero"`
 	// Deny takes precedence over Allow.
-	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:MaxItems=20000
 	// +kubebuilder:validation:items:MaxLength=49
 	Deny []string `json:"deny,omitempty"`
 }

@@ -18,7 +18,7 @@ const (
 	maxList        = 16
 	maxClaimValues = 32
 	maxKeySources  = 16
-	maxNetworks    = 256
+	maxNetworks    = 20_000
 	maxRateLimits  = 8
 	maxTrustedHops = 8
 )
@@ -218,12 +218,18 @@ func (c *checker) jwks(at string, j JWKS) {
 		if j.CACertificates != "" {
 			c.add(at+".caCertificates", "requires url")
 		}
+		if j.MaxAge != nil {
+			c.add(at+".maxAge", "requires url")
+		}
 	default:
 		if _, _, err := j.Server(); err != nil {
 			c.add(at+".url", "%v", err)
 		}
 		if _, err := j.Authorities(); err != nil {
 			c.add(at+".caCertificates", "%v", err)
+		}
+		if age := j.Age(); age < shortestKeySetAge || age > longestKeySetAge {
+			c.add(at+".maxAge", "expected a duration from 3s to 24h, found %s", age)
 		}
 	}
 }

@@ -57,6 +57,8 @@ func mistakes() [][2]string {
 		{inlineKey(edwardsKey(false, "EdDSA", "sig")), ""},
 		{withJWKS("url: 'https://keycloak.auth.svc:8443/realms/a/certs?x=%20'"), ""},
 
+		{withJWKS("url: 'https://a.example', maxAge: 2s"), "maxAge: expected a duration from 3s to 24h"},
+		{withJWKS("inline: '{}', maxAge: 1m"), "maxAge: requires url"},
 		{"cache: {}", "targetRefs: expected 1 to 16 entries"},
 		{onRoute, "the policy has no settings"},
 		{"targetRefs: [{kind: Service, name: a}]\ncache: {}", "targetRefs[0].kind"},
@@ -99,7 +101,7 @@ func mistakes() [][2]string {
 		{onRoute + "apiKeys: {header: x-verified-key, sources: [{secret: keys}]}", "the gateway removes"},
 		{onRoute + someKeys + "\ncache: {}", "cache: cannot be combined"},
 		{onRoute + "clientAddresses: {}", "expected allow, deny or both"},
-		{onRoute + "clientAddresses: {allow: [], deny: [192.0.2.1]}", "clientAddresses.allow: expected 1 to 256"},
+		{onRoute + "clientAddresses: {allow: [], deny: [192.0.2.1]}", "clientAddresses.allow: expected 1 to 20000"},
 		{onRoute + "clientAddresses: {deny: [192.0.2.1/24]}", "host bits"},
 		{onRoute + "clientAddresses: {deny: ['fe80::1%eth0']}", "clientAddresses.deny[0]"},
 		{onRoute + "maxBodyBytes: 0", "maxBodyBytes: expected a number from 1"},

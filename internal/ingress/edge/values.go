@@ -77,6 +77,9 @@ func (c Claim) Path() []string {
 	return strings.Split(string(c), ".")
 }
 
+// HeaderName returns the header that has the token, in lower case.
+func (p Provider) HeaderName() string { return strings.ToLower(cmp.Or(p.Header, "authorization")) }
+
 // HeaderName returns the header that has the key, in lower case.
 func (k *APIKeys) HeaderName() string { return strings.ToLower(cmp.Or(k.Header, "x-api-key")) }
 

@@ -46,10 +46,11 @@ func (i *Issuer) JWKS() string {
 	return string(must(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{key}})))
 }
 
-// Token returns a token that is valid for an hour, unless the claims say otherwise.
+// Token returns a token that is valid for an hour, unless the claims say otherwise. A nil claim is left out.
 func (i *Issuer) Token(claims Claims) string {
 	all := Claims{"iss": i.Name, "exp": time.Now().Add(time.Hour).Unix()}
 	maps.Copy(all, claims)
+	maps.DeleteFunc(all, func(_ string, value any) bool { return value == nil })
 	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: i.algorithm, Key: jose.JSONWebKey{Key: i.key, KeyID: "1"}}, nil))
 	return must(must(signer.Sign(must(json.Marshal(all)))).CompactSerialize())
 }
