@@ -37,6 +37,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.injection(),
 		r.ingressGateways(),
 		r.regionalRateLimits(),
+		r.keySetFailures(),
 		r.plaintextSurveyor().Feature(),
 		r.publicDNSFeature(),
 		r.hostEndpoints(),

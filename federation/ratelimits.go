@@ -3,6 +3,8 @@ package federation
 import (
 	"context"
 
+	"google.golang.org/grpc"
+
 	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/internal/ratelimit"
 	"github.com/federator/federator/internal/xds"
@@ -18,6 +20,17 @@ func (r *Replica) regionalRateLimits() feature.Feature {
 		Caller:       xds.CallerOf,
 		Metrics:      r.metrics,
 	})
-	r.xds.Register = service.RegisterForEnvoys
+	r.serveEnvoys(service.RegisterForEnvoys)
 	return feature.Feature{Run: []func(context.Context) error{service.Run}, Register: service.RegisterForReplicas}
+}
+
+// serveEnvoys adds a gRPC service to the xDS port.
+func (r *Replica) serveEnvoys(register func(grpc.ServiceRegistrar)) {
+	earlier := r.xds.Register
+	r.xds.Register = func(server grpc.ServiceRegistrar) {
+		if earlier != nil {
+			earlier(server)
+		}
+		register(server)
+	}
 }

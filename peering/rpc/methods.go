@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/keysetspb"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/plaintextpb"
@@ -83,6 +84,7 @@ var methods = map[string]need{
 	tappb.Tap_Relay_FullMethodName: replica,
 
 	ratelimitpb.Counters_Charge_FullMethodName: sibling,
+	keysetspb.Failures_Share_FullMethodName:    sibling,
 
 	plaintextpb.Plaintext_Survey_FullMethodName:      replica,
 	plaintextpb.Plaintext_ListCallers_FullMethodName: sibling,

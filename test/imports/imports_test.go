@@ -25,7 +25,7 @@ source:
 source/file: source internal/hostnames
 source/probe: internal/hostnames
 peering/port:
-peering/rpc: internal/api/plaintextpb internal/api/livepb internal/api/routespb internal/api/supportpb internal/api/loadpb internal/kinds/kindspb peering/port internal/api/rolloutpb internal/api/ratelimitpb internal/api/publicdnspb internal/api/tappb
+peering/rpc: internal/api/keysetspb internal/api/plaintextpb internal/api/livepb internal/api/routespb internal/api/supportpb internal/api/loadpb internal/kinds/kindspb peering/port internal/api/rolloutpb internal/api/ratelimitpb internal/api/publicdnspb internal/api/tappb
 peering/token: internal/pemfile
 peering/enroll: peering/port peering/rpc peering/token
 peering/svid: internal/host/files internal/retry
@@ -86,7 +86,7 @@ federation/internal/rolloutrun: federation/internal/consensus federation/interna
 federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents kube/pod internal/kube/localsource internal/localcatalog internal/ingress/compile internal/kube/gatewaysync internal/kube/ingressreport internal/kube/ingresssetup federation/internal/setmerge internal/external internal/kube/kubenames
 federation/internal/lostclients: federation/internal/feature federation/internal/reconcile federation/state
 federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
-federation: federation/internal/hide federation/internal/lostclients federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck federation/internal/hostendpoints internal/hostnames/lookup federation/internal/leases federation/internal/externalcheck internal/external federation/internal/maintenancerun federation/internal/apierror federation/internal/health federation/internal/taprelay internal/golden internal/kube/inject/webhook
+federation: internal/api/keysetspb internal/ingress/keysets federation/internal/hide federation/internal/lostclients federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck federation/internal/hostendpoints internal/hostnames/lookup federation/internal/leases federation/internal/externalcheck internal/external federation/internal/maintenancerun federation/internal/apierror federation/internal/health federation/internal/taprelay internal/golden internal/kube/inject/webhook
 federation/inpod: federation/internal/datadir federation federation/gossip federation/internal/membership kube kube/pod peering/enroll peering/token
 internal/api/loadpb:
 internal/api/plaintextpb:
@@ -146,13 +146,15 @@ internal/xds/translate/transparent: internal/xds/ir internal/xds/translate inter
 internal/kube/cni: internal/capture internal/kube/inject
 internal/ingress: internal/ingress/edge
 internal/api/ratelimitpb:
+internal/api/keysetspb:
+internal/ingress/keysets: internal/api/keysetspb internal/ingress
 internal/ingress/applied: internal/ingress/compile internal/ingress/edge internal/traffic/gatewayapi
 internal/ingress/compile: internal/ingress internal/ingress/edge internal/traffic/gatewayapi
 internal/ingress/edge:
 internal/ingress/envoyadmin:
 internal/ratelimit: internal/api/ratelimitpb internal/ingress internal/ingress/edge internal/ratelimit/descriptor
 internal/ratelimit/descriptor:
-internal/xds/translate/edgefilters: internal/ingress internal/ingress/edge internal/ratelimit/descriptor internal/xds/translate internal/xds/translate/envoy internal/xds/ir
+internal/xds/translate/edgefilters: internal/api/keysetspb internal/ingress internal/ingress/edge internal/ratelimit/descriptor internal/xds/translate internal/xds/translate/envoy internal/xds/ir
 federation/internal/publicdns: federation/internal/feature internal/api/publicdnspb internal/ingress internal/ingress/publiczone source
 internal/api/publicdnspb:
 internal/ingress/publiczone:
@@ -163,7 +165,7 @@ internal/kube/ingressreport: internal/host/files internal/ingress/compile peerin
 internal/kube/ingresssetup:
 internal/kube/installed: internal/kube/ingresssetup internal/kube/inject internal/kube/sidecarsetup
 internal/xds/translate/edgeproxy: internal/ingress internal/xds/ir internal/xds/translate internal/xds/translate/edgefilters internal/xds/translate/envoy
-federation/internal/ingresscheck: federation/internal/feature federation/internal/reconcile federation/state internal/ingress/applied internal/ingress/compile internal/ingress
+federation/internal/ingresscheck: internal/ingress/keysets federation/internal/feature federation/internal/reconcile federation/state internal/ingress/applied internal/ingress/compile internal/ingress
 internal/spiffe/machinetoken: peering/enroll peering/token
 federation/internal/hostendpoints: federation/internal/feature federation/state internal/hostnames internal/hostnames/lookup source
 internal/hostnames:

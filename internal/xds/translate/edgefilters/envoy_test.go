@@ -162,7 +162,12 @@ func (g *gateway) bootstrap(t *testing.T) *bootstrapv3.Bootstrap {
 			filter.ConfigType = &hcmv3.HttpFilter_TypedConfig{TypedConfig: translate.Pack(limit)}
 		}
 	}
-	backend := httptest.NewServer(g)
+	backend := httptest.NewUnstartedServer(g)
+	backend.Config.Protocols = new(http.Protocols)
+	backend.Config.Protocols.SetHTTP1(true)
+	backend.Config.Protocols.SetUnencryptedHTTP2(true) // it also stands for the status port
+	backend.Start()
+	status := netip.MustParseAddrPort(backend.Listener.Addr().String())
 	t.Cleanup(backend.Close)
 	replicas := translate.StaticCluster(ir.ReplicasCluster, serveRateLimits(t, described))
 	replicas.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(&httpv3.HttpProtocolOptions{
@@ -176,7 +181,7 @@ func (g *gateway) bootstrap(t *testing.T) *bootstrapv3.Bootstrap {
 		Admin: &bootstrapv3.Admin{Address: anyPort},
 		StaticResources: &bootstrapv3.Bootstrap_StaticResources{
 			Listeners: []*listenerv3.Listener{{Name: "test", Address: anyPort, FilterChains: translate.Chain(m, nil)}},
-			Clusters:  append(clusters, edgefilters.Clusters(described, g.systemRoots)...),
+			Clusters:  append(clusters, edgefilters.Clusters(described, g.systemRoots, status)...),
 		},
 	}
 }

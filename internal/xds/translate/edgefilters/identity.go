@@ -17,12 +17,20 @@ import (
 var (
 	//go:embed sha256.lua
 	sha256Script string
+	//go:embed tokens.lua
+	tokensScript string
+	//go:embed claims.lua
+	claimsScript string
 	//go:embed identity.lua
 	identifyScript string
+	//go:embed flood.lua
+	floodScript string
 )
 
 const (
 	scriptName = "identity"
+	// floodScriptName is for the rules that need only flood.lua, which does not look at requests.
+	floodScriptName = "flood"
 	// maxNamespaceKeys limits the API keys of one namespace on one Gateway, and so the memory that a tenant can use.
 	// The routes of the policies beyond it answer 500.
 	maxNamespaceKeys = 5 * edge.MaxKeys
@@ -44,9 +52,9 @@ func identityScript(policies []*edge.Resolved) *luav3.Lua {
 			script.WriteString(key.Digest + " " + key.Consumer + " " + key.Tier + "\n")
 		}
 	}
-	script.WriteString("]]\n" + sha256Script + identifyScript)
+	script.WriteString("]]\n" + sha256Script + tokensScript + claimsScript + identifyScript + floodScript)
 	return &luav3.Lua{
-		SourceCodes: map[string]*corev3.DataSource{scriptName: inline(script.String())},
+		SourceCodes: map[string]*corev3.DataSource{scriptName: inline(script.String()), floodScriptName: inline(floodScript)},
 		// Otherwise Envoy would choose the route again after a header has changed, and skip the policies of the new one.
 		ClearRouteCache: wrapperspb.Bool(false),
 	}
@@ -57,7 +65,10 @@ type fields = map[string]any
 
 // identityPlan tells the script what to do with the requests of a rule. identity.lua describes the fields.
 func identityPlan(e *edge.Effective) *luav3.LuaPerRoute {
-	var keys, remove, forward, counts []any
+	var tokens, keys, remove, forward, counts []any
+	for _, p := range e.Tokens {
+		tokens = append(tokens, tokenPlan(p))
+	}
 	for _, p := range e.Keys {
 		keys = append(keys, fields{"policy": p.ID(), "header": p.Spec.APIKeys.HeaderName()})
 	}
@@ -76,12 +87,18 @@ func identityPlan(e *edge.Effective) *luav3.LuaPerRoute {
 			counts = append(counts, l.plan())
 		}
 	}
-	if len(keys)+len(remove)+len(forward)+len(counts) == 0 {
+	script, plan := floodScriptName, fields{}
+	if len(tokens)+len(keys)+len(remove)+len(counts) > 0 {
+		script, plan = scriptName, fields{"tokens": tokens, "keys": keys, "remove": remove, "forward": forward, "counts": counts}
+	}
+	if len(e.Limits) > 0 {
+		plan["guard"] = guardPlan(e.Limits)
+	}
+	if len(plan) == 0 {
 		return nil
 	}
-	// It fails only for types and text that are not used here.
-	context, _ := structpb.NewStruct(fields{"keys": keys, "remove": remove, "forward": forward, "counts": counts})
-	return &luav3.LuaPerRoute{Override: &luav3.LuaPerRoute_Name{Name: scriptName}, FilterContext: context}
+	context, _ := structpb.NewStruct(plan) // it fails only for types and text that are not used here
+	return &luav3.LuaPerRoute{Override: &luav3.LuaPerRoute_Name{Name: script}, FilterContext: context}
 }
 
 // claimPath returns the keys that lead to a claim in [jwtMetadata].

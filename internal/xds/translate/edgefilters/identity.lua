@@ -1,7 +1,8 @@
--- Checks API keys, forwards claims, and finds the values that rate limits count by.
+-- Checks API keys and the places of tokens, forwards claims, and finds the values that rate limits count by.
 --
 -- key_lines has a line "policy ID " for each policy, and then a line "DIGEST CONSUMER TIER" for each of its keys.
--- The filter context of the route has four lists:
+-- The filter context of the route has five lists:
+--   tokens   {policy, places}  see tokens.lua
 --   keys     {policy, header}  the request needs a key of each policy
 --   remove   names of headers
 --   forward  {header, claim}   a claim is the path to a value in the metadata of the JWT filter
@@ -25,7 +26,7 @@ local longest_key = 256
 local function key_in(headers, name)
   local value = headers:get(name) or ""
   if name == "authorization" then
-    value = value:match("^[Bb]earer +(.*)") or ""
+    value = value:match(after_bearer) or ""
   end
   return #value <= longest_key and value or ""
 end
@@ -45,8 +46,11 @@ local function check_keys(headers, required)
 end
 
 -- forward_owner replaces the keys with the consumer and the tier that the widest policy gives them.
+-- It returns the keys by their headers.
 local function forward_owner(headers, required, owners)
+  local removed = {}
   for _, r in ipairs(required) do
+    removed[r.header] = removed[r.header] or key_in(headers, r.header)
     headers:remove(r.header)
   end
   local owner = required[1] and owners[required[1].policy]
@@ -56,45 +60,19 @@ local function forward_owner(headers, required, owners)
       headers:replace("x-verified-tier", owner.tier)
     end
   end
+  return removed
 end
 
-local function as_text(value)
-  if type(value) == "number" then
-    return string.format("%.16g", value)
-  elseif type(value) ~= "table" then
-    return value == nil and "" or tostring(value)
-  end
-  local items = {}
-  for i, item in ipairs(value) do
-    items[i] = as_text(item)
-  end
-  return table.concat(items, ",")
-end
-
--- claim returns the text of a claim, which is empty if it is missing or an object.
-local function claim(payloads, path)
-  if not path then
-    return ""
-  end
-  local value = payloads
-  for _, key in ipairs(path) do
-    if type(value) ~= "table" then
-      return ""
-    end
-    value = value[key]
-  end
-  return as_text(value)
-end
-
--- forward_claims sets each header from the first entry that names it.
-local function forward_claims(headers, forward, payloads)
+-- forward_claims sets each header from the first entry that names it. It leaves out the text that a header cannot
+-- carry: a backend would take "admin " for "admin".
+local function forward_claims(headers, forward, verified)
   local done = {}
   for _, f in ipairs(forward) do
     if not done[f.header] then
       done[f.header] = true
       headers:remove(f.header)
-      local text = claim(payloads, f.claim)
-      if text ~= "" and not text:find("%c") then
+      local text = claim(verified, f.claim)
+      if text ~= "" and not text:find("%c") and text:sub(1, 1) ~= " " and text:sub(-1) ~= " " then
         headers:add(f.header, text)
       end
     end
@@ -102,38 +80,44 @@ local function forward_claims(headers, forward, payloads)
 end
 
 -- count returns the tier of a request, and the value that one limit counts it by.
-local function count(c, headers, owners, payloads)
-  local owner = owners[c.key] or {consumer = claim(payloads, c.subject), tier = claim(payloads, c.tier)}
+local function count(c, headers, removed_keys, owners, verified)
+  local owner = owners[c.key] or {consumer = claim(verified, c.subject), tier = claim(verified, c.tier)}
   if c.per == "Consumer" then
     return owner.tier, owner.consumer
   elseif c.per == "Tier" then
     return owner.tier, owner.tier
   elseif c.per == "Header" then
-    return owner.tier, headers:get(c.header) or ""
+    return owner.tier, headers:get(c.header) or removed_keys[c.header] or ""
   end
-  return owner.tier, claim(payloads, c.claim)
+  return owner.tier, claim(verified, c.claim)
 end
 
--- identify returns false if the request lacks a valid API key.
+-- identify returns why a request gets status 401, or nil.
 local function identify(handle)
   local plan, headers, metadata = handle:filterContext(), handle:headers(), handle:streamInfo():dynamicMetadata()
   local required = plan:get("keys")
   local owners = check_keys(headers, required)
   if not owners then
-    return false
+    return "the API key is missing or unknown\n"
   end
-  local payloads = metadata:get("envoy.filters.http.jwt_authn")
+  local verified = {metadata = metadata, tokens = {}}
+  local places = plan:get("tokens") or {}
+  local checked = check_tokens(headers, places, verified)
+  if not checked then
+    return "expected one valid token, and nothing else in its header\n"
+  end
   for _, name in ipairs(plan:get("remove")) do
     headers:remove(name)
   end
+  local removed_keys = forward_owner(headers, required, owners)
+  remove_unchecked(headers, places, checked)
+  forward_claims(headers, plan:get("forward"), verified)
+  -- Limits come last, so that they count by the headers that the backend gets.
   for _, c in ipairs(plan:get("counts")) do
-    local tier, value = count(c, headers, owners, payloads)
+    local tier, value = count(c, headers, removed_keys, owners, verified)
     -- The replicas get a digest, because the value may be long, secret, or not UTF-8.
     metadata:set("federator.edge", c.name, {tier = tier:match("^[%w._-]+$") or "", value = sha256(value)})
   end
-  forward_owner(headers, required, owners)
-  forward_claims(headers, plan:get("forward"), payloads)
-  return true
 end
 
 -- Envoy lets a request pass if a script fails, so every error is caught.
@@ -142,9 +126,7 @@ function envoy_on_request(handle)
   if not ran then
     handle:logDebug(tostring(result))
     handle:respond({[":status"] = "500", ["content-type"] = "text/plain"}, "the edge policy cannot be applied\n")
-  elseif not result then
-    handle:respond({[":status"] = "401", ["content-type"] = "text/plain"}, "the API key is missing or unknown\n")
+  elseif result then
+    handle:respond({[":status"] = "401", ["content-type"] = "text/plain"}, result)
   end
 end
-
-function envoy_on_response() end

@@ -1,36 +1,17 @@
 package edgefilters
 
 import (
-	"crypto/sha256"
-	"fmt"
-	"maps"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
-	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
-	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/xds/translate"
 )
 
-const (
-	// jwtMetadata has the payload of each valid token, under the ID of the policy that accepted it.
-	jwtMetadata = "envoy.filters.http.jwt_authn"
-
-	jwksTimeout  = 5 * time.Second
-	jwksLifetime = 5 * time.Minute
-	// jwksRetry is the pause after a failed fetch. A request that needs the keys does not wait for its end.
-	jwksRetry = 5 * time.Second
-)
+// jwtMetadata has the payload of each valid token, under the ID of the policy that accepted it.
+const jwtMetadata = "envoy.filters.http.jwt_authn"
 
 func scopeClaims() []string { return []string{"scope", "scp"} }
 
@@ -72,9 +53,12 @@ func jwtAuthentication(combinations map[string][]*edge.Resolved) *jwtv3.JwtAuthe
 func addProviders(config *jwtv3.JwtAuthentication, p *edge.Resolved) *jwtv3.JwtRequirement {
 	var choices []*jwtv3.JwtRequirement
 	for i, provider := range p.Spec.JWT.Providers {
-		name := p.ID() + "#" + strconv.Itoa(i)
+		name := providerName(p, i)
 		if config.Providers[name] == nil {
-			config.Providers[name] = jwtProvider(provider, p.ID(), p.KeySets[i])
+			config.Providers[name] = jwtProvider(p, i)
+			if provider.JWKS.URL != "" {
+				addRefresher(config, provider.JWKS)
+			}
 		}
 		choices = append(choices, &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}})
 	}
@@ -86,95 +70,57 @@ func addProviders(config *jwtv3.JwtAuthentication, p *edge.Resolved) *jwtv3.JwtR
 	}
 }
 
-func jwtProvider(p edge.Provider, policy, inlineKeys string) *jwtv3.JwtProvider {
+func providerName(p *edge.Resolved, index int) string { return p.ID() + "#" + strconv.Itoa(index) }
+
+func jwtProvider(policy *edge.Resolved, index int) *jwtv3.JwtProvider {
+	p := policy.Spec.JWT.Providers[index]
 	out := &jwtv3.JwtProvider{
-		Issuer:    p.Issuer,
-		Audiences: p.Audiences,
-		Forward:   true,
+		Issuer:            p.Issuer,
+		Audiences:         p.Audiences,
+		RequireExpiration: p.RequireExpiration,
+		Forward:           true,
 		// By default Envoy would also take a token from the query, which ends up in logs.
-		FromHeaders:                []*jwtv3.JwtHeader{{Name: "authorization", ValuePrefix: "Bearer "}},
-		PayloadInMetadata:          policy,
+		FromHeaders:                []*jwtv3.JwtHeader{{Name: p.HeaderName()}},
+		PayloadInMetadata:          policy.ID(),
 		NormalizePayloadInMetadata: &jwtv3.JwtProvider_NormalizePayload{SpaceDelimitedClaims: scopeClaims()},
 	}
-	if p.Header != "" && !strings.EqualFold(p.Header, "authorization") {
-		out.FromHeaders[0] = &jwtv3.JwtHeader{Name: strings.ToLower(p.Header)}
+	if name := p.HeaderName(); name == "authorization" {
+		// Envoy looks for a prefix anywhere in the value, and minds its case. These two end every spelling of "Bearer ".
+		// The script then refuses a value that is more than that scheme and one token.
+		out.FromHeaders = []*jwtv3.JwtHeader{{Name: name, ValuePrefix: "r "}, {Name: name, ValuePrefix: "R "}}
 	}
 	if p.Cookie != "" {
 		out.FromCookies = []string{p.Cookie}
 	}
-	if p.JWKS.URL == "" {
-		out.JwksSourceSpecifier = &jwtv3.JwtProvider_LocalJwks{LocalJwks: inline(inlineKeys)}
-		return out
+	if !readSamePlaces(policy.Spec.JWT.Providers) {
+		out.HeaderInMetadata = providerName(policy, index) // which tells the script whose places Envoy has checked
 	}
-	out.JwksSourceSpecifier = &jwtv3.JwtProvider_RemoteJwks{RemoteJwks: &jwtv3.RemoteJwks{
-		HttpUri: &corev3.HttpUri{
-			Uri:              p.JWKS.URL,
-			HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: jwksClusterName(p.JWKS)},
-			Timeout:          durationpb.New(jwksTimeout),
-		},
-		CacheDuration: durationpb.New(jwksLifetime),
-		// One tenant's slow server must not hold up the listener.
-		AsyncFetch: &jwtv3.JwksAsyncFetch{FastListener: true, FailedRefetchDuration: durationpb.New(jwksRetry)},
-	}}
+	if p.JWKS.URL == "" {
+		out.JwksSourceSpecifier = &jwtv3.JwtProvider_LocalJwks{LocalJwks: inline(policy.KeySets[index])}
+	} else {
+		out.JwksSourceSpecifier = fromKeyStore("read", p.JWKS)
+	}
 	return out
 }
 
-func jwksAddress(j edge.JWKS) (host, address string) {
-	host, port, _ := j.Server() // the policy is valid
-	return host, net.JoinHostPort(host, strconv.Itoa(int(port)))
+func readSamePlaces(providers []edge.Provider) bool {
+	first := providers[0]
+	return !slices.ContainsFunc(providers, func(p edge.Provider) bool { return p.HeaderName() != first.HeaderName() || p.Cookie != first.Cookie })
 }
 
-// jwksClusterName differs for each set of authorities, so that no tenant's choice affects another tenant.
-func jwksClusterName(j edge.JWKS) string {
-	_, address := jwksAddress(j)
-	if j.CACertificates == "" {
-		return "jwks/" + address
+// tokenPlan returns a policy's entry in the list tokens of identity.lua.
+func tokenPlan(policy *edge.Resolved) fields {
+	providers := policy.Spec.JWT.Providers
+	if readSamePlaces(providers) {
+		providers = providers[:1]
 	}
-	sum := sha256.Sum256([]byte(j.CACertificates))
-	return fmt.Sprintf("jwks/%s/%x", address, sum[:16])
-}
-
-// Clusters returns the clusters of the servers that have key sets, in order of their names. systemRoots is the file
-// with the authorities of the gateway's operating system.
-func Clusters(g *ingress.Gateway, systemRoots string) (clusters []*clusterv3.Cluster) {
-	servers := map[string]edge.JWKS{}
-	for _, policies := range usedBy(g).tokens {
-		for _, p := range policies {
-			for _, provider := range p.Spec.JWT.Providers {
-				if provider.JWKS.URL != "" {
-					servers[jwksClusterName(provider.JWKS)] = provider.JWKS
-				}
-			}
+	var places []any
+	for i, p := range providers {
+		place := fields{"provider": providerName(policy, i), "header": p.HeaderName()}
+		if p.Cookie != "" {
+			place["cookie"] = p.Cookie
 		}
+		places = append(places, place)
 	}
-	for _, name := range slices.Sorted(maps.Keys(servers)) {
-		clusters = append(clusters, jwksCluster(name, servers[name], systemRoots))
-	}
-	return clusters
-}
-
-// jwksCluster verifies the server's name, and presents no certificate of the gateway; see [edge.JWKS.Server].
-func jwksCluster(name string, j edge.JWKS, systemRoots string) *clusterv3.Cluster {
-	host, address := jwksAddress(j)
-	validation := &tlsv3.CertificateValidationContext{
-		TrustedCa: &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: systemRoots}},
-		MatchTypedSubjectAltNames: []*tlsv3.SubjectAltNameMatcher{
-			{SanType: tlsv3.SubjectAltNameMatcher_DNS, Matcher: exactly(host)},
-		},
-	}
-	if authorities, _ := j.Authorities(); authorities != "" {
-		validation.TrustedCa = inline(authorities)
-	}
-	c := translate.StaticCluster(name, address)
-	// Envoy then tries all addresses of the host, of both families.
-	c.ClusterDiscoveryType = &clusterv3.Cluster_Type{Type: clusterv3.Cluster_LOGICAL_DNS}
-	c.WaitForWarmOnInit = wrapperspb.Bool(false)
-	c.TransportSocket = translate.OverTLS(&tlsv3.UpstreamTlsContext{
-		Sni: host,
-		CommonTlsContext: &tlsv3.CommonTlsContext{
-			TlsParams:             &tlsv3.TlsParameters{TlsMaximumProtocolVersion: tlsv3.TlsParameters_TLSv1_3},
-			ValidationContextType: &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: validation},
-		},
-	})
-	return c
+	return fields{"policy": policy.ID(), "places": places}
 }

@@ -2,12 +2,14 @@ package edgefilters
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	localratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/local_ratelimit/v3"
@@ -19,6 +21,7 @@ import (
 
 	"github.com/federator/federator/internal/ingress/edge"
 	"github.com/federator/federator/internal/ratelimit/descriptor"
+	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -31,6 +34,8 @@ const (
 	// A flood guard passes at least minFloodRate requests a second, and tracks maxFloodSources values.
 	minFloodRate    = 100
 	maxFloodSources = 100
+	// floodHeader marks the answers of a flood guard for flood.lua, which removes it.
+	floodHeader = "x-federator-flood"
 )
 
 // limit is one rate limit of a rule.
@@ -118,52 +123,67 @@ func regionalLimits(policies []edge.Bound) (filter string, config *ratelimitv3.R
 	return envoy.RegionalLimitFilter(failClosed), config
 }
 
-// requests returns the lowest number of requests that the limit allows any tier, and the highest that it allows one
-// of the values that it counts by. Tiers are counted separately, and only a consumer or a tier has just one.
-func (l limit) requests() (lowest, highest float64) {
-	lowest, highest = float64(l.Requests), float64(l.Requests)
+// highest returns the number of requests of the tier that has the most.
+func (l limit) highest() float64 {
+	highest := l.Requests
 	for _, tier := range l.Tiers {
-		lowest = min(lowest, float64(tier.Requests))
-		if l.Per == edge.PerConsumer || l.Per == edge.PerTier {
-			highest = max(highest, float64(tier.Requests))
-		} else {
-			highest += float64(tier.Requests)
-		}
+		highest = max(highest, tier.Requests)
 	}
-	return lowest, highest
+	return float64(highest)
 }
 
-func (l limit) lowestRate() float64 {
-	lowest, _ := l.requests()
-	return lowest / l.Period().Seconds()
-}
+func (l limit) highestRate() float64 { return l.highest() / l.Period().Seconds() }
 
 // floodGuard makes each Envoy refuse the requests that are far beyond a limit without asking a replica.
 //
-// It guards only the strictest limit. The requests that the replicas refuse for one client would otherwise use up the
-// guard of a limit that all clients share.
+// The guard also counts the requests that the replicas refuse. So two requests share a bucket only if they share their
+// count in every limit of the rule. Otherwise one client's flood would use up the bucket of the others.
 func floodGuard(policies []edge.Bound) *localratelimitv3.LocalRateLimit {
 	if len(policies) == 0 {
 		return nil
 	}
-	l := slices.MinFunc(limitsOf(policies), func(a, b limit) int { return cmp.Compare(a.lowestRate(), b.lowestRate()) })
-	_, highest := l.requests()
+	limits := limitsOf(policies)
+	strictest := slices.MinFunc(limits, func(a, b limit) int { return cmp.Compare(a.highestRate(), b.highestRate()) })
 	tokens := func(requests float64) uint32 { return uint32(min(max(2*requests, minFloodRate), math.MaxInt32)) }
 	bucket := &typev3.TokenBucket{
-		MaxTokens:     tokens(highest),
-		TokensPerFill: wrapperspb.UInt32(tokens(highest / l.Period().Seconds())),
+		MaxTokens:     tokens(strictest.highest()),
+		TokensPerFill: wrapperspb.UInt32(tokens(strictest.highestRate())),
 		FillInterval:  durationpb.New(time.Second),
 	}
+	var actions []*routev3.RateLimit_Action
+	var entries []*commonv3.RateLimitDescriptor_Entry
+	for _, l := range limits {
+		if len(l.Tiers) > 0 {
+			actions = append(actions, l.fromScript(descriptor.Tier))
+			entries = append(entries, &commonv3.RateLimitDescriptor_Entry{Key: descriptor.Tier})
+		}
+		if value, entry := l.value(); value != nil {
+			actions = append(actions, value)
+			entries = append(entries, &commonv3.RateLimitDescriptor_Entry{Key: entry})
+		}
+	}
 	config := envoy.UnlimitedLocalRateLimit(floodFilter, maxFloodSources)
-	value, entry := l.value()
-	if value == nil {
+	config.ResponseHeadersToAdd = []*corev3.HeaderValueOption{{Header: &corev3.HeaderValue{Key: floodHeader, Value: "1"}}}
+	if len(actions) == 0 {
 		config.TokenBucket, config.AlwaysConsumeDefaultTokenBucket = bucket, nil
 		return config
 	}
-	config.RateLimits = []*routev3.RateLimit{{Actions: []*routev3.RateLimit_Action{value}}}
-	config.Descriptors = []*commonv3.LocalRateLimitDescriptor{{
-		Entries:     []*commonv3.RateLimitDescriptor_Entry{{Key: entry}},
-		TokenBucket: bucket,
-	}}
+	config.RateLimits = []*routev3.RateLimit{{Actions: actions}}
+	config.Descriptors = []*commonv3.LocalRateLimitDescriptor{{Entries: entries, TokenBucket: bucket}}
 	return config
+}
+
+// guardPlan tells flood.lua which requests share a bucket of the [floodGuard].
+func guardPlan(policies []edge.Bound) fields {
+	var limits []string
+	var counts []any
+	byAddress := false
+	for _, l := range limitsOf(policies) {
+		limits = append(limits, fmt.Sprint(l.name(), l.RateLimit))
+		if l.needsScript() {
+			counts = append(counts, l.name())
+		}
+		byAddress = byAddress || l.Per == edge.PerClientAddress
+	}
+	return fields{"limits": ir.Digest(limits...), "counts": counts, "address": byAddress}
 }

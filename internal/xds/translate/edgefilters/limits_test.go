@@ -8,13 +8,11 @@ import (
 
 func TestTheFloodGuardPassesTwiceWhatALimitAllows(t *testing.T) {
 	tiers := []edge.TierLimit{{Name: "silver", Requests: 200}, {Name: "gold", Requests: 300}}
-	for per, want := range map[edge.Per]uint32{"": 1200, edge.PerClientAddress: 1200, edge.PerConsumer: 600, edge.PerTier: 600} {
+	const want = 600 // each tier has its own bucket
+	for _, per := range []edge.Per{"", edge.PerClientAddress, edge.PerConsumer, edge.PerTier} {
 		spec := &edge.Policy{RateLimits: []edge.RateLimit{{Requests: 100, Unit: "Second", Per: per, Tiers: tiers}}}
 		guard := floodGuard([]edge.Bound{{Policy: &edge.Resolved{Spec: spec}}})
-		bucket := guard.GetTokenBucket()
-		if per != "" {
-			bucket = guard.GetDescriptors()[0].GetTokenBucket()
-		}
+		bucket := guard.GetDescriptors()[0].GetTokenBucket()
 		if found := bucket.GetTokensPerFill().GetValue(); found != want {
 			t.Errorf("per %q: expected %d requests a second, found %d", per, want, found)
 		}

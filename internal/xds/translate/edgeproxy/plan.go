@@ -1,6 +1,7 @@
 package edgeproxy
 
 import (
+	"net/netip"
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -114,7 +115,7 @@ func (b *build) addGateway() {
 		r := translate.Encode(name, &corev3.TypedExtensionConfig{Name: name, TypedConfig: translate.Pack(config)})
 		b.add(item{translate.ECDS, r})
 	}
-	for _, c := range edgefilters.Clusters(b.gateway, b.systemRoots()) {
+	for _, c := range edgefilters.Clusters(b.gateway, b.systemRoots(), netip.AddrPortFrom(b.node.Address, b.node.StatusPort)) {
 		r := encodeCluster(c)
 		r.Alone = true // the file of the system's CAs may be missing
 		b.add(item{translate.CDS, r})

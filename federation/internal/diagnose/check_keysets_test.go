@@ -1,0 +1,31 @@
+package diagnose
+
+import (
+	"net/netip"
+
+	"github.com/federator/federator/federation/internal/ingresscheck"
+	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/ingress/keysets"
+	"github.com/federator/federator/internal/traffic"
+)
+
+func withKeySetFailure(status int, hasKeys bool) func(*View) {
+	failure := keysets.Failure{
+		Gateway: traffic.Name{Namespace: "shop", Name: "a"},
+		URL:     "https://login.example.com/keys",
+		Policy:  traffic.Origin{Kind: compile.EdgePolicy, Namespace: "shop", Name: "login"},
+		Envoys:  []netip.Addr{netip.MustParseAddr("192.0.2.1")},
+		Status:  status,
+		HasKeys: hasKeys,
+	}
+	return func(v *View) {
+		v.Features = append(v.Features, ingresscheck.KeySets(func() []keysets.Failure { return []keysets.Failure{failure} }))
+	}
+}
+
+var _ = provoke(
+	problemCase{"a login server is down", withKeySetFailure(503, true),
+		"warning ingress-key-set-unavailable key set https://login.example.com/keys of gateway/shop/a", "its last keys"},
+	problemCase{"a key set has never been fetched", withKeySetFailure(404, false),
+		"error ingress-key-set-unavailable key set https://login.example.com/keys of gateway/shop/a", "status 404"},
+)

@@ -1,0 +1,66 @@
+package keysets
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/keysetspb"
+	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/ingress/edge"
+	"github.com/federator/federator/internal/traffic"
+)
+
+func TestOnlyCurrentReportsOfAGatewayAboutItsOwnKeySetsCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		used, unused := edge.JWKS{URL: "https://a.example/keys"}, edge.JWKS{URL: "https://b.example/keys"}
+		policy := &edge.Resolved{Spec: &edge.Policy{JWT: &edge.JWT{Providers: []edge.Provider{{JWKS: used}}}}}
+		hosts := []*ingress.Host{{Rules: []*ingress.Rule{{Edge: &edge.Effective{Tokens: []*edge.Resolved{policy}}}}}}
+		gateways := map[string]*ingress.Gateway{
+			"shop/public": {Ports: []*ingress.Port{{Listeners: []*ingress.Listener{{Hosts: hosts}}}}},
+			"shop/other":  {},
+		}
+		var account string
+		s := New(Config{
+			Gateway:  func(name traffic.Name) *ingress.Gateway { return gateways[name.String()] },
+			Siblings: func() []grpc.ClientConnInterface { return nil },
+			Caller:   func(context.Context) identity.ID { return identity.WorkloadID("example", "shop", account) },
+		})
+		expect := func(what, want string) {
+			t.Helper()
+			found := ""
+			for _, f := range s.Failures() {
+				found += fmt.Sprint(f.Envoys, f.HasKeys)
+			}
+			if found != want {
+				t.Errorf("%s: expected %q, found %q", what, want, found)
+			}
+		}
+		for _, step := range []struct {
+			what, account string
+			keySet        edge.JWKS
+			envoy, status string
+			hasKeys       bool
+			want          string
+		}{
+			{"a workload", "public", used, "192.0.2.1", "503", true, ""},
+			{"another Gateway", ingress.Account("other"), used, "192.0.2.1", "503", true, ""},
+			{"a key set of no policy", ingress.Account("public"), unused, "192.0.2.1", "503", true, ""},
+			{"no address", ingress.Account("public"), used, "text", "503", true, ""},
+			{"a failure", ingress.Account("public"), used, "192.0.2.1", "503", true, "[192.0.2.1] true"},
+			{"an Envoy without keys", ingress.Account("public"), used, "192.0.2.2", "503", false, "[192.0.2.1 192.0.2.2] false"},
+			{"its success", ingress.Account("public"), used, "192.0.2.2", "", true, "[192.0.2.1] true"},
+		} {
+			account = step.account
+			_, _ = s.Report(t.Context(), &keysetspb.ReportRequest{KeySet: step.keySet.ID(), Envoy: step.envoy, Status: step.status, HasKeys: step.hasKeys})
+			expect(step.what, step.want)
+		}
+		time.Sleep(reportValid + time.Second)
+		expect("an Envoy that has ended", "")
+	})
+}
