@@ -21,7 +21,7 @@ const (
 	// membersFor is how long a list of the region's replicas is used.
 	membersFor = time.Second
 	// skipFailedFor is how long a replica is skipped after a failed call. One request then tries it again.
-	skipFailedFor = 2 * time.Second
+	skipFailedFor = time.Second
 	// slowFor is how long all calls to a replica must time out before it is skipped. While it is skipped its limits
 	// count from zero elsewhere, which is too much for one slow call.
 	slowFor = time.Second

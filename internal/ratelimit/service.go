@@ -182,15 +182,16 @@ func (l limit) charge(values [][]byte) *ratelimitpb.Charge {
 
 // chargeAll charges all policies or none, so that a client that exceeds its own limit uses up no shared one.
 func (s *Service) chargeAll(ctx context.Context, batches []batch) (retryAfter time.Duration, err error) {
+	var failed []*sibling
 	for i, b := range batches {
-		response, err := s.chargeAtOwner(ctx, b)
+		response, err := s.chargeAtOwner(ctx, b, &failed)
 		if err != nil {
 			return 0, err
 		}
 		if seconds := response.GetRetryAfterSeconds(); seconds > 0 {
 			for _, charged := range batches[:i] {
 				charged.Refund = true
-				_, _ = s.chargeAtOwner(ctx, charged) // it fails only if Envoy has stopped waiting
+				_, _ = s.chargeAtOwner(ctx, charged, &failed) // it fails only if Envoy has stopped waiting
 			}
 			return time.Duration(seconds) * time.Second, nil
 		}
@@ -198,8 +199,12 @@ func (s *Service) chargeAll(ctx context.Context, batches []batch) (retryAfter ti
 	return 0, nil
 }
 
-func (s *Service) chargeAtOwner(ctx context.Context, b batch) (*ratelimitpb.ChargeResponse, error) {
+// chargeAtOwner skips and extends the replicas that have failed this request. Envoy would not wait for several timeouts.
+func (s *Service) chargeAtOwner(ctx context.Context, b batch, failed *[]*sibling) (*ratelimitpb.ChargeResponse, error) {
 	for _, owner := range s.owners.before(time.Now(), b.policy) {
+		if slices.Contains(*failed, owner) {
+			continue
+		}
 		client := s.owners.connect(ctx, time.Now(), owner)
 		if client == nil {
 			continue
@@ -216,6 +221,7 @@ func (s *Service) chargeAtOwner(ctx context.Context, b batch) (*ratelimitpb.Char
 			return response, nil
 		}
 		s.metrics.ownerFailures.Inc()
+		*failed = append(*failed, owner)
 	}
 	return s.Charge(ctx, b.ChargeRequest)
 }

@@ -215,6 +215,22 @@ func TestTheNextReplicaCountsWhileTheOwnerFails(t *testing.T) {
 	}
 }
 
+func TestARequestWaitsOnlyOnceForAFrozenOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestRegion()
+		owner, others := r.owner("shop/p0")
+		owner.failure = codes.DeadlineExceeded
+		var policies []string
+		for i := range 20 {
+			policies = append(policies, fmt.Sprint("shop/p", i))
+		}
+		start := time.Now()
+		if _, err := others[0].shouldRateLimit(t.Context(), publicGateway, about(policies...)); err != nil || time.Since(start) > ownerTimeout {
+			t.Errorf("expected an answer within %s, found %v after %s", ownerTimeout, err, time.Since(start))
+		}
+	})
+}
+
 func TestOneSlowCallDoesNotMoveTheCounters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestRegion()

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -32,6 +34,9 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 		BaseEjectionTime:               durationpb.New(5 * time.Second),
 		MaxEjectionTime:                durationpb.New(30 * time.Second),
 	}
+	replicas.HealthChecks = []*corev3.HealthCheck{replicaCheck()}
+	// Envoy ignores the checks only if all replicas fail them.
+	replicas.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{Value: 1}}
 	source := translate.EnvoyJSON(translate.AwaitedOverADS())
 	toReplicas := []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}}
 	return b.withSignals(Document{
@@ -66,6 +71,27 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 		"layered_runtime":       envoyRuntime(),
 		"deferred_stat_options": Document{"enable_deferred_creation_stats": true},
 	})
+}
+
+// replicaCheck finds a replica that is frozen or cut off within a second. Without it, Envoy learns of that only from
+// the requests that fail, and keeps trying the replica with more of them.
+//
+// The request is not gRPC, so the port of every release refuses it at once. Any answer counts.
+func replicaCheck() *corev3.HealthCheck {
+	half := durationpb.New(500 * time.Millisecond)
+	return &corev3.HealthCheck{
+		Timeout:            half,
+		Interval:           half,
+		NoTrafficInterval:  half,
+		UnhealthyThreshold: wrapperspb.UInt32(1),
+		HealthyThreshold:   wrapperspb.UInt32(1),
+		TlsOptions:         &corev3.HealthCheck_TlsOptions{AlpnProtocols: []string{"h2"}},
+		HealthChecker: &corev3.HealthCheck_HttpHealthCheck_{HttpHealthCheck: &corev3.HealthCheck_HttpHealthCheck{
+			Path:             "/",
+			CodecClientType:  typev3.CodecClientType_HTTP2,
+			ExpectedStatuses: []*typev3.Int64Range{{Start: 200, End: 500}},
+		}},
+	}
 }
 
 // ingressStatusListener answers 503 for readiness until a replica has sent [ir.ReadyCluster].

@@ -64,10 +64,11 @@ func rateLimitService() *ratelimitconfigv3.RateLimitServiceConfig {
 		}},
 		HostSelectionRetryMaxAttempts: 5,
 	}
-	replicas := &corev3.GrpcService_EnvoyGrpc{ClusterName: ir.ReplicasCluster, RetryPolicy: retry}
+	// The retry policy of EnvoyGrpc would apply only to xDS streams.
+	replicas := &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: ir.ReplicasCluster}}
 	return &ratelimitconfigv3.RateLimitServiceConfig{
 		TransportApiVersion: corev3.ApiVersion_V3,
-		GrpcService:         &corev3.GrpcService{TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: replicas}},
+		GrpcService:         &corev3.GrpcService{TargetSpecifier: replicas, RetryPolicy: retry},
 	}
 }
 

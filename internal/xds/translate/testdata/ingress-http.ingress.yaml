@@ -66,16 +66,15 @@ listeners:
                     rate_limited_as_resource_exhausted: true
                     rate_limit_service:
                       grpc_service:
-                        envoy_grpc:
-                          cluster_name: federator
-                          retry_policy:
-                            retry_back_off: {base_interval: 0.001s}
-                            num_retries: 2
-                            retry_on: connect-failure,refused-stream,reset,unavailable
-                            retry_host_predicate:
-                              - name: envoy.retry_host_predicates.previous_hosts
-                                typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
-                            host_selection_retry_max_attempts: "5"
+                        envoy_grpc: {cluster_name: federator}
+                        retry_policy:
+                          retry_back_off: {base_interval: 0.001s}
+                          num_retries: 2
+                          retry_on: connect-failure,refused-stream,reset,unavailable
+                          retry_host_predicate:
+                            - name: envoy.retry_host_predicates.previous_hosts
+                              typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                          host_selection_retry_max_attempts: "5"
                       transport_api_version: V3
                     status_on_error: {code: ServiceUnavailable}
                     enable_retry_after_header: true
@@ -89,16 +88,15 @@ listeners:
                     rate_limited_as_resource_exhausted: true
                     rate_limit_service:
                       grpc_service:
-                        envoy_grpc:
-                          cluster_name: federator
-                          retry_policy:
-                            retry_back_off: {base_interval: 0.001s}
-                            num_retries: 2
-                            retry_on: connect-failure,refused-stream,reset,unavailable
-                            retry_host_predicate:
-                              - name: envoy.retry_host_predicates.previous_hosts
-                                typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
-                            host_selection_retry_max_attempts: "5"
+                        envoy_grpc: {cluster_name: federator}
+                        retry_policy:
+                          retry_back_off: {base_interval: 0.001s}
+                          num_retries: 2
+                          retry_on: connect-failure,refused-stream,reset,unavailable
+                          retry_host_predicate:
+                            - name: envoy.retry_host_predicates.previous_hosts
+                              typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                          host_selection_retry_max_attempts: "5"
                       transport_api_version: V3
                     status_on_error: {code: ServiceUnavailable}
                     enable_retry_after_header: true
@@ -376,16 +374,15 @@ listeners:
                     rate_limited_as_resource_exhausted: true
                     rate_limit_service:
                       grpc_service:
-                        envoy_grpc:
-                          cluster_name: federator
-                          retry_policy:
-                            retry_back_off: {base_interval: 0.001s}
-                            num_retries: 2
-                            retry_on: connect-failure,refused-stream,reset,unavailable
-                            retry_host_predicate:
-                              - name: envoy.retry_host_predicates.previous_hosts
-                                typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
-                            host_selection_retry_max_attempts: "5"
+                        envoy_grpc: {cluster_name: federator}
+                        retry_policy:
+                          retry_back_off: {base_interval: 0.001s}
+                          num_retries: 2
+                          retry_on: connect-failure,refused-stream,reset,unavailable
+                          retry_host_predicate:
+                            - name: envoy.retry_host_predicates.previous_hosts
+                              typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                          host_selection_retry_max_attempts: "5"
                       transport_api_version: V3
                     status_on_error: {code: ServiceUnavailable}
                     enable_retry_after_header: true
@@ -399,16 +396,15 @@ listeners:
                     rate_limited_as_resource_exhausted: true
                     rate_limit_service:
                       grpc_service:
-                        envoy_grpc:
-                          cluster_name: federator
-                          retry_policy:
-                            retry_back_off: {base_interval: 0.001s}
-                            num_retries: 2
-                            retry_on: connect-failure,refused-stream,reset,unavailable
-                            retry_host_predicate:
-                              - name: envoy.retry_host_predicates.previous_hosts
-                                typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
-                            host_selection_retry_max_attempts: "5"
+                        envoy_grpc: {cluster_name: federator}
+                        retry_policy:
+                          retry_back_off: {base_interval: 0.001s}
+                          num_retries: 2
+                          retry_on: connect-failure,refused-stream,reset,unavailable
+                          retry_host_predicate:
+                            - name: envoy.retry_host_predicates.previous_hosts
+                              typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                          host_selection_retry_max_attempts: "5"
                       transport_api_version: V3
                     status_on_error: {code: ServiceUnavailable}
                     enable_retry_after_header: true
