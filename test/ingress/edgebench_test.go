@@ -3,14 +3,34 @@
 package ingress
 
 import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
 	"math"
+	"net"
 	"net/http"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
+	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
+	"github.com/spiffe/go-spiffe/v2/spiffetls/tlsconfig"
+	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/federator/federator/internal/ratelimit/descriptor"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
 )
 
@@ -68,4 +88,147 @@ func TestPerformanceAccuracyOfARegionalLimit(t *testing.T) {
 		Table: rateLimitTable, What: "Deviation from a limit of 200 a second, when two gateways are offered 400", Unit: result.Percent,
 		Value: 100 * math.Abs(float64(admitted.Load())/float64(limit*seconds)-1), Max: 5,
 	})
+}
+
+// saturate sends [benchRequest] to both gateways as fast as they answer, and counts the answers.
+func (r *edgeRegion) saturate(t *testing.T, length time.Duration) (offered, admitted float64) {
+	var all, served atomic.Int64
+	var clients errgroup.Group
+	end := time.Now().Add(length)
+	for i := range 4 * benchConnections {
+		clients.Go(func() error {
+			conn, err := net.Dial("tcp", r.addresses[i%2])
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			_ = conn.SetDeadline(end.Add(patience))
+			for reader := bufio.NewReader(conn); time.Now().Before(end); all.Add(1) {
+				_, _ = io.WriteString(conn, benchRequest) // the read fails too
+				response, err := http.ReadResponse(reader, nil)
+				if err != nil {
+					return err
+				}
+				_ = response.Body.Close()
+				if response.StatusCode == http.StatusOK {
+					served.Add(1)
+				} else if response.StatusCode != http.StatusTooManyRequests {
+					return fmt.Errorf("a gateway answered %s", response.Status)
+				}
+			}
+			return nil
+		})
+	}
+	ok(t, clients.Wait())
+	return float64(all.Load()), float64(served.Load())
+}
+
+// askDirectly is like saturate, but makes the gateways' calls itself. Without proxies and a backend, it offers far more.
+func (r *edgeRegion) askDirectly(t *testing.T, length time.Duration) (offered, admitted float64) {
+	dir := t.TempDir()
+	r.run(t, "svid", "issue", "shop/public-gateway", "--out", dir)
+	own, err := x509svid.Load(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
+	ok(t, err)
+	bundle, err := x509bundle.Load(own.ID.TrustDomain(), filepath.Join(dir, svid.BundleFile))
+	ok(t, err)
+	secure := credentials.NewTLS(tlsconfig.MTLSClientConfig(own, bundle, tlsconfig.AuthorizeAny()))
+	var replicas []rlsv3.RateLimitServiceClient
+	for _, replica := range r.Replicas("west") {
+		host, _, _ := net.SplitHostPort(replica.Peer)
+		// Like Envoy, it sends no pings to size its windows.
+		conn, err := grpc.NewClient(net.JoinHostPort(host, "7444"), grpc.WithTransportCredentials(secure), grpc.WithStaticStreamWindowSize(1<<20))
+		ok(t, err)
+		defer conn.Close()
+		replicas = append(replicas, rlsv3.NewRateLimitServiceClient(conn))
+	}
+	request := &rlsv3.RateLimitRequest{Domain: descriptor.GatewayDomain, Descriptors: []*commonv3.RateLimitDescriptor{{
+		Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: descriptor.Policy, Value: "applied/shop/lean"}, {Key: descriptor.Limit, Value: "0"}},
+	}}}
+	var all, allowed atomic.Int64
+	var clients errgroup.Group
+	end := time.Now().Add(length)
+	for range 4 * benchConnections {
+		clients.Go(func() error {
+			for time.Now().Before(end) {
+				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				response, err := replicas[all.Add(1)%int64(len(replicas))].ShouldRateLimit(ctx, request)
+				cancel()
+				if err != nil {
+					return err
+				}
+				if response.GetOverallCode() == rlsv3.RateLimitResponse_OK {
+					allowed.Add(1)
+				}
+			}
+			return nil
+		})
+	}
+	ok(t, clients.Wait())
+	return float64(all.Load()), float64(allowed.Load())
+}
+
+// limitLeanRoute replaces the limit of the route for [benchRequest].
+func (r *edgeRegion) limitLeanRoute(t *testing.T, requests int) {
+	header := fmt.Sprint("x-limit-", requests)
+	r.apply(t, edgePolicy("lean", "name: lean", fmt.Sprintf("requestID: {header: %s}, rateLimits: [{requests: %d, unit: Second}]", header, requests)))
+	for _, gateway := range r.gateways {
+		await.True(t, patience, "the limit", func() bool {
+			a := gateway.must(t, "http://app-0.example.com")
+			return a.StatusCode == http.StatusOK && a.Header.Get(header) != ""
+		})
+	}
+	time.Sleep(time.Second) // the window that has begun must end
+}
+
+func (r *edgeRegion) measureLimit(t *testing.T, how string, load func(*testing.T, time.Duration) (offered, admitted float64)) {
+	cpu := func() (seconds []float64) {
+		for _, replica := range r.Replicas("west") {
+			seconds = append(seconds, performance.CPUTime(t, replica.PID()).Seconds())
+		}
+		return seconds
+	}
+	record := func(row result.Row) {
+		row.Table = rateLimitTable
+		row.What += ", " + how
+		result.Record(t, row)
+	}
+	seconds := result.Size(10, 2)
+	length := time.Duration(seconds) * time.Second
+	r.limitLeanRoute(t, math.MaxInt32)
+	load(t, time.Second)
+	var profiles []func()
+	for _, replica := range r.Replicas("west") {
+		profiles = append(profiles, (&performance.Agent{Replica: replica, Fleet: r.Fleet}).ProfileCPU(replica.Name+" "+how, length))
+	}
+	before := cpu()
+	requests, _ := load(t, length)
+	var busiest, total float64
+	for i, after := range cpu() {
+		busiest = max(busiest, after-before[i])
+		total += after - before[i]
+	}
+	for _, wait := range profiles {
+		wait()
+	}
+	record(result.Row{What: "Checks of a regional limit in a second", Value: requests / length.Seconds()})
+	record(result.Row{What: "CPU of the busiest of three replicas for a check", Unit: result.Seconds, Value: busiest / requests, Max: 1e-4})
+	record(result.Row{What: "CPU of all three replicas for a check", Unit: result.Seconds, Value: total / requests})
+
+	allowed := int(requests) / seconds / 2
+	r.limitLeanRoute(t, allowed)
+	// The load ends just before the next window, whose first requests would all be admitted.
+	offered, admitted := load(t, length-50*time.Millisecond)
+	t.Logf("with a limit of %d a second, %.0f of %.0f requests were admitted in %s", allowed, admitted, offered, length)
+	deviation := 100 * math.Abs(admitted/float64(allowed*seconds)-1)
+	record(result.Row{What: "Deviation from a limit of half that rate", Unit: result.Percent, Value: deviation, Max: 5})
+}
+
+func TestPerformanceRegionalLimitAtTheHighestRate(t *testing.T) {
+	result.Require(t)
+	r := newEdgeRegion(t)
+	_, port, _ := net.SplitHostPort(startLeanServer(t))
+	r.apply(t, strings.NewReplacer("PORT", port, "name: api}", "name: lean}", "name: a,", "name: lean,", "name: a}", "name: lean}",
+		"api.example.com", "app-0.example.com").Replace(edgeObjects))
+	r.measureLimit(t, "through two gateways", r.saturate)
+	r.measureLimit(t, "with direct calls", r.askDirectly)
 }

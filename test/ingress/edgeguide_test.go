@@ -33,6 +33,8 @@ type edgeRegion struct {
 	// replica gets the commands.
 	replica  *fleet.Replica
 	gateways [2]client
+	// addresses are those of the gateways.
+	addresses [2]string
 }
 
 const edgeObjects = `
@@ -65,7 +67,8 @@ func newEdgeRegion(t *testing.T) *edgeRegion {
 	r.replica = r.Replicas("west")[0]
 	r.apply(t, strings.ReplaceAll(edgeObjects, "PORT", fmt.Sprint(newBackend(t, "a", nil).address.Port())))
 	for i := range r.gateways {
-		r.gateways[i] = newClient(t, ingresstest.StartPrinted(t, r.replica, "shop/public").At(8080), nil)
+		r.addresses[i] = ingresstest.StartPrinted(t, r.replica, "shop/public").At(8080)
+		r.gateways[i] = newClient(t, r.addresses[i], nil)
 	}
 	r.await(t, "a", apiURL)
 	return r
@@ -232,6 +235,9 @@ func (r *edgeRegion) gatewayGuide(t *testing.T) {
 		fresh.awaitWith(t, "403", apiURL, "X-Forwarded-For: 198.51.100.1")
 	}
 	r.await(t, "a", apiURL, "X-Forwarded-For: 192.0.2.1")
+
+	r.run(t, "delete", "edgepolicy", "shop/baseline")
+	r.await(t, "a", apiURL, "X-Forwarded-For: 198.51.100.1")
 }
 
 func (r *edgeRegion) sharedLimit(t *testing.T) {
@@ -250,4 +256,11 @@ func (r *edgeRegion) sharedLimit(t *testing.T) {
 func rateLimitCounters(t *testing.T, replica *fleet.Replica) string {
 	metrics := newClient(t, replica.HTTP, nil).must(t, "http://"+replica.HTTP+"/metrics").body
 	return regexp.MustCompile(`\nfederator_ratelimit_counters .*`).FindString(metrics)
+}
+
+// edgePolicy returns a policy for an HTTPRoute. target has the fields of its reference.
+func edgePolicy(name, target, settings string) string {
+	const format = "\n---\n{apiVersion: federator.dev/v1alpha1, kind: EdgePolicy, metadata: {namespace: shop, name: %s}, " +
+		"spec: {targetRefs: [{kind: HTTPRoute, %s}], %s}}\n"
+	return fmt.Sprintf(format, name, target, settings)
 }
