@@ -84,7 +84,9 @@ var methods = map[string]need{
 	tappb.Tap_Relay_FullMethodName: replica,
 
 	ratelimitpb.Counters_Charge_FullMethodName: sibling,
-	keysetspb.Failures_Share_FullMethodName:    sibling,
+
+	keysetspb.Failures_Share_FullMethodName: sibling,
+	keysetspb.Fetches_Report_FullMethodName: sibling, // only the xDS port serves it, to gateways
 
 	plaintextpb.Plaintext_Survey_FullMethodName:      replica,
 	plaintextpb.Plaintext_ListCallers_FullMethodName: sibling,

@@ -90,11 +90,41 @@ func TestPerformanceAccuracyOfARegionalLimit(t *testing.T) {
 	})
 }
 
-// saturate sends [benchRequest] to both gateways as fast as they answer, and counts the answers.
-func (r *edgeRegion) saturate(t *testing.T, length time.Duration) (offered, admitted float64) {
-	var all, served atomic.Int64
+// tally counts the answers in each second of a load.
+type tally struct {
+	start, end time.Time
+	offered    []atomic.Int64
+	admitted   atomic.Int64
+}
+
+// newTally starts a load that ends just before another window of a limit, whose first requests would all be admitted.
+func newTally(seconds int) *tally {
+	start := time.Now()
+	end := start.Add(time.Duration(seconds)*time.Second - 50*time.Millisecond)
+	return &tally{start: start, end: end, offered: make([]atomic.Int64, seconds)}
+}
+
+func (c *tally) running() bool { return time.Now().Before(c.end) }
+
+func (c *tally) count(admitted bool) {
+	c.offered[min(int(time.Since(c.start).Seconds()), len(c.offered)-1)].Add(1)
+	if admitted {
+		c.admitted.Add(1)
+	}
+}
+
+// within returns how many requests a limit for each second should have admitted.
+func (c *tally) within(limit int) (requests float64) {
+	for i := range c.offered {
+		requests += float64(min(c.offered[i].Load(), int64(limit)))
+	}
+	return requests
+}
+
+// saturate sends [benchRequest] to both gateways as fast as they answer.
+func (r *edgeRegion) saturate(t *testing.T, seconds int) *tally {
 	var clients errgroup.Group
-	end := time.Now().Add(length)
+	answers := newTally(seconds)
 	for i := range 4 * benchConnections {
 		clients.Go(func() error {
 			conn, err := net.Dial("tcp", r.addresses[i%2])
@@ -102,29 +132,28 @@ func (r *edgeRegion) saturate(t *testing.T, length time.Duration) (offered, admi
 				return err
 			}
 			defer conn.Close()
-			_ = conn.SetDeadline(end.Add(patience))
-			for reader := bufio.NewReader(conn); time.Now().Before(end); all.Add(1) {
+			_ = conn.SetDeadline(answers.end.Add(patience))
+			for reader := bufio.NewReader(conn); answers.running(); {
 				_, _ = io.WriteString(conn, benchRequest) // the read fails too
 				response, err := http.ReadResponse(reader, nil)
 				if err != nil {
 					return err
 				}
 				_ = response.Body.Close()
-				if response.StatusCode == http.StatusOK {
-					served.Add(1)
-				} else if response.StatusCode != http.StatusTooManyRequests {
+				if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusTooManyRequests {
 					return fmt.Errorf("a gateway answered %s", response.Status)
 				}
+				answers.count(response.StatusCode == http.StatusOK)
 			}
 			return nil
 		})
 	}
 	ok(t, clients.Wait())
-	return float64(all.Load()), float64(served.Load())
+	return answers
 }
 
 // askDirectly is like saturate, but makes the gateways' calls itself. Without proxies and a backend, it offers far more.
-func (r *edgeRegion) askDirectly(t *testing.T, length time.Duration) (offered, admitted float64) {
+func (r *edgeRegion) askDirectly(t *testing.T, seconds int) *tally {
 	dir := t.TempDir()
 	r.run(t, "svid", "issue", "shop/public-gateway", "--out", dir)
 	own, err := x509svid.Load(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
@@ -144,27 +173,25 @@ func (r *edgeRegion) askDirectly(t *testing.T, length time.Duration) (offered, a
 	request := &rlsv3.RateLimitRequest{Domain: descriptor.GatewayDomain, Descriptors: []*commonv3.RateLimitDescriptor{{
 		Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: descriptor.Policy, Value: "applied/shop/lean"}, {Key: descriptor.Limit, Value: "0"}},
 	}}}
-	var all, allowed atomic.Int64
+	var calls atomic.Int64
 	var clients errgroup.Group
-	end := time.Now().Add(length)
+	answers := newTally(seconds)
 	for range 4 * benchConnections {
 		clients.Go(func() error {
-			for time.Now().Before(end) {
+			for answers.running() {
 				ctx, cancel := context.WithTimeout(t.Context(), patience)
-				response, err := replicas[all.Add(1)%int64(len(replicas))].ShouldRateLimit(ctx, request)
+				response, err := replicas[calls.Add(1)%int64(len(replicas))].ShouldRateLimit(ctx, request)
 				cancel()
 				if err != nil {
 					return err
 				}
-				if response.GetOverallCode() == rlsv3.RateLimitResponse_OK {
-					allowed.Add(1)
-				}
+				answers.count(response.GetOverallCode() == rlsv3.RateLimitResponse_OK)
 			}
 			return nil
 		})
 	}
 	ok(t, clients.Wait())
-	return float64(all.Load()), float64(allowed.Load())
+	return answers
 }
 
 // limitLeanRoute replaces the limit of the route for [benchRequest].
@@ -180,7 +207,7 @@ func (r *edgeRegion) limitLeanRoute(t *testing.T, requests int) {
 	time.Sleep(time.Second) // the window that has begun must end
 }
 
-func (r *edgeRegion) measureLimit(t *testing.T, how string, load func(*testing.T, time.Duration) (offered, admitted float64)) {
+func (r *edgeRegion) measureLimit(t *testing.T, how string, load func(t *testing.T, seconds int) *tally) {
 	cpu := func() (seconds []float64) {
 		for _, replica := range r.Replicas("west") {
 			seconds = append(seconds, performance.CPUTime(t, replica.PID()).Seconds())
@@ -195,13 +222,13 @@ func (r *edgeRegion) measureLimit(t *testing.T, how string, load func(*testing.T
 	seconds := result.Size(10, 2)
 	length := time.Duration(seconds) * time.Second
 	r.limitLeanRoute(t, math.MaxInt32)
-	load(t, time.Second)
+	load(t, 1)
 	var profiles []func()
 	for _, replica := range r.Replicas("west") {
 		profiles = append(profiles, (&performance.Agent{Replica: replica, Fleet: r.Fleet}).ProfileCPU(replica.Name+" "+how, length))
 	}
 	before := cpu()
-	requests, _ := load(t, length)
+	requests := load(t, seconds).within(math.MaxInt32)
 	var busiest, total float64
 	for i, after := range cpu() {
 		busiest = max(busiest, after-before[i])
@@ -216,10 +243,9 @@ func (r *edgeRegion) measureLimit(t *testing.T, how string, load func(*testing.T
 
 	allowed := int(requests) / seconds / 2
 	r.limitLeanRoute(t, allowed)
-	// The load ends just before the next window, whose first requests would all be admitted.
-	offered, admitted := load(t, length-50*time.Millisecond)
-	t.Logf("with a limit of %d a second, %.0f of %.0f requests were admitted in %s", allowed, admitted, offered, length)
-	deviation := 100 * math.Abs(admitted/float64(allowed*seconds)-1)
+	answers := load(t, seconds)
+	t.Logf("a limit of %d a second admitted %d of %.0f requests", allowed, answers.admitted.Load(), answers.within(math.MaxInt32))
+	deviation := 100 * math.Abs(float64(answers.admitted.Load())/answers.within(allowed)-1)
 	record(result.Row{What: "Deviation from a limit of half that rate", Unit: result.Percent, Value: deviation, Max: 5})
 }
 

@@ -197,6 +197,12 @@ func (g *gateway) start(t *testing.T) {
 		}
 		return err
 	})
+	// Envoy only counts the errors of a script, and lets the request pass.
+	t.Cleanup(func() {
+		if counts, err := e.Admin("/stats?filter=lua.errors"); err != nil || strings.ContainsAny(counts, "123456789") {
+			t.Errorf("expected no error of a script, found %q and %v", counts, err)
+		}
+	})
 }
 
 type response struct {

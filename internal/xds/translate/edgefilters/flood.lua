@@ -36,7 +36,7 @@ end
 
 function envoy_on_response(handle)
   local headers = handle:headers()
-  local seconds = tonumber(headers:get("retry-after"))
+  local seconds = tonumber(headers:get("retry-after") or "")
   local guard = seconds and handle:filterContext():get("guard")
   if not guard then
     return

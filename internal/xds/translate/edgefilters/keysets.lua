@@ -75,7 +75,7 @@ local function refresh(handle, id, period_ms, source)
   forget_unused(now)
   -- The call does not return if the JWT filter is replaced meanwhile. So the pause must not rely on its end.
   entry.tried_at = now
-  entry.pause_ms = fetch_timeout_ms
+  entry.pause_ms = math.min(fetch_timeout_ms, period_ms)
   local keys, status = fetch(handle, source)
   if keys then
     if entry.failures >= failures_to_report then
@@ -95,6 +95,15 @@ local function refresh(handle, id, period_ms, source)
   return nil
 end
 
+-- read stores nothing on a worker thread, which has no entries because it gets no refresh.
+local function read(handle, id, source)
+  local keys = entries[id] and entries[id].keys or fetch(handle, source)
+  if entries[id] and not entries[id].keys then
+    entries[id].keys = keys
+  end
+  return keys
+end
+
 function envoy_on_request(handle)
   local action, id, seconds, cluster, host, path = handle:headers():get(":path"):match("^/(%a+)/(%x+)/(%d+)/([^,]+),([^/]+)(/.*)")
   local source = {cluster = cluster, host = host, path = path}
@@ -102,7 +111,7 @@ function envoy_on_request(handle)
   if action == "refresh" then
     keys = refresh(handle, id, 1000 * tonumber(seconds), source)
   else
-    keys = entries[id] and entries[id].keys or fetch(handle, source)
+    keys = read(handle, id, source)
   end
   handle:respond({[":status"] = keys and "200" or "503"}, keys or "no keys")
 end

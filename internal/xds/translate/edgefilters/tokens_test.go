@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/federator/federator/internal/test/await"
@@ -206,26 +207,17 @@ func floodOfOneClient(t *testing.T, g *gateway) func(*testing.T) {
 		for _, host := range []string{"flood-shared", "flood-address", "flood-tier"} {
 			g.overrun(t, host, "X-Team: a", "X-Api-Key: 0000000000000ann")
 			// A shared guard would have recovered by now. So the others, who all are within their limits, come as a burst.
-			statuses := make(chan int)
+			var clients sync.WaitGroup
 			for i := range 140 {
-				go func() {
+				clients.Go(func() {
 					if i%4 != 3 {
 						g.get(host, "X-Team: a", "X-Api-Key: 0000000000000ann")
-						statuses <- 200
 						return
 					}
-					statuses <- g.get(host, fmt.Sprint("X-Team: ", i), "X-Api-Key: 0000000000000bob").status
-				}()
+					g.expect(t, "another client of "+host, 200, host, fmt.Sprint("X-Team: ", i), "X-Api-Key: 0000000000000bob")
+				})
 			}
-			refused := 0
-			for range 140 {
-				if <-statuses != 200 {
-					refused++
-				}
-			}
-			if refused > 0 {
-				t.Errorf("%s: %d of 35 requests of other clients were refused", host, refused)
-			}
+			clients.Wait()
 		}
 	}
 }

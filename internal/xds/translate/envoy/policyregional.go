@@ -53,9 +53,10 @@ func RegionalLimitFilters() (filters []*hcmv3.HttpFilter) {
 // rateLimitService tries another replica if one is down or not ready.
 func rateLimitService() *ratelimitconfigv3.RateLimitServiceConfig {
 	retry := &corev3.RetryPolicy{
-		RetryOn:      "connect-failure,refused-stream,reset,unavailable",
-		NumRetries:   wrapperspb.UInt32(2),
-		RetryBackOff: &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.Millisecond)},
+		RetryOn:    "connect-failure,refused-stream,reset,unavailable",
+		NumRetries: wrapperspb.UInt32(2),
+		// Envoy also takes the longest pause for the timeout of each attempt. A slow call must not be counted twice.
+		RetryBackOff: &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.Millisecond), MaxInterval: durationpb.New(time.Minute)},
 		RetryHostPredicate: []*corev3.RetryPolicy_RetryHostPredicate{{
 			Name: "envoy.retry_host_predicates.previous_hosts",
 			ConfigType: &corev3.RetryPolicy_RetryHostPredicate_TypedConfig{

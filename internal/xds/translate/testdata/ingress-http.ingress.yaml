@@ -68,7 +68,7 @@ listeners:
                       grpc_service:
                         envoy_grpc: {cluster_name: federator}
                         retry_policy:
-                          retry_back_off: {base_interval: 0.001s}
+                          retry_back_off: {base_interval: 0.001s, max_interval: 60s}
                           num_retries: 2
                           retry_on: connect-failure,refused-stream,reset,unavailable
                           retry_host_predicate:
@@ -90,7 +90,7 @@ listeners:
                       grpc_service:
                         envoy_grpc: {cluster_name: federator}
                         retry_policy:
-                          retry_back_off: {base_interval: 0.001s}
+                          retry_back_off: {base_interval: 0.001s, max_interval: 60s}
                           num_retries: 2
                           retry_on: connect-failure,refused-stream,reset,unavailable
                           retry_host_predicate:
@@ -376,7 +376,7 @@ listeners:
                       grpc_service:
                         envoy_grpc: {cluster_name: federator}
                         retry_policy:
-                          retry_back_off: {base_interval: 0.001s}
+                          retry_back_off: {base_interval: 0.001s, max_interval: 60s}
                           num_retries: 2
                           retry_on: connect-failure,refused-stream,reset,unavailable
                           retry_host_predicate:
@@ -398,7 +398,7 @@ listeners:
                       grpc_service:
                         envoy_grpc: {cluster_name: federator}
                         retry_policy:
-                          retry_back_off: {base_interval: 0.001s}
+                          retry_back_off: {base_interval: 0.001s, max_interval: 60s}
                           num_retries: 2
                           retry_on: connect-failure,refused-stream,reset,unavailable
                           retry_host_predicate:

@@ -310,7 +310,7 @@ listeners:
                       grpc_service:
                         envoy_grpc: {cluster_name: federator}
                         retry_policy:
-                          retry_back_off: {base_interval: 0.001s}
+                          retry_back_off: {base_interval: 0.001s, max_interval: 60s}
                           num_retries: 2
                           retry_on: connect-failure,refused-stream,reset,unavailable
                           retry_host_predicate:
@@ -332,7 +332,7 @@ listeners:
                       grpc_service:
                         envoy_grpc: {cluster_name: federator}
                         retry_policy:
-                          retry_back_off: {base_interval: 0.001s}
+                          retry_back_off: {base_interval: 0.001s, max_interval: 60s}
                           num_retries: 2
                           retry_on: connect-failure,refused-stream,reset,unavailable
                           retry_host_predicate:
