@@ -225,7 +225,8 @@ func TestARequestWaitsOnlyOnceForAFrozenOwner(t *testing.T) {
 			policies = append(policies, fmt.Sprint("shop/p", i))
 		}
 		start := time.Now()
-		if _, err := others[0].shouldRateLimit(t.Context(), publicGateway, about(policies...)); err != nil || time.Since(start) > ownerTimeout {
+		_, err := others[0].shouldRateLimit(t.Context(), publicGateway, about(policies...))
+		if err != nil || time.Since(start) > ownerTimeout {
 			t.Errorf("expected an answer within %s, found %v after %s", ownerTimeout, err, time.Since(start))
 		}
 	})

@@ -165,7 +165,8 @@ func (r *edgeRegion) askDirectly(t *testing.T, seconds int) *tally {
 	for _, replica := range r.Replicas("west") {
 		host, _, _ := net.SplitHostPort(replica.Peer)
 		// Like Envoy, it sends no pings to size its windows.
-		conn, err := grpc.NewClient(net.JoinHostPort(host, "7444"), grpc.WithTransportCredentials(secure), grpc.WithStaticStreamWindowSize(1<<20))
+		windows := grpc.WithStaticStreamWindowSize(1 << 20)
+		conn, err := grpc.NewClient(net.JoinHostPort(host, "7444"), grpc.WithTransportCredentials(secure), windows)
 		ok(t, err)
 		defer conn.Close()
 		replicas = append(replicas, rlsv3.NewRateLimitServiceClient(conn))
@@ -197,7 +198,8 @@ func (r *edgeRegion) askDirectly(t *testing.T, seconds int) *tally {
 // limitLeanRoute replaces the limit of the route for [benchRequest].
 func (r *edgeRegion) limitLeanRoute(t *testing.T, requests int) {
 	header := fmt.Sprint("x-limit-", requests)
-	r.apply(t, edgePolicy("lean", "name: lean", fmt.Sprintf("requestID: {header: %s}, rateLimits: [{requests: %d, unit: Second}]", header, requests)))
+	settings := fmt.Sprintf("requestID: {header: %s}, rateLimits: [{requests: %d, unit: Second}]", header, requests)
+	r.apply(t, edgePolicy("lean", "name: lean", settings))
 	for _, gateway := range r.gateways {
 		await.True(t, patience, "the limit", func() bool {
 			a := gateway.must(t, "http://app-0.example.com")

@@ -78,7 +78,9 @@ func newFaultyRegion(t *testing.T) *faultyRegion {
 	r := &faultyRegion{edgeRegion: newEdgeRegion(t), login: newLoginServer(t)}
 	r.limit(t, 2, "Hour")
 	replicas := r.Replicas("west")
-	r.owner = replicas[slices.IndexFunc(replicas, func(one *fleet.Replica) bool { return !strings.HasSuffix(rateLimitCounters(t, one), " 0") })]
+	r.await(t, "429", limitedURL)
+	hasCounters := func(replica *fleet.Replica) bool { return !strings.HasSuffix(rateLimitCounters(t, replica), " 0") }
+	r.owner = replicas[slices.IndexFunc(replicas, hasCounters)]
 	r.requireTokens(t, "{requests: 1000000, unit: Minute, failClosed: true}")
 	r.await(t, "401", tokenURL)
 	r.await(t, "a", tokenURL, r.login.token("ann"))
@@ -87,7 +89,8 @@ func newFaultyRegion(t *testing.T) *faultyRegion {
 
 func (r *faultyRegion) requireTokens(t *testing.T, limits string) {
 	jwks := fmt.Sprintf("{url: %q, caCertificates: %q, maxAge: %s}", r.login.url, r.login.authority, keySetAge)
-	r.apply(t, edgePolicy("login", "name: api, sectionName: health", "jwt: {providers: [{issuer: login, jwks: "+jwks+"}]}, rateLimits: ["+limits+"]"))
+	settings := "jwt: {providers: [{issuer: login, jwks: " + jwks + "}]}, rateLimits: [" + limits + "]"
+	r.apply(t, edgePolicy("login", "name: api, sectionName: health", settings))
 }
 
 // round checks that both gateways serve a valid token, and together admit two requests of a new client.
@@ -277,6 +280,7 @@ func TestLimitsAndKeysSurviveOrdinaryFaults(t *testing.T) {
 	}
 	row("the owner is stopped", false, func(t *testing.T) { r.restarted(t, r.owner, r.owner.Stop) })
 	row("all replicas are rolled", false, r.rolled)
-	row("the owner is frozen", true, func(t *testing.T) { r.frozen(t, r.owner, 0) })
 	row("a consumer floods", false, r.flooded)
+	// This row is the last, because it does not wait for the counters to return.
+	row("the owner is frozen", true, func(t *testing.T) { r.frozen(t, r.owner, 0) })
 }

@@ -57,7 +57,8 @@ func TestOnlyCurrentReportsOfAGatewayAboutItsOwnKeySetsCount(t *testing.T) {
 			{"its success", ingress.Account("public"), used, "192.0.2.2", "", true, "[192.0.2.1] true"},
 		} {
 			account = step.account
-			_, _ = s.Report(t.Context(), &keysetspb.ReportRequest{KeySet: step.keySet.ID(), Envoy: step.envoy, Status: step.status, HasKeys: step.hasKeys})
+			report := &keysetspb.ReportRequest{KeySet: step.keySet.ID(), Envoy: step.envoy, Status: step.status, HasKeys: step.hasKeys}
+			_, _ = s.Report(t.Context(), report)
 			expect(step.what, step.want)
 		}
 		time.Sleep(reportValid + time.Second)

@@ -87,9 +87,11 @@ func identityPlan(e *edge.Effective) *luav3.LuaPerRoute {
 			counts = append(counts, l.plan())
 		}
 	}
-	script, plan := floodScriptName, fields{}
+	script := floodScriptName
+	plan := fields{}
 	if len(tokens)+len(keys)+len(remove)+len(counts) > 0 {
-		script, plan = scriptName, fields{"tokens": tokens, "keys": keys, "remove": remove, "forward": forward, "counts": counts}
+		script = scriptName
+		plan = fields{"tokens": tokens, "keys": keys, "remove": remove, "forward": forward, "counts": counts}
 	}
 	if len(e.Limits) > 0 {
 		plan["guard"] = guardPlan(e.Limits)

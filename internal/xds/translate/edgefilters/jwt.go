@@ -105,7 +105,8 @@ func jwtProvider(policy *edge.Resolved, index int) *jwtv3.JwtProvider {
 
 func readSamePlaces(providers []edge.Provider) bool {
 	first := providers[0]
-	return !slices.ContainsFunc(providers, func(p edge.Provider) bool { return p.HeaderName() != first.HeaderName() || p.Cookie != first.Cookie })
+	differs := func(p edge.Provider) bool { return p.HeaderName() != first.HeaderName() || p.Cookie != first.Cookie }
+	return !slices.ContainsFunc(providers, differs)
 }
 
 // tokenPlan returns a policy's entry in the list tokens of identity.lua.

@@ -37,7 +37,7 @@ local function is_other_credential(name, value)
   return name == "authorization" and not value:lower():find("^bearer") and not value:find("%.[%w_-]+%.")
 end
 
--- token_in_header returns nil if the header has no token, and false if it has more than one token.
+-- token_in_header returns nil if the header has no token, and false if it has anything beside one token.
 local function token_in_header(headers, name)
   local value = headers:get(name)
   if not value then
