@@ -96,6 +96,9 @@ func (s *Server) ApplyExportRules(ctx context.Context, r *pb.ApplyExportRulesReq
 		}
 	}
 	order, interrupted := safeWriteOrder(effect.kept, before, changed)
+	if recorder, planning := s.Proposer.(*writeRecorder); planning && recorder.protocol >= batchProtocol {
+		interrupted = nil // they are written at once
+	}
 	if r.GetDryRun() {
 		if interrupted != nil {
 			out.Rules[0].Warnings = append(out.Rules[0].Warnings, noSafeOrder(*interrupted, order))
@@ -177,19 +180,29 @@ func (s *Server) DeleteExportRule(ctx context.Context, r *pb.DeleteExportRuleReq
 	if _, err := s.object(catalog.KindExportRule, r.GetName()); err != nil {
 		return nil, err
 	}
+	return s.deleteExportRules(ctx, []string{r.GetName()}, r.GetForce(), r.GetDryRun())
+}
+
+func (s *Server) deleteExportRules(ctx context.Context, names []string, force, dryRun bool) (*pb.DeleteExportRuleResponse, error) {
 	before := s.exportRules()
 	after := maps.Clone(before)
-	delete(after, r.GetName())
+	for _, name := range names {
+		delete(after, name)
+	}
 	effect := effectOn(s.exports(), before, after)
 	out := &pb.DeleteExportRuleResponse{TakesAway: s.refusedExports(effect.taken, effect.after), GivesBack: s.refusedExports(effect.given, effect.before)}
-	if r.GetDryRun() {
+	if dryRun {
 		return out, nil
 	}
-	if err := s.mayTakeAway(ctx, []string{r.GetName()}, effect.taken, nil, r.GetForce()); err != nil {
+	if err := s.mayTakeAway(ctx, names, effect.taken, nil, force); err != nil {
 		return nil, err
 	}
-	_, err := s.write(ctx, catalog.ObjectKey{Kind: catalog.KindExportRule, Name: r.GetName()}, nil)
-	return out, err
+	for _, name := range names {
+		if _, err := s.write(ctx, catalog.ObjectKey{Kind: catalog.KindExportRule, Name: name}, nil); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
 }
 
 // CheckExport reports whether the current rules allow a cluster to export a service.

@@ -13,7 +13,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/traffic"
@@ -21,8 +20,8 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// objectsServer serves the Objects service. It runs every change twice: first on a server that
-// only records its writes, which runs all checks and yields the diff, and then on the real one.
+// objectsServer serves the Objects service. It runs each change on a server that only records its
+// writes, which runs all checks and yields the diff. It then commits those writes; see kinds_commit.go.
 type objectsServer struct {
 	kindspb.UnimplementedObjectsServer
 	server      *Server
@@ -59,6 +58,13 @@ type changeBatch struct {
 	kind    *kinds.Kind
 	handler kindHandler
 	changes []*objectChange
+	// commands are the writes that the changes need.
+	commands []state.Command
+}
+
+// changed returns the changes that write something.
+func (b changeBatch) changed() []*objectChange {
+	return slices.DeleteFunc(slices.Clone(b.changes), func(c *objectChange) bool { return c.action == "unchanged" })
 }
 
 // reworded returns a gRPC error with the code and reason of err, and with a new message. The last
@@ -75,18 +81,13 @@ func (o *objectsServer) Apply(ctx context.Context, r *kindspb.ChangeRequest) (*k
 	if err != nil {
 		return nil, err
 	}
-	writtenServices := map[string]bool{}
-	for _, b := range batches {
-		if err := o.planApply(ctx, b, r, writtenServices); err != nil {
+	recorder := newWriteRecorder(o.server)
+	for i := range batches {
+		if err := o.planApply(ctx, &batches[i], r, recorder, anyWrites(batches[:i])); err != nil {
 			return nil, err
 		}
 	}
-	response, err := o.commit(batches, r, func(b changeBatch, changed []*objectChange) error {
-		if err := o.confirmUnchanged(ctx, b); err != nil || len(changed) == 0 {
-			return err
-		}
-		return b.write(ctx, o.server, changed, r)
-	})
+	response, err := o.commit(ctx, batches, r)
 	if err == nil {
 		o.addStatusWarnings(ctx, batches, response, r.GetDryRun())
 	}
@@ -100,15 +101,14 @@ func (o *objectsServer) Delete(ctx context.Context, r *kindspb.ChangeRequest) (*
 		return nil, err
 	}
 	slices.Reverse(batches)
+	recorder := newWriteRecorder(o.server)
 	for i := range batches {
-		if err := o.planDelete(ctx, &batches[i], r); err != nil {
+		if err := o.planDelete(ctx, &batches[i], r, recorder, anyWrites(batches[:i])); err != nil {
 			return nil, err
 		}
 	}
 	lost := o.server.lostTargetWarnings(batches)
-	response, err := o.commit(batches, r, func(b changeBatch, changed []*objectChange) error {
-		return b.handler.delete(ctx, o.server, changed, r)
-	})
+	response, err := o.commit(ctx, batches, r)
 	for _, change := range response.GetChanges() {
 		change.Warnings = append(change.Warnings, lost[ingressKey(traffic.Kind(change.GetKind()), change.GetName())]...)
 	}
@@ -165,7 +165,7 @@ func (o *objectsServer) accept(ctx context.Context, r *kindspb.ChangeRequest, wi
 	}
 	for _, k := range o.kinds {
 		if len(byKind[k]) > 0 {
-			batches = append(batches, changeBatch{k, handlerOf(k), byKind[k]})
+			batches = append(batches, changeBatch{kind: k, handler: handlerOf(k), changes: byKind[k]})
 		}
 	}
 	return batches, o.server.catchUp(ctx, r.GetDryRun())
@@ -193,56 +193,48 @@ func (b changeBatch) write(ctx context.Context, s *Server, changes []*objectChan
 	return b.handler.apply(ctx, s, changes, r)
 }
 
-// planApply runs the checks of a batch and decides the action for each object. writtenServices
-// collects the names of the services that the request creates or changes.
-func (o *objectsServer) planApply(ctx context.Context, b changeBatch, r *kindspb.ChangeRequest, writtenServices map[string]bool) error {
-	// A policy cannot be checked against a service that the same request has yet to write.
-	isDeferred := func(c *objectChange) bool { return b.handler.needsService && writtenServices[c.Name] }
-	dry, recorded := o.server.dryRun()
-	if now := slices.DeleteFunc(slices.Clone(b.changes), isDeferred); len(now) > 0 {
-		if err := b.write(ctx, dry, now, r); err != nil {
-			return err
-		}
+func anyWrites(batches []changeBatch) bool {
+	return slices.ContainsFunc(batches, func(b changeBatch) bool { return len(b.commands) > 0 })
+}
+
+// planApply runs the checks of a batch, and decides the action for each object and the commands.
+// afterWrites is true if the request changes objects of earlier kinds.
+func (o *objectsServer) planApply(ctx context.Context, b *changeBatch, r *kindspb.ChangeRequest, recorded *writeRecorder, afterWrites bool) error {
+	severalMTLS := b.kind.Name == kinds.KindMTLSPolicy && len(b.changes) > 1
+	dry, err := recorded.server(afterWrites && b.handler.readsCatalog || severalMTLS)
+	if err != nil {
+		return err
 	}
+	if err := b.write(ctx, dry, b.changes, r); err != nil {
+		return err
+	}
+	unchanged := map[catalog.ObjectKey]bool{}
 	current, planned := b.index(o.server, b.current(o.server)), b.index(o.server, recorded.storedObjects)
 	for _, c := range b.changes {
 		old, exists := current[c.id()]
 		next, written := planned[c.id()]
-		if isDeferred(c) {
-			next, written = listedObject{spec: c.Spec}, true
-			c.warnings = []string{"it is checked against its service only after the service has been written"}
-		}
 		c.before, c.after = old.spec, next.spec
 		switch same := bytes.Equal(old.spec, next.spec) && bytes.Equal(old.derived, next.derived); {
 		case !written || exists && same:
 			c.action, c.before, c.after = "unchanged", nil, nil
+			unchanged[c.key()] = true
 		case exists:
 			c.action = "changed"
 		default:
 			c.action = "created"
 		}
-		if b.kind.Name == kinds.KindStaticService && c.action != "unchanged" {
-			writtenServices[c.Name] = true
-		}
 	}
-	return nil
-}
-
-// confirmUnchanged makes the region adopt the versions that the plan compared with, so that
-// "unchanged" is as durable as a write.
-func (o *objectsServer) confirmUnchanged(ctx context.Context, b changeBatch) error {
-	for _, c := range b.changes {
-		if c.action == "unchanged" {
-			if err := o.server.follow(ctx, o.server.unseen(c.key())); err != nil {
-				return err
-			}
-		}
+	if len(b.changed()) > 0 && !b.handler.startsWork {
+		b.commands = slices.DeleteFunc(recorded.commands, func(cmd state.Command) bool {
+			put, isObject := cmd.(*state.PutObject)
+			return isObject && unchanged[put.ObjectKey]
+		})
 	}
 	return nil
 }
 
 // planDelete runs the checks of a batch, and drops missing objects if the request allows that.
-func (o *objectsServer) planDelete(ctx context.Context, b *changeBatch, r *kindspb.ChangeRequest) error {
+func (o *objectsServer) planDelete(ctx context.Context, b *changeBatch, r *kindspb.ChangeRequest, recorded *writeRecorder, afterWrites bool) error {
 	all := b.handler.list(o.server, b.kind, o.server.storedObjects(o.server.objects()))
 	current := indexObjects(all)
 	var existing []*objectChange
@@ -255,45 +247,13 @@ func (o *objectsServer) planDelete(ctx context.Context, b *changeBatch, r *kinds
 		}
 	}
 	b.changes = existing
-	dry, _ := o.server.dryRun()
-	return b.handler.delete(ctx, dry, existing, r)
-}
-
-// commit writes the planned changes, unless the request is a dry run, and reports them.
-func (o *objectsServer) commit(batches []changeBatch, r *kindspb.ChangeRequest, write func(changeBatch, []*objectChange) error) (*kindspb.ChangeResponse, error) {
-	out := &kindspb.ChangeResponse{}
-	var done []string
-	for _, b := range batches {
-		changed := slices.DeleteFunc(slices.Clone(b.changes), func(c *objectChange) bool { return c.action == "unchanged" })
-		if !r.GetDryRun() {
-			if err := write(b, changed); err != nil {
-				return nil, partlyWritten(err, done, len(changed))
-			}
-		}
-		for _, c := range changed {
-			done = append(done, c.String())
-		}
-		for _, c := range b.changes {
-			change := &kindspb.Change{Kind: b.kind.Name, Name: c.Name, Cluster: c.Cluster, Action: c.action, Warnings: c.warnings}
-			if r.GetDryRun() {
-				change.Before, change.After = c.before, c.after
-			}
-			out.Changes = append(out.Changes, change)
-		}
-	}
-	return out, nil
-}
-
-// partlyWritten adds to the error of a write what the request had changed before it.
-func partlyWritten(err error, done []string, inFailedBatch int) error {
-	const most = 10
-	if inFailedBatch > 1 {
-		done = append([]string{"possibly other objects of the same kind"}, done...)
-	}
-	if len(done) == 0 {
+	dry, err := recorded.server(afterWrites && b.kind.Name == kinds.KindExportRule) // the exports may go too
+	if err != nil {
 		return err
 	}
-	return reworded(err, "%[2]s\nAlready changed: %[1]s. Fix the cause and repeat the command", brief.List(done, most))
+	err = b.handler.delete(ctx, dry, existing, r)
+	b.commands = recorded.commands
+	return err
 }
 
 // List implements [kindspb.ObjectsServer].

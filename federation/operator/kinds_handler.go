@@ -22,8 +22,10 @@ type kindHandler struct {
 	list func(*Server, *kinds.Kind, storedObjects) []listedObject
 	// byKey is true if list makes each object from the replicated object of its name alone.
 	byKey bool
-	// needsService is true if apply requires the service that has the object's name.
-	needsService bool
+	// readsCatalog is true if the checks of apply depend on objects of earlier kinds.
+	readsCatalog bool
+	// startsWork is true if apply does more than write records. It runs again after the other kinds are committed.
+	startsWork bool
 }
 
 type changeFunc func(context.Context, *Server, []*objectChange, *kindspb.ChangeRequest) error
@@ -44,7 +46,9 @@ func handlerOf(k *kinds.Kind) kindHandler {
 		h.apply = applyExternalServices
 	case kinds.KindRollout:
 		h.apply = exceptEnded(h.apply)
+		h.startsWork = true
 	}
+	h.readsCatalog = h.apply != nil && !h.startsWork
 	if h.apply == nil {
 		h.apply = oneByOne(func(ctx context.Context, s *Server, c *objectChange, _ *kindspb.ChangeRequest) error {
 			_, err := s.write(ctx, c.key(), c.Spec)

@@ -36,7 +36,7 @@ func releasedHandler(kind string) kindHandler {
 			return &pb.DeleteGateRequest{Name: c.Name}
 		})}
 	case kinds.KindMTLSPolicy:
-		return kindHandler{apply: withSpec(applyMTLSObject), list: listMTLSObjects, needsService: true, delete: deleteWith((*Server).DeleteMTLS, func(c *objectChange) *pb.DeleteMTLSRequest {
+		return kindHandler{apply: withSpec(applyMTLSObject), list: listMTLSObjects, delete: deleteWith((*Server).DeleteMTLS, func(c *objectChange) *pb.DeleteMTLSRequest {
 			return &pb.DeleteMTLSRequest{Service: c.Name}
 		})}
 	case kinds.KindTrustDomain:
@@ -48,7 +48,7 @@ func releasedHandler(kind string) kindHandler {
 			return &pb.DeleteServiceRequest{Cluster: c.Cluster, Service: c.Name}
 		})}
 	case kinds.KindExportRule:
-		return kindHandler{apply: applyExportRuleObjects, delete: oneByOne(deleteExportRuleObject)}
+		return kindHandler{apply: applyExportRuleObjects, delete: deleteExportRuleObjects}
 	case kinds.KindRegionTrust:
 		return kindHandler{apply: withSpec(applyRegionTrustObject), list: listConverted(regionTrustSpec), delete: oneByOne(deleteRegionTrustObject)}
 	}
@@ -88,6 +88,11 @@ func gateSpec(o *catalog.Object) any {
 }
 
 func applyMTLSObject(ctx context.Context, s *Server, c *objectChange, m kinds.MTLS, r *kindspb.ChangeRequest) error {
+	if recorder, planning := s.Proposer.(*writeRecorder); planning { // it must also agree with the request's other policies
+		if err := recorder.updatePreview(); err != nil {
+			return err
+		}
+	}
 	_, err := s.RequireMTLS(ctx, &pb.RequireMTLSRequest{
 		Service: c.Name, Ports: m.Ports, Redirect: m.Redirect, Callers: m.Callers, Loosen: r.GetLoosen(), Force: r.GetForce(),
 	})
@@ -194,10 +199,22 @@ func applyExportRuleObjects(ctx context.Context, s *Server, changes []*objectCha
 	return nil
 }
 
-func deleteExportRuleObject(ctx context.Context, s *Server, c *objectChange, r *kindspb.ChangeRequest) error {
-	response, err := s.DeleteExportRule(ctx, &pb.DeleteExportRuleRequest{Name: c.Name, Force: r.GetForce(), DryRun: r.GetDryRun()})
-	c.warnings = exportWarnings(response.GetTakesAway(), response.GetGivesBack(), len(response.GetTakesAway()) > 0 && !r.GetForce())
-	return err
+// deleteExportRuleObjects judges the rules together, because an export may need only one of them.
+func deleteExportRuleObjects(ctx context.Context, s *Server, changes []*objectChange, r *kindspb.ChangeRequest) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	var names []string
+	for _, c := range changes {
+		names = append(names, c.Name)
+	}
+	response, err := s.deleteExportRules(ctx, names, r.GetForce(), r.GetDryRun())
+	if err != nil {
+		return batchError(err, changes[0], len(changes))
+	}
+	taken := response.GetTakesAway()
+	changes[len(changes)-1].warnings = exportWarnings(taken, response.GetGivesBack(), len(taken) > 0 && !r.GetForce())
+	return nil
 }
 
 // needsForce reports whether export rules were refused for their effect. A dry run shows that

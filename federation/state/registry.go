@@ -53,6 +53,9 @@ const (
 
 	// Since protocol 10.
 	TypeEnableSlots Type = "enable-slots"
+
+	// Since protocol 16.
+	typeBatch Type = "batch"
 )
 
 // newCommand returns an empty command of the type, or nil if it is unknown.
@@ -85,6 +88,7 @@ func allCommands() []Command {
 		&RegisterRegion{}, &ClaimCluster{}, &SetIntermediate{}, &RemoveRegion{}, &NextEpoch{},
 		&StartDrill{}, &AdvanceDrill{}, &CastBallot{}, &MarkBallot{}, &PutSamples{},
 		&ReplaceKey{}, &MoveAuthority{}, &DropObjects{}, &PutRollout{}, &EnableSlots{}, &SetHostAddresses{},
+		&batch{},
 	}
 }
 

@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -157,9 +158,35 @@ func newestObjects(objects []catalog.Object) []catalog.Object {
 	return out
 }
 
-// firstObjects returns as many objects as fit into one command.
+// firstObjects returns as many objects as fit into one command. Signatures come after all other objects, and together.
+// A third region accepts a forwarded object when its signature arrives, and so gets the objects of one change at once.
 func firstObjects(objects []catalog.Object) []catalog.Object {
-	const limit = state.MaxCommandBytes / 4 // JSON and base64 need room
+	var signatures, others []catalog.Object
+	for _, o := range objects {
+		if o.Kind == catalog.KindSignature {
+			signatures = append(signatures, o)
+		} else {
+			others = append(others, o)
+		}
+	}
+	first := fitting(others)
+	if len(first) < len(others) {
+		return first
+	}
+	slices.SortStableFunc(signatures, func(a, b catalog.Object) int { return strings.Compare(a.Version.Region, b.Version.Region) })
+	n := len(fitting(signatures))
+	for end := n + catalog.SignatureParts; n < min(end, len(signatures)) && signatures[n].Version.Region == signatures[n-1].Version.Region; {
+		n++
+	}
+	if len(first)+n > state.MaxObjects {
+		return first
+	}
+	return append(first, signatures[:n]...)
+}
+
+// fitting returns the first objects that fill a quarter of a command.
+func fitting(objects []catalog.Object) []catalog.Object {
+	const limit = state.MaxCommandBytes / 4
 	size := 0
 	for i, o := range objects {
 		if size += len(o.Spec) + 256; i > 0 && size > limit {

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
@@ -20,5 +21,28 @@ func TestObjectsThatSeveralRegionsHoldAreAdoptedOnceAndInPieces(t *testing.T) {
 	}
 	if n := len(firstObjects([]catalog.Object{object("x", 1, 900<<10), object("y", 1, 900<<10)})); n != 1 {
 		t.Errorf("a command of %d large objects, expected 1", n)
+	}
+}
+
+func TestSignaturesAreAdoptedTogetherAndAfterTheirObjects(t *testing.T) {
+	var left []catalog.Object // in the order of their keys
+	for part := range catalog.SignatureParts {
+		left = append(left, catalog.Object{ObjectKey: catalog.SignatureKey("west", part), Spec: make([]byte, catalog.MaxSpec)})
+	}
+	for range 40 {
+		left = append(left, catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "trafficpolicy"}, Spec: make([]byte, 50<<10)})
+	}
+	for i := range left {
+		left[i].Version.Generation = uint64(i)
+	}
+	isSignature := func(o catalog.Object) bool { return o.Kind == catalog.KindSignature }
+	for len(left) > 0 {
+		command := firstObjects(left)
+		left = slices.DeleteFunc(slices.Clone(left), func(o catalog.Object) bool {
+			return slices.ContainsFunc(command, func(adopted catalog.Object) bool { return adopted.Version == o.Version })
+		})
+		if slices.ContainsFunc(command, isSignature) && len(left) > 0 {
+			t.Fatalf("a signature was adopted before %d other objects", len(left))
+		}
 	}
 }

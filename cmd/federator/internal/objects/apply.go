@@ -21,8 +21,8 @@ func (c commands) applyCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Create or replace routes, policies and other objects from files",
-		Long: `Create or replace the objects in YAML or JSON files. All objects are checked before the
-first one is written. With --context, the objects are written to federator, not to Kubernetes.
+		Long: `Create or replace the objects in YAML or JSON files. All objects are checked first, and
+then written as one change. With --context, the objects are written to federator, not to Kubernetes.
 
 ` + c.kindsHelp(),
 		Example: `  federator apply --dry-run -f config/

@@ -1,0 +1,129 @@
+package objects
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/kinds"
+)
+
+// deltas returns how many changes other regions have seen.
+func (a *agent) deltas() uint64 { return a.node.Own().Version.Seq }
+
+func TestOneCommandIsOneChange(t *testing.T) {
+	a := newAgent(t, kinds.Builtin())
+	trust := document("RegionTrust", "us-west", `{regions: []}`) // which cannot be deleted
+	for _, step := range []struct{ line, input string }{
+		{"apply -f -", everyKind(a)},
+		{"delete -f -", strings.Replace(everyKind(a), trust, "", 1)},
+	} {
+		before := a.deltas()
+		if out := a.succeeds(step.input, step.line); a.deltas() != before+1 || strings.Contains(out, "not one change") {
+			t.Errorf("%s: expected one change, found %d:\n%s", step.line, a.deltas()-before, out)
+		}
+	}
+}
+
+func TestObjectsAreCheckedAgainstTheOthersOfTheirCommand(t *testing.T) {
+	a := newAgent(t, kinds.Builtin())
+	before := a.deltas()
+	for _, line := range []string{"apply -f -", "apply --dry-run -f -"} {
+		a.fails(checkout+document("MTLSPolicy", "shop/checkout", "{ports: [nothing]}"), line, `port "nothing"`)
+	}
+	if a.deltas() != before {
+		t.Error("the service was written without its policy")
+	}
+
+	rule := func(name, clusters string) string {
+		return document("ExportRule", name, `{services: ["shop/*"], clusters: [`+clusters+`]}`)
+	}
+	a.succeeds(checkout+rule("a", "west-1")+rule("b", "west-1")+rule("c", ""), "apply -f -")
+	before = a.deltas()
+	a.fails("", "delete exportrules a b", "would refuse")
+	if a.deltas() != before {
+		t.Error("one of the rules was deleted")
+	}
+	a.succeeds("", "delete exportrules a b c")
+}
+
+// refusingProposer refuses each command that has an object of one kind.
+type refusingProposer struct {
+	*agent
+	kind catalog.ObjectKind
+}
+
+func (p refusingProposer) Propose(ctx context.Context, meta state.Meta, cmd state.Command) (state.Result, error) {
+	if body, _ := json.Marshal(cmd); strings.Contains(string(body), fmt.Sprintf(`"kind":%q`, p.kind)) {
+		return state.Result{}, errors.New("the disk is full")
+	}
+	return p.agent.Propose(ctx, meta, cmd)
+}
+
+func TestAWriteThatRaftRefusesChangesNothing(t *testing.T) {
+	a := newAgent(t, kinds.Builtin())
+	before := a.deltas()
+	a.server.Proposer = refusingProposer{a, catalog.KindPolicy}
+	a.fails(checkout+document("ResolutionPolicy", "default", "{}"), "apply -f -", "the disk is full", "none of them has changed")
+	if a.deltas() != before {
+		t.Error("the service was written without the policy")
+	}
+}
+
+func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
+	a := newAgent(t, kinds.Builtin())
+	older := a.server.Self
+	older.MaxProtocol = 15
+	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.UpdateReplica{Replica: older})
+	must(t, err)
+	const warning = "warning: this is not one change"
+	a.succeeds(everyKind(a), "apply --dry-run -f -", warning, "protocol 16")
+	a.succeeds(everyKind(a), "apply -f -", warning)
+	if out := a.succeeds(everyKind(a), "apply -f -"); strings.Contains(out, " created") || strings.Contains(out, warning) {
+		t.Errorf("expected every object to be unchanged, found:\n%s", out)
+	}
+}
+
+func TestOneObjectDoesNotPreventADowngrade(t *testing.T) {
+	a := newAgent(t, kinds.Builtin())
+	a.succeeds(checkout, "apply -f -")
+	a.succeeds(checkout+document("ResolutionPolicy", "default", "{}"), "apply -f -")
+	a.node.Read(func(st *state.State) {
+		if st.About().Protocol >= 16 {
+			t.Errorf("protocol %d is in force", st.About().Protocol)
+		}
+	})
+}
+
+func TestAChangeBeyondTheLimit(t *testing.T) {
+	a := newAgent(t, append(kinds.Builtin(), greetingKind(0)))
+	var greetings, services strings.Builder
+	for i := range 4200 { // their specs are within the limit of a command
+		greetings.WriteString(document("Greeting", fmt.Sprint("shop/g", i), "{text: "+strings.Repeat("x", 950)+"}"))
+	}
+	half := strings.Index(greetings.String()[greetings.Len()/2:], "---") + greetings.Len()/2
+	t.Chdir(t.TempDir()) // short names keep the request within its own limit
+	must(t, os.WriteFile("a", []byte(greetings.String()[:half]), 0o600))
+	must(t, os.WriteFile("b", []byte(greetings.String()[half:]), 0o600))
+	before := a.deltas()
+	a.fails("", "apply -f a -f b", "nothing was changed", "limit of one change")
+	if a.deltas() != before {
+		t.Error("something was written")
+	}
+
+	services.WriteString("services:\n")
+	for i := range 250 {
+		fmt.Fprintf(&services, "- {name: shop/s%d, ports: [{port: 80}], endpoints: [", i)
+		for j := range 250 {
+			fmt.Fprintf(&services, "{address: 10.0.%d.%d}, ", i, j+1)
+		}
+		services.WriteString("]}\n")
+	}
+	a.succeeds(services.String(), "apply -f -", "shop/s249 created", "its services are written in parts")
+}

@@ -1,0 +1,39 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+func TestABatchIsOneDeltaOrNothing(t *testing.T) {
+	put := func(name string) *PutObject {
+		return &PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: name}, Spec: []byte("{}")}
+	}
+	set := catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "n", Name: "s"}}, Source: "api"}
+	sets := &PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{set}}
+	founded(t).refuse(Batch(put("n/z"), put("n/a")), ErrProtocol)
+
+	r := newRig(t)
+	found := foundUSWest()
+	found.Replica.MaxProtocol = Protocol
+	r.ok(found)
+	r.refuse(Batch(put("n/z"), sets, &PutObject{ObjectKey: put("n/missing").ObjectKey, Deleted: true}), ErrNotFound)
+	r.refuse(Batch(put("n/z"), &RaiseProtocol{Protocol: 2}), ErrInvalid)
+	r.refuse(&batch{Steps: []step{{Object: put("n/z"), Sets: sets}}}, ErrInvalid)
+	r.refuse(Batch(put("n/z"), &PutObject{ObjectKey: put("n/large").ObjectKey, Spec: make([]byte, catalog.MaxSpec+1)}), ErrInvalid)
+
+	entries := len(r.s.Audit(0))
+	if _, delta := r.ok(Batch(put("n/z"), sets, put("n/a"))); len(delta.Upserts) != 3 {
+		t.Errorf("expected one delta with three records, found %+v", delta)
+	}
+	if first, second := r.s.Object(put("n/z").ObjectKey), r.s.Object(put("n/a").ObjectKey); first.Version.HLC >= second.Version.HLC {
+		t.Errorf("expected the first object to be the older one, found %v and %v", first.Version, second.Version)
+	}
+	if added := r.s.Audit(0); len(added) != entries+2 {
+		t.Errorf("expected an audit entry for each object, found %v", added)
+	}
+	if r.s.About().Protocol != batchProtocol {
+		t.Errorf("expected protocol %d in force, found %d", batchProtocol, r.s.About().Protocol)
+	}
+}

@@ -1,0 +1,111 @@
+package state
+
+import (
+	"slices"
+	"time"
+)
+
+// batchProtocol is the protocol that came with batches.
+const batchProtocol = 16
+
+// batch runs several commands as one, so they share one delta. If one of them is refused, nothing changes.
+//
+// Each command reads the state from before the batch, so no two of them should write the same record.
+type batch struct {
+	Steps []step `json:"steps"`
+}
+
+// step is one command of a batch. Exactly one field is set.
+type step struct {
+	Object  *PutObject  `json:"object,omitempty"`
+	Sets    *PutSets    `json:"sets,omitempty"`
+	Rollout *PutRollout `json:"rollout,omitempty"`
+	Audit   *Audit      `json:"audit,omitempty"`
+}
+
+// Batch returns a command that runs all of some commands, or none. It is invalid unless each of them is a pointer to a
+// [PutObject], a [PutSets], a [PutRollout] or an [Audit].
+func Batch(commands ...Command) Command {
+	b := &batch{Steps: make([]step, len(commands))}
+	for i, cmd := range commands {
+		switch cmd := cmd.(type) {
+		case *PutObject:
+			b.Steps[i].Object = cmd
+		case *PutSets:
+			b.Steps[i].Sets = cmd
+		case *PutRollout:
+			b.Steps[i].Rollout = cmd
+		case *Audit:
+			b.Steps[i].Audit = cmd
+		}
+	}
+	return b
+}
+
+// command returns nil unless the step has exactly one.
+func (s step) command() Command {
+	switch s {
+	case step{}:
+		return nil
+	case step{Object: s.Object}:
+		return s.Object
+	case step{Sets: s.Sets}:
+		return s.Sets
+	case step{Rollout: s.Rollout}:
+		return s.Rollout
+	case step{Audit: s.Audit}:
+		return s.Audit
+	}
+	return nil
+}
+
+func (*batch) kind() Type { return typeBatch }
+
+// audit returns nothing, because each step has its own entry.
+func (*batch) audit() (string, string) { return "", "" }
+
+func (b *batch) needs() int {
+	need := batchProtocol
+	for _, s := range b.Steps {
+		if cmd := s.command(); cmd != nil {
+			need = max(need, versionOf(cmd))
+		}
+	}
+	return need
+}
+
+// spec returns the largest object.
+func (b *batch) spec() (object string, bytes int) {
+	for _, s := range b.Steps {
+		if s.Object != nil && len(s.Object.Spec) > bytes {
+			object, bytes = s.Object.spec()
+		}
+	}
+	return object, bytes
+}
+
+func (b *batch) validate() error {
+	if i := slices.IndexFunc(b.Steps, func(s step) bool { return s.command() == nil }); i >= 0 {
+		return ErrInvalid.withf("step %d of a batch: expected one write of an object, of services, of a rollout or of an audit entry", i+1)
+	}
+	for _, s := range b.Steps {
+		if err := s.command().validate(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *batch) apply(c *change) (any, error) {
+	start := c.meta.Time
+	defer func() { c.meta.Time = start }()
+	for i, s := range b.Steps {
+		// The older of two routes or policies takes precedence, so each object is newer than those before it.
+		c.meta.Time = start.Add(time.Duration(i))
+		if _, err := s.command().apply(c); err != nil {
+			return nil, err
+		}
+		c.then(func() { c.log(s.command()) })
+	}
+	return nil, nil
+}
