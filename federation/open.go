@@ -208,6 +208,7 @@ func (r *Replica) openXDS() error {
 		Server: xds.New(xds.Config{
 			Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics, Reported: r.receiveLoad,
 			GatewayNamespace: r.gatewayNamespace(), Local: r.kube.Directory(), Ingress: r.ingress, External: r.external, Signals: r.receiveGolden,
+			SyncIngress: r.applied.Sync,
 		}),
 		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.xdsPort(), SharedName: r.xdsName(), InPod: r.pod != nil,
 		Advertised: r.xdsAddress(), Removed: r.isRemoved,

@@ -11,6 +11,8 @@ import (
 // cache holds the resources that at least one client watches.
 type cache struct {
 	view *ir.View
+	// updating is locked while the view may have only a part of a change; see [follower.update].
+	updating sync.RWMutex
 
 	mu      sync.Mutex
 	entries map[key]*entry
@@ -38,19 +40,31 @@ type entry struct {
 	resources []*translate.Resource
 }
 
-// get builds the resources if they are stale. A change during the build makes them stale
-// again, and wakes the watchers again.
+// maxBuilds limits how often one call of [entry.get] builds resources that keep changing.
+const maxBuilds = 3
+
+// get builds the resources if they are stale. A change during the build makes them stale again, and wakes the
+// watchers again. Such a build may have read one part of the change without another, so it is repeated.
 func (e *entry) get() []*translate.Resource {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.fresh.Swap(true) && e.builder != nil {
+	for builds := 0; builds < maxBuilds && e.builder != nil && !e.fresh.Load(); builds++ {
+		e.cache.awaitUpdate()
+		e.fresh.Store(true)
 		e.followed = e.followed[:0]
 		e.resources = e.builder.Build(e.cache.view, &e.memo)
 		if len(e.followed) > 0 {
 			e.cache.setTopics(e, append(e.builder.Topics(), e.followed...))
 		}
+		e.cache.awaitUpdate()
 	}
 	return e.resources
+}
+
+// awaitUpdate waits for the end of the current update of the view. An update never waits for a build.
+func (c *cache) awaitUpdate() {
+	c.updating.RLock()
+	defer c.updating.RUnlock()
 }
 
 // follow adds topics during a build.

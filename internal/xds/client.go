@@ -303,6 +303,7 @@ func (c *client) due() (out []response, err error) {
 	order := &sequencer{client: c, now: time.Now()}
 	if c.ingress != nil {
 		c.refreshIngress(order.now)
+		order.switchCredentials()
 		defer c.noteIngressProgress()
 	}
 	for _, k := range order.kinds() {

@@ -5,10 +5,10 @@
 //
 //	catalog ─> ir.View ─> translate.Builder ─> cache ─> client ─> stream
 //
-// The view reports which topics have changed. The cache (cache.go) marks the dependent entries as
-// stale and wakes their watchers. The first watcher rebuilds the resource, and all others send the
-// same bytes. The catalog therefore never waits for a client, and a client that does not read
-// causes no work.
+// The follower (follower.go) updates the view, which reports the topics that have changed.
+// The cache (cache.go) marks the dependent entries as stale and wakes their watchers. The first
+// watcher rebuilds the resource, and all others send the same bytes. The catalog therefore never
+// waits for a client, and a client that does not read causes no work.
 //
 // A client (client.go) gets its translator with its first request. A subscription (subscription.go)
 // tracks what the client has, and computes the difference. The sequencer (order.go) delays a change

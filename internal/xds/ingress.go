@@ -36,6 +36,7 @@ type ingressRole struct {
 	unloaded    []string
 	resendAt    time.Time // zero if nothing is rejected
 	resendPause time.Duration
+	credentials credentialSwitch
 }
 
 // becomeIngress gives a stream the role of a Gateway's Envoy, if its identity is that of the Gateway.
@@ -66,7 +67,7 @@ func (c *client) becomeIngress(metadata *structpb.Value) (translate.Translator, 
 	}
 	c.ingress = &ingressRole{
 		Ingress:    Ingress{Gateway: name, Identity: c.Identity, Node: *node, Zone: c.declaredLocality.Zone},
-		Translator: edgeproxy.New(s.Ingress, name, node),
+		Translator: edgeproxy.New(s.gateways, name, node),
 	}
 	return c.ingress.Translator, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 )
 
 // An ingress gateway gets a listener, a route table or a filter when it has replied to the clusters and the tables
@@ -29,19 +30,41 @@ func (q *sequencer) stageIngress(k translate.Kind, name string, latest *translat
 	switch {
 	case latest == nil || latest.Obsolete:
 		isTarget := k != translate.SDS && (k != translate.LDS || q.subscriptions[translate.CDS].held[name].version != "")
-		if isTarget && (held.inherited || held.resource != nil && !held.resource.Obsolete) && q.mayLeadTo(name) {
+		mayServeKeys := k == translate.CDS && q.ingress.credentials.switching()
+		if isTarget && (held.inherited || held.resource != nil && !held.resource.Obsolete) && (mayServeKeys || q.mayLeadTo(name)) {
 			return current, ingressRemovalTimeout
 		}
 	case k == translate.EDS && q.awaitsIdentities(held.resource, latest):
 		return current, ackTimeout
 	case held.version == latest.Version:
-	case slices.ContainsFunc(latest.Clusters, q.lacksCluster) || slices.ContainsFunc(latest.Tables, q.lacksTable):
+	case slices.ContainsFunc(latest.Clusters, q.lacksCluster) || slices.ContainsFunc(latest.Tables, q.lacksTable),
+		k == translate.ECDS && edgeproxy.IsStreamFilter(name) && q.streamsWait():
 		if !q.Configured {
 			return current, firstAckTimeout
 		}
 		return current, ingressAckTimeout
 	}
 	return latest, 0
+}
+
+// streamsWait reports whether the address lists of TLSRoutes and TCPRoutes change while one of those routes lacks a
+// cluster. All of them then wait, so that no list applies to the backends of another version.
+func (q *sequencer) streamsWait() bool {
+	filters := &q.subscriptions[translate.ECDS]
+	plan := q.ingress.Plan()
+	lists := plan.Resource(translate.ECDS, edgeproxy.AddressListsFilter())
+	if lists == nil || filters.held[lists.Name].resource == nil || filters.held[lists.Name].version == lists.Version {
+		return false
+	}
+	if q.waitingStreams == nil {
+		q.waitingStreams = new(false)
+		for name := range filters.watched {
+			if r := plan.Resource(translate.ECDS, name); r != nil && slices.ContainsFunc(r.Clusters, q.lacksCluster) {
+				*q.waitingStreams = true
+			}
+		}
+	}
+	return *q.waitingStreams
 }
 
 // lacksCluster reports whether the gateway has yet to reply to a cluster, or to its endpoints or its listener.

@@ -27,14 +27,15 @@ const (
 // cluster that it does not have (make before break):
 //
 //  1. New and changed clusters and endpoints are sent at once. Only endpoints of a version with
-//     a new identity wait, until the client has replied to the cluster that accepts it.
+//     a new identity wait, until the client has replied to the cluster that accepts it. Those
+//     of another split wait for new routes that leave their cluster.
 //  2. A listener or route configuration is sent when the client has replied to all clusters
 //     that it names, and to their endpoints. gRPC subscribes only to clusters that a route
 //     names, so it first gets its current routes with a standby route to each new cluster.
 //  3. A cluster and its endpoints are removed when the client has replied to the listeners and
 //     route configurations that no longer name it. gRPC has to unsubscribe from it too.
 //  4. A sidecar gets the cluster of an address last, because its waiting connections use it at once.
-//  5. An ingress gateway also gets its route tables in order; see ingressorder.go.
+//  5. An ingress gateway also gets its route tables in order; see ingressorder.go and ingresscredentials.go.
 //
 // A rejection counts as a reply, and every wait has a deadline. A client can therefore delay a
 // change for itself, but cannot prevent it.
@@ -48,6 +49,8 @@ type sequencer struct {
 	// These are computed on first use.
 	routed  map[string]bool   // the base names of the clusters that the client's routes name
 	aliases map[string]string // a cluster that the client watches, by its base name
+	// waitingStreams is true if a TLSRoute or a TCPRoute of an ingress gateway lacks a cluster.
+	waitingStreams *bool
 }
 
 // stage returns the version of a resource that the client should hold now, given the latest
@@ -64,7 +67,10 @@ func (q *sequencer) stage(k translate.Kind, name string, latest *translate.Resou
 	case q.ingress != nil && latest == nil && (k == translate.RDS || k == translate.ECDS): // until Envoy unsubscribes
 		latest = cmp.Or(held, keepInherited)
 		interim = latest
+	case k == translate.EDS && q.awaitsOtherRoutes(held, latest):
+		interim = held
 	case q.ingress != nil:
+		latest = q.ingress.credentials.variant(k, latest, held)
 		interim, timeout = q.stageIngress(k, name, latest)
 	case held == nil && s.held[name].inherited && q.needsInherited(k, name, latest):
 		interim = keepInherited
@@ -126,6 +132,29 @@ func (q *sequencer) awaitsIdentities(held, latest *translate.Resource) bool {
 		}
 	}
 	return false
+}
+
+// awaitsOtherRoutes reports whether a cluster gets other versions while the client's routes are leaving it. The old
+// routes would otherwise send requests to versions that are not meant for them.
+func (q *sequencer) awaitsOtherRoutes(held, latest *translate.Resource) bool {
+	if held == nil || latest == nil || latest.Obsolete || held.Split == latest.Split {
+		return false
+	}
+	leadsThere := func(r *translate.Resource) bool {
+		return r != nil && slices.ContainsFunc(r.Clusters, func(name string) bool { return ir.BaseName(name) == latest.Name })
+	}
+	stays := false
+	for _, k := range []translate.Kind{translate.LDS, translate.RDS} {
+		routes := &q.subscriptions[k]
+		for name, next := range routes.current() {
+			if leadsThere(routes.held[name].resource) && !leadsThere(next) {
+				return true
+			}
+			stays = stays || leadsThere(next)
+		}
+	}
+	_, waiting := q.subscriptions[translate.EDS].delayed[latest.Name]
+	return waiting && !stays && (q.subscriptions[translate.LDS].unanswered() || q.subscriptions[translate.RDS].unanswered())
 }
 
 func acceptsAll(r *translate.Resource, servers []string) bool {

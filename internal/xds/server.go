@@ -35,6 +35,7 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/machinecatalog"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/lrs"
@@ -63,6 +64,8 @@ type Config struct {
 	External *external.Directory
 	// Ingress has the Gateways of the Gateway API. If it is nil, no ingress gateway is served.
 	Ingress ingress.Directory
+	// SyncIngress returns when Ingress has what the catalog had before the call. It may be nil.
+	SyncIngress func()
 	// Register adds further gRPC services to the port; see [CallerOf]. It may be nil.
 	Register func(grpc.ServiceRegistrar)
 	// Refused is called for each rejection that is logged. It may be nil, and must not block.
@@ -83,6 +86,7 @@ type Server struct {
 
 	view     *ir.View
 	machines *machinecatalog.Catalog
+	gateways *pinnedGateways
 	cache    *cache
 	quota    quota
 	metrics  *metrics
@@ -117,6 +121,7 @@ func New(c Config) *Server {
 	if c.Local != nil {
 		v.Local = ir.NewLocalView(c.Local, c.TrustDomain)
 	}
+	s.gateways = &pinnedGateways{Directory: c.Ingress, pinned: map[traffic.Name]*ingress.Gateway{}}
 	s.machines = machinecatalog.New(c.Catalog)
 	s.Plaintext = accesslog.New(c.Local, s.machines)
 	s.Taps = tap.NewHub(tap.Config{View: v, Region: c.Self.Region, Changed: s.tapsChanged, Envoys: s.countTappable})
@@ -139,14 +144,14 @@ const rampTick = 100 * time.Millisecond
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	watch := s.Catalog.Watch()
 	defer watch.Close()
-	s.take(watch.Take())
-	var ingressWatch ingress.Watcher
+	changes := &follower{server: s, catalog: watch}
 	var ingressChanges <-chan struct{}
 	if s.Ingress != nil {
-		ingressWatch = s.Ingress.Watch()
-		defer ingressWatch.Close()
-		ingressChanges = ingressWatch.Changed()
+		changes.gateways = s.Ingress.Watch()
+		defer changes.gateways.Close()
+		ingressChanges = changes.gateways.Changed()
 	}
+	changes.update(false)
 	server := s.newGRPC()
 	defer s.readers.Wait()
 	defer server.Stop() // streams never end by themselves, and clients keep what they have
@@ -167,13 +172,13 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 			}
 			return err
 		case <-watch.Changed():
-			s.take(watch.Take())
+			changes.update(false)
 		case <-localChanges:
 			s.cache.invalidate(s.view.Local.Take(s.Local.Take(), time.Now()))
 		case <-s.External.Changed():
 			s.cache.invalidate(s.view.TakeExternal())
 		case <-ingressChanges:
-			s.cache.invalidate(ingressTopics(ingressWatch.Take()))
+			changes.update(true)
 		case <-tick:
 			tick = wait.NextPoll(ctx, rampTick)
 			s.cache.invalidate(s.view.StepRamps(time.Now()))

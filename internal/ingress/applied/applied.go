@@ -29,6 +29,8 @@ type Follower struct {
 	mu sync.Mutex
 	// seen is the catalog's list of objects at the last change.
 	seen []*catalog.Object
+	// watch is nil until [Follower.Run] starts.
+	watch *catalog.Watch
 }
 
 // New returns a follower with a new store. cluster is that of [compile.Config].
@@ -55,19 +57,28 @@ func describe(s *catalog.Service) *compile.Service {
 func (f *Follower) Run(ctx context.Context) {
 	watch := f.catalog.Watch()
 	defer watch.Close()
-	f.follow(watch.Take())
+	f.mu.Lock()
+	f.watch = watch
+	f.mu.Unlock()
+	f.Sync()
 	f.Store.Operator().SetReady()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-watch.Changed():
-			f.follow(watch.Take())
+			f.mu.Lock()
+			if changed := f.refreshImports(); changed.All || changed.Conditions {
+				f.refreshObjects()
+			}
+			f.mu.Unlock()
 		}
 	}
 }
 
-func (f *Follower) follow(changed catalog.Changes) {
+// refreshImports gives the store the services that have changed, and returns all changes. The caller holds the mutex.
+func (f *Follower) refreshImports() catalog.Changes {
+	changed := f.watch.Take()
 	if changed.All {
 		f.Store.RefreshAllImports()
 	} else if len(changed.Services) > 0 {
@@ -77,15 +88,20 @@ func (f *Follower) follow(changed catalog.Changes) {
 		}
 		f.Store.RefreshImports(names...)
 	}
-	if changed.All || changed.Conditions {
-		f.Sync()
-	}
+	return changed
 }
 
-// Sync gives the store the objects that have changed, without waiting for [Follower.Run] to do so.
+// Sync gives the store what has changed, without waiting for [Follower.Run] to do so.
 func (f *Follower) Sync() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.watch != nil {
+		f.refreshImports()
+	}
+	f.refreshObjects()
+}
+
+func (f *Follower) refreshObjects() {
 	current := f.catalog.Objects()
 	var batch compile.Batch
 	differences(f.seen, current, func(key catalog.ObjectKey, o *catalog.Object) { add(&batch, key, o) })

@@ -44,6 +44,7 @@ func NewReplica(t testing.TB, options ...func(*xds.Config)) *Replica {
 	r.Cluster.SetReady()
 	r.Server = xdsserver.With(t, xdsserver.NewDomain(t, xdsserver.TrustDomain), c, func(config *xds.Config) {
 		config.Local, config.Ingress = r.Cluster, r.Store
+		config.SyncIngress = follower.Sync
 		for _, option := range options {
 			option(config)
 		}

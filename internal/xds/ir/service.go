@@ -25,6 +25,8 @@ type Service struct {
 	formerServers map[string]time.Time
 	// joining is set while input has the previous routes; see [joiningVersions].
 	joining map[catalog.ServiceName]time.Time
+	// soleSharesUntil is when splits of one version lose their shares again; see [Service.followSplitChange].
+	soleSharesUntil time.Time
 	// expires is when a part of a policy, a former server or the previous routes expire, or zero.
 	expires time.Time
 }

@@ -60,7 +60,7 @@ func (s *Service) addShares(config *traffic.Config) {
 	s.shares = map[sharesKey][]share{}
 	for _, name := range slices.Sorted(maps.Keys(s.Clusters)) {
 		for _, region := range regions {
-			if shares := s.divide(name, region); len(shares) > 0 || region != "" {
+			if shares := s.divide(name, region, 2); len(shares) > 0 || region != "" {
 				s.shares[sharesKey{name, region}] = shares
 			}
 		}
@@ -79,10 +79,10 @@ func clientsOfShares(spec ClusterSpec) traffic.Client {
 	return spec.Clients &^ traffic.Envoy // gRPC does not hash cookies
 }
 
-// divide adds the clusters for the shares of a cluster. It returns nil if there is only one share.
+// divide adds the clusters for the shares of a cluster. It returns nil if there are fewer shares than the given minimum.
 //
 // Each split lays its backends side by side between 0 and 1. A share begins wherever any split has a boundary.
-func (s *Service) divide(cluster, clientRegion string) (shares []share) {
+func (s *Service) divide(cluster, clientRegion string, fewest int) (shares []share) {
 	var splits [][]versionPart
 	bounds := []float64{0, 1}
 	for _, backends := range s.splitsOf(cluster, clientRegion) {
@@ -94,7 +94,7 @@ func (s *Service) divide(cluster, clientRegion string) (shares []share) {
 	}
 	slices.Sort(bounds)
 	bounds = slices.Compact(bounds)
-	if len(bounds) <= 2 || len(bounds) > maxShares+1 {
+	if len(bounds) <= fewest || len(bounds) > maxShares+1 {
 		return nil
 	}
 	for i, from := range bounds[:len(bounds)-1] {
@@ -182,6 +182,9 @@ func (o *Config) withShares(client traffic.Client, r Rule) Rule {
 		}
 	}
 	if len(branches) > len(r.Branches) {
+		r.Branches = branches
+	} else if len(branches) == 1 && branches[0].Cluster != r.Branches[0].Cluster { // see [Service.followSplitChange]
+		branches[0].Weight = 1
 		r.Branches = branches
 	}
 	return r

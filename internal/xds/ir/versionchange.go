@@ -29,6 +29,7 @@ func nextService(in locality.Input, previous *Service, scope, trustDomain string
 		s.joining, s.expires = joining, earliest(s.expires, until)
 		s.Servers = SortedOrDenyAll(append(s.Servers, serverIdentities(latest, trustDomain)...), trustDomain)
 	}
+	s.followSplitChange(previous, now)
 	s.keepFormerServers(previous, trustDomain, now)
 	return s
 }

@@ -84,6 +84,9 @@ func (b endpointsBuilder) Build(v *ir.View, _ *Memo) []*Resource {
 	}
 	r := Encode(b.cluster, out)
 	r.Obsolete = !exists
+	if exists {
+		r.Split = s.SplitOf(source, b.place.Region)
+	}
 	if exists && s.MTLS.Covers(s.Clusters[source].Port) {
 		r.Servers, r.HasVersions = s.Servers, len(s.Input.Service.Versions) > 0
 	}

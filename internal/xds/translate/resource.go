@@ -84,6 +84,8 @@ type Resource struct {
 	// same list, and hasVersions if some of them may belong to the backends of routes.
 	Servers     []string
 	HasVersions bool
+	// Split is set on endpoints that follow a split, and identifies its versions.
+	Split string
 	// MTLS is set on a listener or cluster whose connections use mTLS.
 	MTLS bool
 	// Serves is the address of a listener at which the client is a server.

@@ -1,0 +1,82 @@
+package edgefilters
+
+import (
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
+	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/federator/federator/internal/xds/translate"
+)
+
+// While a gateway switches from one version of its routes and credentials to another, its filters have both. The names
+// in one of them end with a label.
+
+// CredentialFilters names the [Extensions] to whose content routes refer by name.
+func CredentialFilters() []string { return []string{jwtFilter, IdentityFilter} }
+
+func labeled(name, label string) string { return name + "@" + label }
+
+// AddLabeled returns the configuration of one of the [CredentialFilters], with the content of another version under a label.
+func AddLabeled(config, other *anypb.Any, label string) *anypb.Any {
+	merged, _ := config.UnmarshalNew() // both were encoded by this package
+	added, _ := other.UnmarshalNew()
+	switch merged := merged.(type) {
+	case *jwtv3.JwtAuthentication:
+		addRequirements(merged, added.(*jwtv3.JwtAuthentication), label)
+	case *luav3.Lua:
+		for name, script := range added.(*luav3.Lua).GetSourceCodes() {
+			merged.SourceCodes[labeled(name, label)] = script
+		}
+	}
+	return translate.Pack(merged)
+}
+
+func addRequirements(to, from *jwtv3.JwtAuthentication, label string) {
+	if to.Providers == nil {
+		to.Providers = map[string]*jwtv3.JwtProvider{}
+	}
+	if to.RequirementMap == nil {
+		to.RequirementMap = map[string]*jwtv3.JwtRequirement{}
+	}
+	var rename func(*jwtv3.JwtRequirement)
+	rename = func(r *jwtv3.JwtRequirement) {
+		name := r.GetProviderName()
+		// A provider that is the same in both versions is shared, so that its keys are not fetched twice.
+		if provider := from.GetProviders()[name]; provider != nil && !proto.Equal(provider, to.GetProviders()[name]) {
+			to.Providers[labeled(name, label)] = provider
+			r.RequiresType = &jwtv3.JwtRequirement_ProviderName{ProviderName: labeled(name, label)}
+		}
+		for _, part := range r.GetRequiresAll().GetRequirements() {
+			rename(part)
+		}
+		for _, choice := range r.GetRequiresAny().GetRequirements() {
+			rename(choice)
+		}
+	}
+	for name, r := range from.GetRequirementMap() {
+		rename(r)
+		to.RequirementMap[labeled(name, label)] = r
+	}
+}
+
+// UseLabeled makes a route refer to the credentials that [AddLabeled] has added.
+func UseLabeled(route *routev3.Route, label string) {
+	for _, filter := range CredentialFilters() {
+		config, _ := route.GetTypedPerFilterConfig()[filter].UnmarshalNew() // nil if the route does not use the filter
+		switch config := config.(type) {
+		case *jwtv3.PerRouteConfig:
+			if name, ok := config.GetRequirementSpecifier().(*jwtv3.PerRouteConfig_RequirementName); ok {
+				name.RequirementName = labeled(name.RequirementName, label)
+			}
+		case *luav3.LuaPerRoute:
+			if name, ok := config.GetOverride().(*luav3.LuaPerRoute_Name); ok {
+				name.Name = labeled(name.Name, label)
+			}
+		default:
+			continue
+		}
+		translate.ConfigureFilter(&route.TypedPerFilterConfig, filter, config)
+	}
+}
