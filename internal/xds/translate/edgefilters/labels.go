@@ -1,6 +1,8 @@
 package edgefilters
 
 import (
+	"maps"
+
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
@@ -40,9 +42,11 @@ func addRequirements(to, from *jwtv3.JwtAuthentication, label string) {
 	if to.RequirementMap == nil {
 		to.RequirementMap = map[string]*jwtv3.JwtRequirement{}
 	}
+	unrequired := maps.Clone(from.GetProviders())
 	var rename func(*jwtv3.JwtRequirement)
 	rename = func(r *jwtv3.JwtRequirement) {
 		name := r.GetProviderName()
+		delete(unrequired, name)
 		// A provider that is the same in both versions is shared, so that its keys are not fetched twice.
 		if provider := from.GetProviders()[name]; provider != nil && !proto.Equal(provider, to.GetProviders()[name]) {
 			to.Providers[labeled(name, label)] = provider
@@ -58,6 +62,11 @@ func addRequirements(to, from *jwtv3.JwtAuthentication, label string) {
 	for name, r := range from.GetRequirementMap() {
 		rename(r)
 		to.RequirementMap[labeled(name, label)] = r
+	}
+	for name, provider := range unrequired { // which only fetches keys
+		if !proto.Equal(provider, to.GetProviders()[name]) {
+			to.Providers[labeled(name, label)] = provider
+		}
 	}
 }
 
