@@ -2,12 +2,22 @@ package catalog
 
 import "encoding/json"
 
-// tokenOptionsProtocol is the Raft protocol that came with requireExpiration and jwks.maxAge of edge policies.
+// tokenOptionsProtocol is the Raft protocol that came with requireExpiration and jwks.maxAge of edge policies, and with
+// their long lists of addresses.
 const tokenOptionsProtocol = 16
 
-// hasTokenOptions reports whether an edge policy has one of those fields. An older replica would fail its requests.
+// maxEarlierNetworks is the longest list of addresses that earlier releases accept.
+const maxEarlierNetworks = 256
+
+// hasTokenOptions reports whether an edge policy has one of those. An older replica would fail its requests, and
+// could not receive a spec above [MaxSpec].
 func hasTokenOptions(spec []byte) bool {
+	if len(spec) > MaxSpec {
+		return true
+	}
 	var policy struct {
+		ClientAddresses struct{ Allow, Deny []string }
+
 		JWT struct {
 			Providers []struct {
 				RequireExpiration json.RawMessage
@@ -23,5 +33,5 @@ func hasTokenOptions(spec []byte) bool {
 			return true
 		}
 	}
-	return false
+	return max(len(policy.ClientAddresses.Allow), len(policy.ClientAddresses.Deny)) > maxEarlierNetworks
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/specsize"
 )
 
 // writeRecorder is a [Proposer] that keeps what a request would write.
@@ -97,8 +98,8 @@ func (w *writeRecorder) Propose(_ context.Context, _ state.Meta, cmd state.Comma
 	case *state.MergeObjects: // the commit adopts the newest version of each object
 		return accepted, nil
 	case *state.PutObject:
-		if len(cmd.Spec) > catalog.MaxSpec {
-			return state.Result{}, invalid("the spec has %d bytes as JSON, and the limit is %d", len(cmd.Spec), catalog.MaxSpec)
+		if limit := specsize.Of(string(cmd.Kind)); len(cmd.Spec) > limit {
+			return state.Result{}, invalid("the spec has %d bytes as JSON, and the limit is %d", len(cmd.Spec), limit)
 		}
 		w.recordObject(&catalog.Object{ObjectKey: cmd.ObjectKey, Spec: cmd.Spec, Deleted: cmd.Deleted})
 	case *state.PutRollout:

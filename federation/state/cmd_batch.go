@@ -74,16 +74,6 @@ func (b *batch) needs() int {
 	return need
 }
 
-// spec returns the largest object.
-func (b *batch) spec() (object string, bytes int) {
-	for _, s := range b.Steps {
-		if s.Object != nil && len(s.Object.Spec) > bytes {
-			object, bytes = s.Object.spec()
-		}
-	}
-	return object, bytes
-}
-
 func (b *batch) validate() error {
 	if i := slices.IndexFunc(b.Steps, func(s step) bool { return s.command() == nil }); i >= 0 {
 		return ErrInvalid.withf("step %d of a batch: expected one write of an object, of services, of a rollout or of an audit entry", i+1)

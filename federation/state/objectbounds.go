@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/specsize"
 )
 
 // The bounds of objects.
@@ -20,26 +21,41 @@ const (
 // publishable rejects an object that other regions would not accept, and that would break
 // their streams. It is checked only when proposing, because old logs may contain such objects.
 func publishable(cmd Command) error {
+	if b, ok := cmd.(*batch); ok {
+		for _, step := range b.Steps {
+			if step.Object == nil {
+				continue
+			}
+			if err := publishable(step.Object); err != nil {
+				return err
+			}
+		}
+	}
 	c, ok := cmd.(interface {
 		spec() (object string, bytes int)
 	})
 	if !ok {
 		return nil
 	}
-	if object, n := c.spec(); n > catalog.MaxSpec {
-		return ErrInvalid.withf("%s: expected at most %d bytes of JSON, which is what other regions take of an object, found %d; make it smaller", object, catalog.MaxSpec, n)
+	limit := catalog.MaxSpec
+	if put, ok := cmd.(*PutObject); ok {
+		limit = specsize.Of(string(put.Kind))
+	}
+	if object, n := c.spec(); n > limit {
+		return ErrInvalid.withf("%s: expected at most %d bytes of JSON, which is what other regions take of an object, found %d; make it smaller", object, limit, n)
 	}
 	return nil
 }
 
 func checkObject(key catalog.ObjectKey, spec json.RawMessage, deleted bool) error {
+	limit := max(maxSpec, specsize.Of(string(key.Kind)))
 	switch {
 	case key.Kind == "" || len(key.Kind) > 63 || slices.Contains([]byte(key.Kind), '/'):
 		return ErrInvalid.withf("object kind %q: expected a word", key.Kind)
 	case key.Name == "" || len(key.Name) > maxObjectName:
 		return ErrInvalid.withf("%s: expected a name of 1 to %d bytes", key.Kind, maxObjectName)
-	case len(spec) > maxSpec:
-		return ErrInvalid.withf("%s: %d bytes exceed the bound of %d", key, len(spec), maxSpec)
+	case len(spec) > limit:
+		return ErrInvalid.withf("%s: %d bytes exceed the bound of %d", key, len(spec), limit)
 	case !deleted && len(spec) == 0:
 		return ErrInvalid.withf("%s: expected a spec", key)
 	}

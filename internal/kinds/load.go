@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/specsize"
 	"github.com/federator/federator/internal/yamlinput"
 	"github.com/federator/federator/source/file"
 	"github.com/federator/federator/strictyaml"
@@ -254,8 +254,8 @@ func (in *input) add(o Object, spec any) (_ Object, added bool) {
 		in.fail(o.Line, "%s: metadata.cluster is %q, but --cluster is %q", o, strictyaml.Clip(o.Cluster), in.Cluster)
 	case hasNamespace && in.Namespace != "" && namespace != in.Namespace:
 		in.fail(o.Line, "%s is in the namespace %q, but --namespace is %q", o, namespace, in.Namespace)
-	case !o.Kind.PerCluster && len(o.Spec) > catalog.MaxSpec:
-		in.fail(o.Line, "%s: the spec has %d bytes as JSON, and the limit is %d", o, len(o.Spec), catalog.MaxSpec)
+	case !o.Kind.PerCluster && len(o.Spec) > specsize.Of(string(o.Kind.StoredAs)):
+		in.fail(o.Line, "%s: the spec has %d bytes as JSON, and the limit is %d", o, len(o.Spec), specsize.Of(string(o.Kind.StoredAs)))
 	case in.full:
 	case len(in.Objects) == MaxObjects || in.size+len(o.Spec) > MaxBytes:
 		in.full = true

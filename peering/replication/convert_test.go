@@ -286,7 +286,7 @@ func TestAViolationNamesItsField(t *testing.T) {
 		"protocols":       {aReplica(func(r *pb.Replica) { r.MinProtocol = 3 }), "replica.max_protocol"},
 		"public key":      {aReplica(func(r *pb.Replica) { r.PublicKey = make([]byte, maxDERBytes+1) }), "replica.public_key"},
 		"spec not JSON":   {anObject(func(o *pb.Object) { o.Spec = []byte("{") }), "object.spec"},
-		"spec too large":  {anObject(func(o *pb.Object) { o.Spec = make([]byte, maxSpecBytes+1) }), "object.spec"},
+		"spec too large":  {anObject(func(o *pb.Object) { o.Spec = make([]byte, catalog.MaxSpec+1) }), "object.spec"},
 		"object kind":     {anObject(func(o *pb.Object) { o.Kind = "Policy/x" }), "object.kind"},
 		"object region":   {anObject(func(o *pb.Object) { o.Version = nil }), "object.version.region"},
 		"acks":            {anObject(func(o *pb.Object) { o.Acks = []string{""} }), "object.acks"},

@@ -1,10 +1,6 @@
 package replication
 
-import (
-	"time"
-
-	"github.com/federator/federator/federation/catalog"
-)
+import "time"
 
 // Limits on received data, which senders also observe.
 const (
@@ -25,7 +21,6 @@ const (
 	maxName      = 253 // names, hosts, ids
 	maxKey       = 512 // record keys
 	maxText      = 1024
-	maxSpecBytes = catalog.MaxSpec
 	maxDERBytes  = 16 << 10
 	maxListBytes = 1 << 20
 	maxThreshold = 10

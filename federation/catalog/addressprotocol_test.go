@@ -1,0 +1,22 @@
+package catalog
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/internal/specsize"
+)
+
+func TestALargeEdgePolicyNeedsANewProtocol(t *testing.T) {
+	list := func(entries int) string {
+		return `{"clientAddresses":{"deny":["::1"` + strings.Repeat(`,"::1"`, entries-1) + `]}}`
+	}
+	for spec, want := range map[string]int{list(256): 13, list(257): 16, `{"a":"` + strings.Repeat("a", MaxSpec) + `"}`: 16} {
+		if found := ObjectKind("edgepolicy").ProtocolFor([]byte(spec)); found != want {
+			t.Errorf("a spec of %d bytes: expected protocol %d, found %d", len(spec), want, found)
+		}
+	}
+	if found := specsize.Of("httproute"); found != MaxSpec {
+		t.Errorf("expected other kinds to have the limit %d, found %d", MaxSpec, found)
+	}
+}
