@@ -1,7 +1,9 @@
 package gatewayapi
 
 import (
+	"cmp"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +15,12 @@ import (
 const (
 	million    = 1_000_000
 	maxFilters = 16
+)
+
+// What nginx and Envoy would replace in a path or in the value of a header.
+var (
+	captureGroup  = regexp.MustCompile(`\$[0-9]`)
+	proxyVariable = regexp.MustCompile(`\$(uri|args|host|scheme|(request|remote|server|http|proxy|ssl)_\w+)\b|%[A-Z_]{3,}(\(.*\))?%`)
 )
 
 // asHTTPFilters converts the filters of a GRPCRoute, which are a subset of those of an HTTPRoute.
@@ -94,7 +102,8 @@ func (c *converter) filters(at string, written []gateway.HTTPRouteFilter) (out t
 				c.warn(at, "ignored, because only a Gateway answers CORS requests")
 			}
 		default: // it may authorize requests, so it must not be skipped
-			c.fail(at, "filters of type %s are not supported; remove it, or give the service a route of its own", f.Type)
+			c.fail(at, "filters of type %s are not supported, and without this one the rule may be public; first protect the rule "+
+				"with an EdgePolicy or an AccessPolicy, or send its requests to a proxy that checks them", f.Type)
 		}
 	}
 	return out, cors
@@ -122,6 +131,9 @@ func (c *converter) headers(at string, written []gateway.HTTPHeader) (out []traf
 			continue
 		}
 		seen[name], out = true, append(out, traffic.Header{Name: name, Value: h.Value})
+		if variable := proxyVariable.FindString(h.Value); variable != "" {
+			c.warn(index(at, i)+".value", "%s is sent as it is written, because values have no variables", variable)
+		}
 	}
 	return out
 }
@@ -153,6 +165,11 @@ func (c *converter) rewrite(at string, hostname *gateway.PreciseHostname, path *
 		r.Prefix = new(*path.ReplacePrefixMatch)
 	default:
 		c.fail(at+".path", "expected type ReplaceFullPath with replaceFullPath, or type ReplacePrefixMatch with replacePrefixMatch")
+	}
+	written := valueOr(cmp.Or(r.FullPath, r.Prefix), "")
+	if variable := cmp.Or(captureGroup.FindString(written), proxyVariable.FindString(written)); variable != "" {
+		c.warn(at+".path", "%s is sent as it is written, because paths have no capture groups or variables; "+
+			"to keep the rest of a path, match a PathPrefix and use ReplacePrefixMatch", variable)
 	}
 	return r
 }
