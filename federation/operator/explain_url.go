@@ -111,7 +111,8 @@ func (s *Server) newVisit(r *routespb.ExplainURLRequest) (v *visit, err error) {
 		return nil, invalid("expected a URL with a port from 1 to 65535, found %.100q", r.GetUrl())
 	}
 	v.port = uint16(number)
-	// A gateway removes dot segments and repeated slashes before it routes.
+	// A gateway decodes unreserved characters, and removes dot segments and repeated slashes, before it routes.
+	parsed.RawPath = ingress.DecodeUnreserved(parsed.EscapedPath())
 	path := repeatedSlashes.ReplaceAllString(cmp.Or(parsed.ResolveReference(parsed).EscapedPath(), "/"), "/")
 	if parsed.RawQuery != "" {
 		path += "?" + parsed.RawQuery
@@ -211,7 +212,15 @@ func (v *visit) chooseRule(l *ingress.Listener, out *routespb.ExplainResponse) *
 		out.Outcome = routespb.OutcomeAmbiguous
 		return nil
 	}
-	for _, rule := range l.Rules(v.host) {
+	for _, step := range ingress.Steps(l.Rules(v.host)) {
+		if step.Refuses(v.request) {
+			out.Outcome = routespb.OutcomeAmbiguous
+			return nil
+		}
+		rule := step.Rule
+		if rule == nil {
+			continue
+		}
 		conditions, unmet := rule.Match.Evaluate(&v.request)
 		out.Matches = append(out.Matches[max(0, len(out.Matches)+1-maxExplainedMatches):], &routespb.Match{
 			Route:      sourceOf(rule.Origin),
@@ -223,10 +232,6 @@ func (v *visit) chooseRule(l *ingress.Listener, out *routespb.ExplainResponse) *
 		})
 		if unmet == "" {
 			return rule
-		}
-		if slices.ContainsFunc(rule.AmbiguousPrefixes(), func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
-			out.Outcome = routespb.OutcomeAmbiguous
-			return nil
 		}
 	}
 	return nil

@@ -1,7 +1,6 @@
 package ingress
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/federator/federator/internal/traffic"
@@ -17,19 +16,15 @@ const AmbiguousPath = `.*/(\.\.?;|;[^/]*/).*`
 // AmbiguousPrefixes returns how the paths start that only their parameters keep from matching a protected rule. For
 // /api/admin these are "/api;" and "/api/admin;". They are refused unless this rule or an earlier one matches.
 func (r *Rule) AmbiguousPrefixes() (prefixes []string) {
-	if r.Failure == "" && !r.Edge.Restricts() {
+	if !r.Refuses() {
 		return nil
 	}
 	path := r.Match.Path
 	if r.Match.PathType == traffic.PathRegex {
-		expression, err := regexp.Compile(path)
-		if err != nil {
-			return nil
-		}
-		path, _ = expression.LiteralPrefix()
+		path = literalPrefix(path)
 	}
 	path = strings.TrimSuffix(path, "/")
-	for end := 1; end <= len(path) && len(prefixes) < maxAmbiguousPrefixes; end++ {
+	for end := 1; end <= len(path) && len(prefixes) < MaxAmbiguousPrefixes; end++ {
 		if end == len(path) || path[end] == '/' {
 			prefixes = append(prefixes, path[:end]+";")
 		}
@@ -37,5 +32,5 @@ func (r *Rule) AmbiguousPrefixes() (prefixes []string) {
 	return prefixes
 }
 
-// maxAmbiguousPrefixes limits the routes that one match adds to a proxy.
-const maxAmbiguousPrefixes = 8
+// MaxAmbiguousPrefixes limits the routes that one match adds to a proxy.
+const MaxAmbiguousPrefixes = 8

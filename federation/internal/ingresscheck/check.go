@@ -138,7 +138,8 @@ func problemFor(kind traffic.Kind, effect compile.Effect) (p feature.Problem) {
 		p.Code, p.Expected, p.Action = "ingress-shadowed", "all of it takes effect", "remove the part that has no effect, or make it more specific"
 	case compile.Unprotected:
 		p.Code, p.Expected = "ingress-unprotected", "edge policies protect the requests that they were written for"
-		p.Action = "make the policy's targetRefs name the route that serves these requests, or delete the policy if they are meant to be public or gone"
+		p.Action = "make the policy's targetRefs name the route that serves these requests; if they are meant to be public, " +
+			"give that route a policy with exempt; if they are gone, delete the policy"
 	}
 	p.Severity = feature.Warning
 	hasListeners := kind == compile.Gateway || kind == compile.ListenerSet

@@ -14,7 +14,7 @@ const (
 	OutcomeNoBackend = "no-backend"
 	// OutcomeFailure means that a gateway's rule or its edge policy is invalid.
 	OutcomeFailure = "failure"
-	// OutcomeAmbiguous means that a gateway refuses the semicolon in the path.
+	// OutcomeAmbiguous means that a gateway refuses a semicolon in the path, or the spelling of the URL.
 	OutcomeAmbiguous = "ambiguous-path"
 )
 

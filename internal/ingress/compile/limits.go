@@ -12,6 +12,8 @@ const (
 
 	// A match counts once more for each of these bytes of its rule.
 	bytesPerWeight = 1 << 10
+	// A route counts once more for each of these entries in the long address lists of its policies.
+	networksPerWeight = 64
 
 	maxKeyPairBytes   = 64 << 10
 	maxAuthorityBytes = 512 << 10

@@ -83,6 +83,9 @@ func (r reader) weighEdgePolicies(p *plan) {
 				p.policyBytes[i] += policy.BytesPerMatch
 			}
 		}
+		if lists := policy.Spec.ClientAddresses; lists.IsLong() && policy.Invalid == "" {
+			p.cost += (len(lists.Allow) + len(lists.Deny)) / networksPerWeight
+		}
 		for i, keys := range policy.KeySets {
 			p.cost += 1 + (len(keys)+len(policy.Spec.JWT.Providers[i].JWKS.CACertificates))/bytesPerWeight
 		}

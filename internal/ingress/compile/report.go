@@ -3,6 +3,7 @@ package compile
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edge"
 	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/traffic/gatewayapi"
 )
@@ -133,7 +133,8 @@ func (s *Store) Reports(kind traffic.Kind) (all []Report) {
 	return all
 }
 
-// Reports returns those of some objects. An object that concerns no Gateway has none.
+// Reports returns those of some objects that have been changed together. An object that concerns no Gateway has none.
+// They include the overlaps that these objects have with the routes of other reports.
 func (s *Source) Reports(keys ...Key) (all []Report) {
 	s.store.lockUpToDate()
 	defer s.store.mu.Unlock()
@@ -141,6 +142,7 @@ func (s *Source) Reports(keys ...Key) (all []Report) {
 	for _, key := range keys {
 		all = append(all, r.report(key)...)
 	}
+	r.reportOverlapsWithOthers(all)
 	return all
 }
 
@@ -265,6 +267,9 @@ func (r reporter) reportGateway(report *Report, key Key, conditions []metav1.Con
 		report.add(RequestsFail, "it presents no certificate to backends: %s", f.unresolved.message)
 	}
 	report.addCondition(RequestsFail, conditions, PolicyFailed, metav1.ConditionTrue)
+	if r.overlapsOn(key.Name).incomplete {
+		report.add(Unprotected, tooManyOverlaps)
+	}
 }
 
 func (r reporter) reportListeners(report *Report, key Key) {
@@ -303,6 +308,16 @@ func (r reporter) reportRoute(report *Report, state *route, parents []gateway.Ro
 		report.add(Shadowed, "%v", warning)
 	}
 	r.reportPlacements(report, p)
+	for _, name := range slices.SortedFunc(maps.Keys(p.rules), traffic.Name.Compare) {
+		for _, o := range r.overlapsOn(name).byTaker[report.Origin] {
+			report.add(Unprotected, "%s", o)
+		}
+		for _, rule := range p.rules[name] {
+			if rule.Edge != nil && rule.Edge.Cache && !rule.Caches() && len(rule.Match.Headers) == 0 && rule.Filters.Redirect == nil {
+				report.add(Shadowed, "the cache is off on rule %d, because it would skip the filters of that rule", rule.Index+1)
+			}
+		}
+	}
 }
 
 func fateOfInvalid(rule gatewayapi.GatewayRule) string {
@@ -327,8 +342,7 @@ func (r reporter) reportPlacements(report *Report, p *plan) {
 	reachable := false
 	for _, at := range p.placements {
 		t := r.tables[at.listener]
-		listeners := r.parents[at.listener.owner].listeners
-		l := listeners[slices.IndexFunc(listeners, func(l *listener) bool { return l.id == at.listener })]
+		l := r.listenerAt(at)
 		if !l.unserved.ok() || !r.frames[at.gateway].refusal.ok() {
 			continue
 		}
@@ -348,12 +362,8 @@ func (r reporter) reportShadows(report *Report, p *plan, host hostID) {
 	if r.shadows[host] == nil {
 		r.shadows[host] = findShadows(host.table.entries[host.name])
 	}
-	var notes, exposed []string
+	var notes []string
 	for e, first := range r.shadows[host] {
-		if lost := lostGuard(e, first); lost != nil && first.route == p.object {
-			exposed = append(exposed, fmt.Sprintf("rule %d takes the requests of rule %d of %s, but %s does not protect it",
-				first.rule.Index+1, e.rule.Index+1, e.route.key, lost.Origin))
-		}
 		switch {
 		case e.route != p.object:
 		case e.stream != nil:
@@ -367,23 +377,6 @@ func (r reporter) reportShadows(report *Report, p *plan, host hostID) {
 	for _, note := range notes {
 		report.add(Shadowed, "%s", note)
 	}
-	slices.Sort(exposed)
-	for _, note := range exposed {
-		report.add(Unprotected, "%s", note)
-	}
-}
-
-// lostGuard returns a policy that protects a shadowed entry and not the one that comes first, or nil.
-func lostGuard(shadowed, first *entry) *edge.Resolved {
-	if shadowed.rule == nil || first.rule.Failure != "" {
-		return nil
-	}
-	for _, policy := range shadowed.rule.Edge.Guards() {
-		if !slices.Contains(first.rule.Edge.Guards(), policy) {
-			return policy
-		}
-	}
-	return nil
 }
 
 func findShadows(entries []*entry) map[*entry]*entry {

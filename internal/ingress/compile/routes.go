@@ -100,6 +100,7 @@ func (r reader) planRoute(key Key) {
 		return
 	}
 	r.routes[key] = &state
+	r.overlaps = nil
 	r.charge(key, old, state.plan)
 	r.mark(installRoute, key)
 	r.touch(result, key)
@@ -289,8 +290,10 @@ func (r reader) buildRules(p *plan, rules []traffic.RouteRule, old map[traffic.N
 			} else if protection != nil {
 				rule.Failure = protection.Failure
 			}
-			for _, rule.Match = range rules[i].Matches {
-				all = append(all, new(rule))
+			for _, written := range rules[i].Matches {
+				for _, rule.Match = range ingress.Spellings(written) {
+					all = append(all, new(rule))
+				}
 			}
 		}
 		for i, previous := range old[at.gateway][:min(len(all), len(old[at.gateway]))] {

@@ -43,6 +43,9 @@ type Source struct {
 	backendTLS   map[traffic.Name]map[ingress.BackendPort]*ingress.BackendTLS
 	gateways     map[traffic.Name]*ingress.Gateway
 	statuses     map[Key]*Status
+
+	// overlaps are found when a report needs them, and forgotten when a route changes.
+	overlaps map[traffic.Name]*overlaps
 }
 
 func newSource(store *Store, cluster string) *Source {

@@ -52,17 +52,6 @@ func (e *Effective) Restricts() bool {
 	return e != nil && (e.Failure != "" || e.MaxBodyBytes > 0 || len(e.Tokens)+len(e.Keys)+len(e.Addresses)+len(e.Limits) > 0)
 }
 
-// Guards returns the policies that decide who may call. e may be nil.
-func (e *Effective) Guards() (policies []*Resolved) {
-	if e == nil {
-		return nil
-	}
-	for _, b := range e.Claims {
-		policies = append(policies, b.Policy)
-	}
-	return slices.Concat(policies, e.Keys, e.Addresses)
-}
-
 // Bound is a policy with the policies whose token and API key it reads. Either may be nil.
 type Bound struct {
 	Policy, Token, Key *Resolved

@@ -61,9 +61,12 @@ func Resolve(o *traffic.Object, secrets SecretLookup) *Resolved {
 	return r
 }
 
-// bytesPerMatch leaves out the API keys and the providers, which a gateway holds only once.
+// bytesPerMatch leaves out the API keys, the providers and long lists of addresses, which a gateway holds only once.
 func bytesPerMatch(p *Policy) int {
-	repeated := Policy{ClientAddresses: p.ClientAddresses, RateLimits: p.RateLimits}
+	repeated := Policy{RateLimits: p.RateLimits}
+	if !p.ClientAddresses.IsLong() {
+		repeated.ClientAddresses = p.ClientAddresses
+	}
 	if p.JWT != nil {
 		repeated.JWT = &JWT{Claims: p.JWT.Claims, Scopes: p.JWT.Scopes, ForwardClaims: p.JWT.ForwardClaims}
 	}

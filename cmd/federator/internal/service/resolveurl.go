@@ -89,7 +89,7 @@ func describeGatewayOutcome(g *routespb.GatewayRequest, isHTTP bool) string {
 		failure = "the request fails with status 500"
 	}
 	if outcome == routespb.OutcomeAmbiguous {
-		return "none, because the semicolon makes the path ambiguous, so the request fails with status 400"
+		return "none, because a semicolon or its spelling makes the URL ambiguous, so the request fails with status 400"
 	}
 	if len(matches) == 0 {
 		return "none has this host name, so " + failure

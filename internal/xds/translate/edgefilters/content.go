@@ -34,10 +34,7 @@ func requestID(id *edge.RequestID) *headermutationv3.HeaderMutationPerRoute {
 		return nil
 	}
 	set := func(format string) []*mutationv3.HeaderMutation {
-		return []*mutationv3.HeaderMutation{{Action: &mutationv3.HeaderMutation_Append{Append: &corev3.HeaderValueOption{
-			Header:       &corev3.HeaderValue{Key: id.HeaderName(), Value: format},
-			AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
-		}}}}
+		return []*mutationv3.HeaderMutation{SetHeader(id.HeaderName(), format)}
 	}
 	return &headermutationv3.HeaderMutationPerRoute{Mutations: &headermutationv3.Mutations{
 		RequestMutations:  set("%UNIQUE_ID%"),

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -14,11 +13,10 @@ import (
 	localratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/local_ratelimit/v3"
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	rbacfilterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
-	proxyprotocolv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/proxy_protocol/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	networkrbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/rbac/v3"
-	earlyheadersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edge"
@@ -30,6 +28,8 @@ import (
 const (
 	requestIDFilter = "edge_request_id"
 	addressFilter   = "edge_addresses"
+	listNamesFilter = "edge_list_names"
+	listsFilter     = "edge_address_lists"
 	jwtFilter       = "edge_jwt"
 	// IdentityFilter has the digests of the API keys.
 	IdentityFilter   = "edge_identity"
@@ -42,25 +42,6 @@ const (
 	connectionFilter = "edge_connections"
 )
 
-// Listener makes a listener expect the PROXY protocol if the Gateway's policy says so.
-func Listener(g *ingress.Gateway, _ *ingress.Port, l *listenerv3.Listener) {
-	if g.Edge.ProxyProtocol {
-		l.ListenerFilters = slices.Insert(l.ListenerFilters, 0, &listenerv3.ListenerFilter{
-			Name:       "proxy_protocol",
-			ConfigType: &listenerv3.ListenerFilter_TypedConfig{TypedConfig: translate.Pack(&proxyprotocolv3.ProxyProtocol{})},
-		})
-	}
-}
-
-// Manager sets the trusted hops, and removes the headers that only the gateway may set.
-func Manager(g *ingress.Gateway, _ *ingress.Port, m *hcmv3.HttpConnectionManager) {
-	m.XffNumTrustedHops = g.Edge.TrustedHops
-	verified := &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: translate.Matcher(edge.VerifiedPrefix + "*")}
-	remove := &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_RemoveOnMatch_{RemoveOnMatch: verified}}
-	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions,
-		extension("verified", &earlyheadersv3.HeaderMutation{Mutations: []*mutationv3.HeaderMutation{remove}}))
-}
-
 // Filters returns the HTTP filters of every listener, which belong after CORS. They are disabled by default.
 //
 // Rate limits follow authentication, because they count by its results. The cache is last, so that a cached response
@@ -69,6 +50,8 @@ func Filters() []*hcmv3.HttpFilter {
 	filters := []*hcmv3.HttpFilter{
 		translate.HTTPFilter(requestIDFilter, &headermutationv3.HeaderMutation{}),
 		translate.HTTPFilter(addressFilter, &rbacfilterv3.RBAC{}),
+		translate.HTTPFilter(listNamesFilter, &headermutationv3.HeaderMutation{}),
+		discoveredFilter(listsFilter, &rbacfilterv3.RBAC{}),
 		discoveredFilter(jwtFilter, &jwtv3.JwtAuthentication{}),
 		discoveredFilter(IdentityFilter, &luav3.Lua{}),
 		translate.HTTPFilter(claimsFilter, &rbacfilterv3.RBAC{}),
@@ -107,7 +90,8 @@ func Extensions(g *ingress.Gateway) map[string]proto.Message {
 	return map[string]proto.Message{
 		jwtFilter:        jwtAuthentication(u.tokens),
 		IdentityFilter:   identityScript(u.keys),
-		connectionFilter: connectionRules(g.Edge.Default),
+		connectionFilter: connectionRules(g.Edge),
+		listsFilter:      longLists(g),
 	}
 }
 
@@ -124,7 +108,11 @@ func Route(_ *ingress.Gateway, r *ingress.Rule, route *routev3.Route) {
 	}
 	nameGuards(e, route)
 	configure(requestIDFilter, requestID(e.RequestID))
-	configure(addressFilter, requestRules(addressRules(e.Addresses)))
+	configure(addressFilter, shortLists(e))
+	if names := namesOfLongLists(e.Addresses); names != "" {
+		configure(listNamesFilter, nameLongLists(names))
+		configure(listsFilter, &routev3.FilterConfig{Config: &anypb.Any{}}) // which only enables it
+	}
 	configure(jwtFilter, jwtRequirement(e.Tokens))
 	configure(IdentityFilter, identityPlan(e))
 	configure(claimsFilter, requestRules(claimRules(e.Claims)))
@@ -133,8 +121,7 @@ func Route(_ *ingress.Gateway, r *ingress.Rule, route *routev3.Route) {
 	configure(bodyFilter, bodyLimit(e.MaxBodyBytes))
 	configure(brotliFilter, compression(e.Compression))
 	configure(gzipFilter, compression(e.Compression))
-	// The cache knows a response only by its URL. It would mix up rules that differ in their headers.
-	configure(cacheFilter, cache(e.Cache && len(r.Match.Headers) == 0))
+	configure(cacheFilter, cache(r.Caches()))
 }
 
 // used has what the rules of a Gateway need from its extensions.

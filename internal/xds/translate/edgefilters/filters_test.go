@@ -292,6 +292,9 @@ func tooManyKeys(t *testing.T, g *gateway) func(*testing.T) {
 	}
 }
 
+// fromOneClient is needed on the rules that depend on the client's address.
+const fromOneClient = "X-Forwarded-For: 192.0.2.1"
+
 func clientAddresses(t *testing.T, g *gateway) func(*testing.T) {
 	g.add(t, "addresses", `clientAddresses: {allow: [192.0.2.0/24, "2001:db8::/32"], deny: [192.0.2.7]}`,
 		"clientAddresses: {allow: [0.0.0.0/0, '::/0'], deny: [192.0.2.8]}")
@@ -372,7 +375,7 @@ func requestID(t *testing.T, g *gateway) func(*testing.T) {
 	return func(t *testing.T) {
 		ids := map[string]bool{}
 		for host, header := range map[string]string{"id": "X-Request-Id", "named": "X-Trace"} {
-			r := g.get(host, header+": mine")
+			r := g.get(host, header+": mine", fromOneClient)
 			if id := r.header.Get(header); len(id) != 36 || id != r.seen(header) || ids[id] {
 				t.Errorf("expected the same new ID on both sides, found %q and %q", id, r.seen(header))
 			}
@@ -391,7 +394,9 @@ func cache(t *testing.T, g *gateway) func(*testing.T) {
 	g.add(t, "byheader", "cache: {}").Match.Headers = []traffic.ValueMatch{{Name: "x-canary", Value: "1"}}
 	return func(t *testing.T) {
 		repeats := func(host string) bool {
-			serial := func() string { return g.expect(t, host, 200, host, "X-Api-Key: 0123456789abcdef").header.Get("Serial") }
+			serial := func() string {
+				return g.expect(t, host, 200, host, "X-Api-Key: 0123456789abcdef", fromOneClient).header.Get("Serial")
+			}
 			first := serial()
 			return serial() == first
 		}

@@ -25,10 +25,15 @@ func nameGuards(e *edge.Effective, route *routev3.Route) {
 	for _, b := range e.Limits {
 		limiting = append(limiting, b.Policy)
 	}
+	// The script checks API keys, and the form of a token.
+	byScript := sections("apiKeys", e.Keys)
+	if len(byScript) == 0 {
+		byScript = sections("jwt", e.Tokens)
+	}
 	guards := map[string]string{}
 	for key, names := range map[string][]string{
 		ir.TokenGuard: sections("jwt", e.Tokens),
-		ir.KeyGuard:   sections("apiKeys", e.Keys),
+		ir.KeyGuard:   byScript,
 		ir.RuleGuard:  slices.Concat(sections("clientAddresses", e.Addresses), sections("jwt", demandingClaims)),
 		ir.LimitGuard: sections("rateLimits", limiting),
 	} {

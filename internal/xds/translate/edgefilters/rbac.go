@@ -1,12 +1,9 @@
 package edgefilters
 
 import (
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
 	rbacfilterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
-	networkrbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/rbac/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/internal/ingress/edge"
 )
@@ -31,42 +28,6 @@ func requestRules(rules *rbacv3.RBAC) *rbacfilterv3.RBACPerRoute {
 		return nil
 	}
 	return &rbacfilterv3.RBACPerRoute{Rbac: &rbacfilterv3.RBAC{Rules: rules}}
-}
-
-func connectionRules(ofGateway *edge.Effective) *networkrbacv3.RBAC {
-	config := &networkrbacv3.RBAC{StatPrefix: connectionFilter}
-	switch {
-	case ofGateway == nil:
-	case ofGateway.Failure != "":
-		config.Rules = &rbacv3.RBAC{Action: rbacv3.RBAC_ALLOW} // nobody
-	default:
-		config.Rules = addressRules(ofGateway.Addresses)
-	}
-	return config
-}
-
-func addressRules(policies []*edge.Resolved) *rbacv3.RBAC {
-	var conditions []*rbacv3.Principal
-	for _, p := range policies {
-		if allow := p.Spec.ClientAddresses.Allow; len(allow) > 0 {
-			conditions = append(conditions, fromNetworks(allow))
-		}
-		if deny := p.Spec.ClientAddresses.Deny; len(deny) > 0 {
-			conditions = append(conditions, &rbacv3.Principal{Identifier: &rbacv3.Principal_NotId{NotId: fromNetworks(deny)}})
-		}
-	}
-	return allowOnly(conditions)
-}
-
-// fromNetworks matches the client's address as the trusted hops or the PROXY protocol report it.
-func fromNetworks(networks []string) *rbacv3.Principal {
-	var choices []*rbacv3.Principal
-	for _, written := range networks {
-		network, _ := edge.ParseNetwork(written) // the policy is valid
-		cidr := &corev3.CidrRange{AddressPrefix: network.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(network.Bits()))}
-		choices = append(choices, &rbacv3.Principal{Identifier: &rbacv3.Principal_RemoteIp{RemoteIp: cidr}})
-	}
-	return anyOf(choices)
 }
 
 func claimRules(policies []edge.Bound) *rbacv3.RBAC {

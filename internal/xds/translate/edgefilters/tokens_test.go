@@ -205,16 +205,16 @@ func floodOfOneClient(t *testing.T, g *gateway) func(*testing.T) {
 		"rateLimits: [{requests: 2, unit: Hour, tiers: [{name: paid, requests: 40}]}]")
 	return func(t *testing.T) {
 		for _, host := range []string{"flood-shared", "flood-address", "flood-tier"} {
-			g.overrun(t, host, "X-Team: a", "X-Api-Key: 0000000000000ann")
+			g.overrun(t, host, "X-Team: a", "X-Api-Key: 0000000000000ann", fromOneClient)
 			// A shared guard would have recovered by now. So the others, who all are within their limits, come as a burst.
 			var clients sync.WaitGroup
 			for i := range 140 {
 				clients.Go(func() {
 					if i%4 != 3 {
-						g.get(host, "X-Team: a", "X-Api-Key: 0000000000000ann")
+						g.get(host, "X-Team: a", "X-Api-Key: 0000000000000ann", fromOneClient)
 						return
 					}
-					g.expect(t, "another client of "+host, 200, host, fmt.Sprint("X-Team: ", i), "X-Api-Key: 0000000000000bob")
+					g.expect(t, "another client of "+host, 200, host, fmt.Sprint("X-Team: ", i), "X-Api-Key: 0000000000000bob", fromOneClient)
 				})
 			}
 			clients.Wait()
@@ -229,8 +229,8 @@ func waitUnderAFlood(t *testing.T, g *gateway) func(*testing.T) {
 	}
 	return func(t *testing.T) {
 		for host := range hosts {
-			g.admitted(t, 2, host)
-			r := g.overrun(t, host)
+			g.admitted(t, 2, host, fromOneClient)
+			r := g.overrun(t, host, fromOneClient)
 			if wait, _ := strconv.Atoi(r.header.Get("Retry-After")); wait < 3400 || wait > 3600 {
 				t.Errorf("%s: expected to wait for about an hour, found %v", host, r.header)
 			}

@@ -99,7 +99,7 @@ func (to *backend) httpProtocol(grpc bool) string {
 	return http1
 }
 
-// copyOf returns the gateway's copy of one of the service's clusters. variant is the protocol, or that of a mirror.
+// copyOf returns the gateway's copy of one of the service's clusters. variant is the protocol, or that of a mirror or the cache.
 func (b *build) copyOf(to *backend, source, protocol, variant string, policy traffic.Effective) item {
 	o := &to.service.Config
 	name, spec := o.IngressCopy(source, variant, policy)
@@ -110,6 +110,9 @@ func (b *build) copyOf(to *backend, source, protocol, variant string, policy tra
 	c.EdsClusterConfig.EdsConfig = translate.AwaitedOverADS()
 	if to.tls != nil && protocol != plainStream {
 		to.tls.apply(c)
+	}
+	if strings.HasSuffix(variant, cachedSuffix) {
+		addCachedScript(c)
 	}
 	r := encodeCluster(c)
 	r.Servers = o.SidecarServers(to.port)

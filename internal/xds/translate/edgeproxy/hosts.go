@@ -55,7 +55,7 @@ func follow[K comparable](b *build, l *list[K], keys []K, newEntry func(K) entry
 type portRoutes struct {
 	hosts list[hostKey]
 	// rules are those of each host, by its key without the source.
-	rules map[hostKey]*list[hostItem]
+	rules map[hostKey]*list[ingress.Step]
 }
 
 // hostKeys returns the hosts of a port. Each listener has one for its own host name, so that its requests never
@@ -92,14 +92,14 @@ func (key hostKey) anyVersion() hostKey {
 func (b *build) followHosts(port *ingress.Port) *division {
 	p := b.previous.ports[port.Number]
 	if p == nil {
-		p = &portRoutes{rules: map[hostKey]*list[hostItem]{}}
+		p = &portRoutes{rules: map[hostKey]*list[ingress.Step]{}}
 	}
 	b.ports[port.Number] = p
 	keys := hostKeys(port)
 	p.forgetAllBut(keys)
 	follow(b, &p.hosts, keys, func(key hostKey) entry {
 		if p.rules[key.anyVersion()] == nil {
-			p.rules[key.anyVersion()] = &list[hostItem]{}
+			p.rules[key.anyVersion()] = &list[ingress.Step]{}
 		}
 		e := entry{part: b.virtualHost(port, key, p.rules[key.anyVersion()]), open: key.name == "" || key.name[0] == '*'}
 		if !e.open {
@@ -126,23 +126,23 @@ func (p *portRoutes) forgetAllBut(keys []hostKey) {
 }
 
 // virtualHost has the routes of a host's rules or, if these are many, routes to the tables of their paths.
-func (b *build) virtualHost(port *ingress.Port, key hostKey, rules *list[hostItem]) *part {
+func (b *build) virtualHost(port *ingress.Port, key hostKey, rules *list[ingress.Step]) *part {
 	var sources []*ingress.Rule
 	if key.source != nil {
 		sources = key.source.Rules
 	}
-	follow(b, rules, itemsOf(sources), func(i hostItem) entry {
-		if i.rule == nil {
-			return refusal(i.refused)
+	follow(b, rules, ingress.Steps(sources), func(step ingress.Step) entry {
+		if step.Rule == nil {
+			return refusal(step)
 		}
-		return entryOf(&i.rule.Match, b.rule(ruleKey{i.rule, port.Number, key.scheme}))
+		return entryOf(&step.Rule.Match, b.rule(ruleKey{step.Rule, port.Number, key.scheme}))
 	})
 	head := &routev3.VirtualHost{Name: domainOf(key.name), Domains: []string{domainOf(key.name)}}
 	if key.listener != "" {
 		head.Routes = []*routev3.Route{misdirected(key.listener)}
 	}
 	if key.source != nil {
-		head.Routes = append(head.Routes, ambiguousPaths())
+		head.Routes = append(head.Routes, invalidHosts(key.name), ambiguousPaths())
 	}
 	var host *part
 	if len(rules.regions) == 1 {

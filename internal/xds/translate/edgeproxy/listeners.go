@@ -11,7 +11,6 @@ import (
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
-	corsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/cors/v3"
 	inspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/tls_inspector/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	earlyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
@@ -125,7 +124,7 @@ func (b *build) tlsChains(port *ingress.Port, l *ingress.Listener, manager *anyp
 		return b.streamChains(port, l, tls)
 	}
 	// Protobuf merges messages whose encodings are concatenated.
-	own := translate.Pack(&hcmv3.HttpConnectionManager{EarlyHeaderMutationExtensions: earlyMutations(setHeader(listenerHeader, domainOf(l.Hostname)))})
+	own := translate.Pack(&hcmv3.HttpConnectionManager{EarlyHeaderMutationExtensions: setEarly(listenerHeader, domainOf(l.Hostname))})
 	own.Value = slices.Concat(manager.GetValue(), own.GetValue())
 	chain := chainFor(l.Hostname, tls)
 	chain.Filters = httpFilters(own)
@@ -168,36 +167,18 @@ func (b *build) httpManager(port *ingress.Port) *hcmv3.HttpConnectionManager {
 	edgefilters.Manager(b.gateway, port, m)
 	b.observer.CountRequests(m, envoy.ClusterAsTarget)
 
-	mutations := []*mutationv3.HeaderMutation{setHeader(tableHeader, portName(port)), removeHeader(envoy.SourceRegionHeader)}
-	if m.GetXffNumTrustedHops() == 0 {
-		for _, name := range []string{"forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-real-ip"} {
-			mutations = append(mutations, removeHeader(name))
-		}
-	}
-	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions, earlyMutations(mutations...)...)
+	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions, setEarly(tableHeader, portName(port))...)
 	return m
 }
 
 // httpFilterChain is the same for all Gateways. CORS comes before authentication, because a browser's preflight
 // request has no credentials.
 func httpFilterChain() []*hcmv3.HttpFilter {
-	cors := translate.HTTPFilter(corsFilter, &corsv3.Cors{})
-	cors.Disabled = true
-	return slices.Concat(tableFilters(), []*hcmv3.HttpFilter{cors}, edgefilters.Filters(), envoy.ClientHTTPManager("").GetHttpFilters())
+	return slices.Concat(tableFilters(), corsFilters(), edgefilters.Filters(), envoy.ClientHTTPManager("").GetHttpFilters())
 }
 
-// earlyMutations change a request before Envoy selects its route.
-func earlyMutations(mutations ...*mutationv3.HeaderMutation) []*corev3.TypedExtensionConfig {
+// setEarly sets a header before Envoy selects the route.
+func setEarly(name, value string) []*corev3.TypedExtensionConfig {
+	mutations := []*mutationv3.HeaderMutation{edgefilters.SetHeader(name, value)}
 	return []*corev3.TypedExtensionConfig{{Name: "headers", TypedConfig: translate.Pack(&earlyv3.HeaderMutation{Mutations: mutations})}}
-}
-
-func setHeader(name, value string) *mutationv3.HeaderMutation {
-	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Append{Append: &corev3.HeaderValueOption{
-		Header:       &corev3.HeaderValue{Key: name, Value: value},
-		AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
-	}}}
-}
-
-func removeHeader(name string) *mutationv3.HeaderMutation {
-	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Remove{Remove: name}}
 }

@@ -59,7 +59,8 @@ func (b *build) rule(key ruleKey) *part {
 	if done := b.rules[key]; done != nil {
 		return done
 	}
-	r := ruleBuild{build: b, part: &part{}, from: key.Rule, policy: key.Policy.At(b.now), grpc: key.Origin.Kind == traffic.GRPCRoute}
+	r := ruleBuild{build: b, part: &part{}, from: b.withUsableCache(key.Rule), policy: key.Policy.At(b.now)}
+	r.grpc = key.Origin.Kind == traffic.GRPCRoute
 	r.expires, r.restricted = r.policy.FaultEnd(), key.Edge.Restricts()
 	host := &routev3.VirtualHost{Name: "rule", Domains: []string{"*"}, Routes: r.envoyRoutes(key)}
 	if translate.ValidateHost(host) != nil {
@@ -179,8 +180,12 @@ func (r ruleBuild) toVersions(to *backend, branch ir.Branch) (out []ir.Branch) {
 		shares = []ir.Branch{{Weight: 1, Cluster: to.service.Cluster(to.port)}}
 	}
 	branch.Filters.Policy = &policy
+	variant := protocol
+	if r.from.Caches() {
+		variant += cachedSuffix
+	}
 	for _, share := range shares {
-		cluster := r.copyOf(to, share.Cluster, protocol, protocol, policy)
+		cluster := r.copyOf(to, share.Cluster, protocol, variant, policy)
 		r.needs = append(r.needs, cluster)
 		branch.Weight, branch.Cluster = share.Weight, cluster.Name
 		out = append(out, branch)

@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/internal/xds/translate/edgefilters"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -121,7 +122,7 @@ func (b *build) toTable(step, prefix string, t *table) *routev3.Route {
 		}
 	}
 	translate.ConfigureFilter(&route.TypedPerFilterConfig, step, &headermutationv3.HeaderMutationPerRoute{
-		Mutations: &headermutationv3.Mutations{RequestMutations: []*mutationv3.HeaderMutation{setHeader(tableHeader, t.name)}},
+		Mutations: &headermutationv3.Mutations{RequestMutations: []*mutationv3.HeaderMutation{edgefilters.SetHeader(tableHeader, t.name)}},
 	})
 	return route
 }
@@ -172,7 +173,9 @@ func (b *build) dividedByHost(name string, regions []*region) *table {
 // newTable returns the table that has some virtual hosts.
 func newTable(name string, hosts *part) *table {
 	head := translate.Pack(&routev3.RouteConfiguration{
-		Name: name, IgnorePortInHostMatching: true, RequestHeadersToRemove: []string{tableHeader, listenerHeader},
+		Name:                     name,
+		IgnorePortInHostMatching: true,
+		RequestHeadersToRemove:   append([]string{tableHeader, listenerHeader}, edgefilters.InternalHeaders()...),
 	})
 	routes := translate.EncodeBytes(translate.RDS, name, append(head.GetValue(), hosts.encoded...))
 	routes.Clusters, routes.Tables = sortedSet(hosts.clusters), sortedSet(hosts.tables)

@@ -25,9 +25,6 @@ import (
 
 // This file adapts the clusters, routes and filters of services to an ingress gateway.
 
-// SourceRegionHeader is the header that a gateway must not accept from its clients.
-const SourceRegionHeader = sourceRegionHeader
-
 // IngressRoutes translates a rule whose port is that of a listener with the scheme http or https.
 func IngressRoutes(r *ir.Rule, scheme string) []*routev3.Route {
 	routes := limitGRPCStreams(routesOfRule(r, hostNames{scheme: scheme}), r.GRPC, catalog.Port{})

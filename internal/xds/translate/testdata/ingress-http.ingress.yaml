@@ -31,6 +31,9 @@ listeners:
                     '@type': envoy.extensions.filters.http.set_filter_state.v3.Config
                     clear_route_cache: true
                   disabled: true
+                - name: cors_vary
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
                 - name: cors
                   typed_config: {'@type': envoy.extensions.filters.http.cors.v3.Cors}
                   disabled: true
@@ -39,6 +42,14 @@ listeners:
                   disabled: true
                 - name: edge_addresses
                   typed_config: {'@type': envoy.extensions.filters.http.rbac.v3.RBAC}
+                  disabled: true
+                - name: edge_list_names
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: edge_address_lists
+                  config_discovery:
+                    config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
+                    type_urls: [envoy.extensions.filters.http.rbac.v3.RBAC]
                   disabled: true
                 - name: edge_jwt
                   config_discovery:
@@ -259,10 +270,26 @@ listeners:
               delayed_close_timeout: 0s
               use_remote_address: true
               early_header_mutation_extensions:
-                - name: verified
+                - name: client
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
-                    mutations: [{remove_on_match: {key_matcher: {prefix: x-verified-}}}]
+                    mutations:
+                      - {remove_on_match: {key_matcher: {prefix: x-federator-}}}
+                      - {remove_on_match: {key_matcher: {prefix: x-forwarded}}}
+                      - {remove: forwarded}
+                      - {remove: forwarded-for}
+                      - {remove: x-original-forwarded-for}
+                      - {remove: x-real-ip}
+                      - {remove: client-ip}
+                      - {remove: x-client-ip}
+                      - {remove: x-cluster-client-ip}
+                      - {remove: true-client-ip}
+                      - {remove: cf-connecting-ip}
+                      - {remove: fastly-client-ip}
+                      - {remove: x-original-url}
+                      - {remove: x-rewrite-url}
+                      - {remove_on_match: {key_matcher: {prefix: x-envoy-}}}
+                      - {remove_on_match: {key_matcher: {prefix: x-verified-}}}
                 - name: headers
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
@@ -270,12 +297,6 @@ listeners:
                       - append:
                           header: {key: x-federator-table, value: port-443}
                           append_action: OVERWRITE_IF_EXISTS_OR_ADD
-                      - {remove: x-federator-source-region}
-                      - {remove: forwarded}
-                      - {remove: x-forwarded-for}
-                      - {remove: x-forwarded-host}
-                      - {remove: x-forwarded-port}
-                      - {remove: x-real-ip}
                 - name: headers
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
@@ -339,6 +360,9 @@ listeners:
                     '@type': envoy.extensions.filters.http.set_filter_state.v3.Config
                     clear_route_cache: true
                   disabled: true
+                - name: cors_vary
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
                 - name: cors
                   typed_config: {'@type': envoy.extensions.filters.http.cors.v3.Cors}
                   disabled: true
@@ -347,6 +371,14 @@ listeners:
                   disabled: true
                 - name: edge_addresses
                   typed_config: {'@type': envoy.extensions.filters.http.rbac.v3.RBAC}
+                  disabled: true
+                - name: edge_list_names
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: edge_address_lists
+                  config_discovery:
+                    config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
+                    type_urls: [envoy.extensions.filters.http.rbac.v3.RBAC]
                   disabled: true
                 - name: edge_jwt
                   config_discovery:
@@ -567,10 +599,26 @@ listeners:
               delayed_close_timeout: 0s
               use_remote_address: true
               early_header_mutation_extensions:
-                - name: verified
+                - name: client
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
-                    mutations: [{remove_on_match: {key_matcher: {prefix: x-verified-}}}]
+                    mutations:
+                      - {remove_on_match: {key_matcher: {prefix: x-federator-}}}
+                      - {remove_on_match: {key_matcher: {prefix: x-forwarded}}}
+                      - {remove: forwarded}
+                      - {remove: forwarded-for}
+                      - {remove: x-original-forwarded-for}
+                      - {remove: x-real-ip}
+                      - {remove: client-ip}
+                      - {remove: x-client-ip}
+                      - {remove: x-cluster-client-ip}
+                      - {remove: true-client-ip}
+                      - {remove: cf-connecting-ip}
+                      - {remove: fastly-client-ip}
+                      - {remove: x-original-url}
+                      - {remove: x-rewrite-url}
+                      - {remove_on_match: {key_matcher: {prefix: x-envoy-}}}
+                      - {remove_on_match: {key_matcher: {prefix: x-verified-}}}
                 - name: headers
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
@@ -578,12 +626,6 @@ listeners:
                       - append:
                           header: {key: x-federator-table, value: port-443}
                           append_action: OVERWRITE_IF_EXISTS_OR_ADD
-                      - {remove: x-federator-source-region}
-                      - {remove: forwarded}
-                      - {remove: x-forwarded-for}
-                      - {remove: x-forwarded-host}
-                      - {remove: x-forwarded-port}
-                      - {remove: x-real-ip}
                 - name: headers
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
@@ -650,6 +692,15 @@ routes:
               status: 421
               body: {inline_string: "federator: this host needs a connection of its own\n"}
           - match:
+              prefix: /
+              headers:
+                - {name: ':authority', string_match: {contains: ':'}}
+                - name: :authority
+                  string_match:
+                    safe_regex: {google_re2: {max_program_size: 20000}, regex: '[!-9;-~]*(?::[0-9]*)?'}
+                  invert_match: true
+            direct_response: {status: 400, body: {inline_string: "federator: the host is invalid\n"}}
+          - match:
               safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
               headers: [{name: ':path', string_match: {contains: ;}}]
             direct_response:
@@ -687,6 +738,9 @@ routes:
                 max_age: "5"
                 allow_credentials: false
                 forward_not_matching_preflights: false
+              cors_vary:
+                '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutationPerRoute
+                mutations: {response_mutations: [{append: {header: {key: vary, value: Origin}}}]}
           - name: rule 1 of httproute/shop/storefront
             match:
               path_separated_prefix: /api
@@ -707,6 +761,9 @@ routes:
                 max_age: "5"
                 allow_credentials: false
                 forward_not_matching_preflights: false
+              cors_vary:
+                '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutationPerRoute
+                mutations: {response_mutations: [{append: {header: {key: vary, value: Origin}}}]}
           - match:
               path_separated_prefix: /api
               headers:
@@ -724,6 +781,9 @@ routes:
                 max_age: "5"
                 allow_credentials: false
                 forward_not_matching_preflights: false
+              cors_vary:
+                '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutationPerRoute
+                mutations: {response_mutations: [{append: {header: {key: vary, value: Origin}}}]}
           - name: rule 2 of httproute/shop/storefront
             match:
               path_separated_prefix: /old
@@ -764,7 +824,11 @@ routes:
                 - cluster: checkout-v2.shop:8080/ingress-http1/mirror
                   runtime_fraction: {default_value: {numerator: 1000000, denominator: MILLION}}
                   disable_shadow_host_suffix_append: true
-    request_headers_to_remove: [x-federator-table, x-federator-listener]
+    request_headers_to_remove:
+      - x-federator-table
+      - x-federator-listener
+      - x-federator-client
+      - x-federator-lists
     ignore_port_in_host_matching: true
 secrets:
   - name: authorities/system

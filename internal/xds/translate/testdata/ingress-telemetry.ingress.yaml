@@ -273,6 +273,9 @@ listeners:
                     '@type': envoy.extensions.filters.http.set_filter_state.v3.Config
                     clear_route_cache: true
                   disabled: true
+                - name: cors_vary
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
                 - name: cors
                   typed_config: {'@type': envoy.extensions.filters.http.cors.v3.Cors}
                   disabled: true
@@ -281,6 +284,14 @@ listeners:
                   disabled: true
                 - name: edge_addresses
                   typed_config: {'@type': envoy.extensions.filters.http.rbac.v3.RBAC}
+                  disabled: true
+                - name: edge_list_names
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: edge_address_lists
+                  config_discovery:
+                    config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
+                    type_urls: [envoy.extensions.filters.http.rbac.v3.RBAC]
                   disabled: true
                 - name: edge_jwt
                   config_discovery:
@@ -568,10 +579,26 @@ listeners:
                     log_name: tap
               use_remote_address: true
               early_header_mutation_extensions:
-                - name: verified
+                - name: client
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
-                    mutations: [{remove_on_match: {key_matcher: {prefix: x-verified-}}}]
+                    mutations:
+                      - {remove_on_match: {key_matcher: {prefix: x-federator-}}}
+                      - {remove_on_match: {key_matcher: {prefix: x-forwarded}}}
+                      - {remove: forwarded}
+                      - {remove: forwarded-for}
+                      - {remove: x-original-forwarded-for}
+                      - {remove: x-real-ip}
+                      - {remove: client-ip}
+                      - {remove: x-client-ip}
+                      - {remove: x-cluster-client-ip}
+                      - {remove: true-client-ip}
+                      - {remove: cf-connecting-ip}
+                      - {remove: fastly-client-ip}
+                      - {remove: x-original-url}
+                      - {remove: x-rewrite-url}
+                      - {remove_on_match: {key_matcher: {prefix: x-envoy-}}}
+                      - {remove_on_match: {key_matcher: {prefix: x-verified-}}}
                 - name: headers
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
@@ -579,12 +606,6 @@ listeners:
                       - append:
                           header: {key: x-federator-table, value: port-80}
                           append_action: OVERWRITE_IF_EXISTS_OR_ADD
-                      - {remove: x-federator-source-region}
-                      - {remove: forwarded}
-                      - {remove: x-forwarded-for}
-                      - {remove: x-forwarded-host}
-                      - {remove: x-forwarded-port}
-                      - {remove: x-real-ip}
               generate_request_id: false
               proxy_100_continue: true
               upgrade_configs: [{upgrade_type: websocket}, {upgrade_type: spdy/3.1}, {upgrade_type: tcp}]
@@ -646,6 +667,16 @@ routes:
         domains: ['*']
         routes:
           - match:
+              prefix: /
+              headers:
+                - name: :authority
+                  string_match:
+                    safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: (?:[-\w]+(?:\.[-\w]+)*|\[[0-9A-Fa-f:.]+\])(?::[0-9]*)?
+                  invert_match: true
+            direct_response: {status: 400, body: {inline_string: "federator: the host is invalid\n"}}
+          - match:
               safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
               headers: [{name: ':path', string_match: {contains: ;}}]
             direct_response:
@@ -672,7 +703,11 @@ routes:
               - header: {key: x-federator-hop, value: observed/checkout.shop/fd0a31d4453f4bd8}
                 append_action: OVERWRITE_IF_EXISTS_OR_ADD
                 keep_empty_value: true
-    request_headers_to_remove: [x-federator-table, x-federator-listener]
+    request_headers_to_remove:
+      - x-federator-table
+      - x-federator-listener
+      - x-federator-client
+      - x-federator-lists
     ignore_port_in_host_matching: true
 clusters:
   - name: checkout.shop:8080/split-to-checkout-v2.shop/ingress-http2
