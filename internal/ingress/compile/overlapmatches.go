@@ -127,7 +127,8 @@ func (a *analysis) valuesDiffer(first, second *traffic.Match) bool {
 // impliedBy reports whether a request meets all conditions of a match, apart from its path, if it meets two others.
 func impliedBy(m, first, second *traffic.Match) bool {
 	within := func(conditions, these, those []traffic.ValueMatch) bool {
-		return !slices.ContainsFunc(conditions, func(v traffic.ValueMatch) bool { return !slices.Contains(these, v) && !slices.Contains(those, v) })
+		isNew := func(v traffic.ValueMatch) bool { return !slices.Contains(these, v) && !slices.Contains(those, v) }
+		return !slices.ContainsFunc(conditions, isNew)
 	}
 	return (m.Method == "" || m.Method == cmp.Or(first.Method, second.Method)) &&
 		within(m.Headers, first.Headers, second.Headers) && within(m.Query, first.Query, second.Query)
@@ -162,9 +163,9 @@ func (a *analysis) commonPath(taker, claimed *traffic.Match, shields []*ingress.
 	var shielded []string
 	for _, shield := range shields {
 		a.budget -= comparisonCost
-		switch {
+		switch stem := a.stems[shield]; {
 		case len(shielded) == maxShields || !impliedBy(&shield.Match, taker, claimed):
-		case !strings.HasPrefix(a.stems[shield], ingress.Stem(taker.Path)) && !strings.HasPrefix(taker.Path, a.stems[shield]) && isLiteral(taker):
+		case isLiteral(taker) && !strings.HasPrefix(stem, ingress.Stem(taker.Path)) && !strings.HasPrefix(taker.Path, stem):
 		case shield.Refuses(): // also its other readings
 			shielded = append(shielded, a.loosePattern(&shield.Match))
 		default:

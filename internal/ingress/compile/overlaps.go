@@ -353,7 +353,8 @@ func (a *analysis) examineRewrite(taker *ingress.Rule, c claim) {
 		claimed.Method = http.MethodHead
 	}
 	if path, exists := a.commonPath(&sent, &claimed, nil); exists {
-		a.add(overlap{taker, c.rule, lost, "its rewrite leads to " + rewriteOf(taker).Hostname + cmp.Or(path, "/...") + " of the same backend"})
+		target := rewriteOf(taker).Hostname + cmp.Or(path, "/...")
+		a.add(overlap{taker, c.rule, lost, "its rewrite leads to " + target + " of the same backend"})
 	}
 }
 

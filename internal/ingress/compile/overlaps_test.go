@@ -49,7 +49,9 @@ func TestEveryOverlapWithAProtectedRuleIsReported(t *testing.T) {
 	on := func(name, rule string) string { return routeOn(name, "main", "", rule) }
 	const toB, getAdmin = ", backendRefs: [{name: b, port: 80}]", "path: {value: /admin}, method: GET"
 	const toRoot = ", filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}]"
-	admin, all := on("p", prefix("/api/admin")), prefix("/")
+	const redirect = ", filters: [{type: RequestRedirect, requestRedirect: {port: 1}}], backendRefs: []"
+	admin := on("p", prefix("/api/admin"))
+	all := prefix("/")
 	for name, c := range map[string]struct {
 		objects []string
 		// example is empty if nothing may be reported.
@@ -68,7 +70,7 @@ func TestEveryOverlapWithAProtectedRuleIsReported(t *testing.T) {
 		"an earlier protected rule": {[]string{admin, on("q", regex("/api/.*")), on("r", regex("/api/admin(/.*)?")), policyOn("r", restriction)}, ""},
 		"only with a parameter":     {[]string{admin, on("q", regex(`/api/[^/]+\.css`))}, "/api/admin;.css)"},
 		"only with an escape":       {[]string{on("p", prefix("/v1/a:b")), on("q", regex("/v1/[^:]+"))}, "/v1/a%3ab)"},
-		"a redirect":                {[]string{admin, on("q", regex("/.*")+", filters: [{type: RequestRedirect, requestRedirect: {port: 1}}], backendRefs: []")}, ""},
+		"a redirect":                {[]string{admin, on("q", regex("/.*")+redirect)}, ""},
 		"an exact host":             {[]string{routeOn("p", "main", "'*.test'", all), routeOn("q", "main", "a.test", all+toB)}, "a.test:80/)"},
 		"a wider host":              {[]string{routeOn("p", "main", "a.test", all), routeOn("q", "main", "'*.test'", regex("/.*"))}, ""},
 		"another host":              {[]string{routeOn("p", "main", "a.test", all), routeOn("q", "main", "c.test", all)}, ""},

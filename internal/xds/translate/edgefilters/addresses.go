@@ -123,7 +123,8 @@ func connectionRules(g edge.Gateway) *networkrbacv3.RBAC {
 	var verdicts []*verdict
 	if g.ProxyProtocol {
 		address = &inputsv3.FilterStateInput{Key: clientState}
-		verdicts = append(verdicts, deny(unknownClient, not(either(valueHas(address, containing(".")), valueHas(address, containing(":"))))))
+		named := either(valueHas(address, containing(".")), valueHas(address, containing(":")))
+		verdicts = append(verdicts, deny(unknownClient, not(named)))
 	}
 	for _, p := range g.Default.Addresses {
 		verdicts = append(verdicts, deny(p.ID(), refusedBy(p, address)))

@@ -70,7 +70,10 @@ func Listener(g *ingress.Gateway, _ *ingress.Port, l *listenerv3.Listener) {
 		Name:       "proxy_protocol",
 		ConfigType: &listenerv3.ListenerFilter_TypedConfig{TypedConfig: translate.Pack(&proxyprotocolv3.ProxyProtocol{})},
 	})
-	findClient := &listenerv3.Filter{Name: clientFilter, ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: translate.Pack(clientOfConnection())}}
+	findClient := &listenerv3.Filter{
+		Name:       clientFilter,
+		ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: translate.Pack(clientOfConnection())},
+	}
 	for _, chain := range l.GetFilterChains() {
 		if len(chain.GetFilters()) > 0 {
 			chain.Filters = slices.Insert(chain.Filters, 0, findClient)
@@ -95,7 +98,8 @@ func clientOfConnection() *networkstatev3.Config {
 		set("federator.named", "%DOWNSTREAM_REMOTE_ADDRESS%"),
 		set("federator.ip", "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"),
 		set(clientState, `%CEL(filter_state['federator.named'] == filter_state['federator.peer'] ? '' : `+
-			`source.address.startsWith('[::ffff:') ? re.extract(source.address, '::ffff:([0-9.]+)', r'\1') : filter_state['federator.ip'])%`),
+			`source.address.startsWith('[::ffff:') ? re.extract(source.address, '::ffff:([0-9.]+)', r'\1') : `+
+			`filter_state['federator.ip'])%`),
 	}}
 }
 
@@ -129,7 +133,8 @@ func Manager(g *ingress.Gateway, _ *ingress.Port, m *hcmv3.HttpConnectionManager
 	case g.Edge.TrustedHops > 0:
 		m.XffNumTrustedHops = g.Edge.TrustedHops
 		m.HttpFilters = slices.Concat([]*hcmv3.HttpFilter{refuseUnreadable()}, m.HttpFilters)
-		before = append(before, SetHeader(clientHeader, trustedEntries(g.Edge.TrustedHops)), SetHeader(schemeHeader, "%REQ(x-forwarded-proto)%"))
+		before = append(before, SetHeader(clientHeader, trustedEntries(g.Edge.TrustedHops)))
+		before = append(before, SetHeader(schemeHeader, "%REQ(x-forwarded-proto)%"))
 		after = append(after, SetHeader("x-forwarded-proto", "%REQ("+schemeHeader+")%"), removal(schemeHeader))
 	case g.Edge.ProxyProtocol:
 		m.XffNumTrustedHops = 1
@@ -157,10 +162,11 @@ func Manager(g *ingress.Gateway, _ *ingress.Port, m *hcmv3.HttpConnectionManager
 // from that header has the port 0.
 func refuseUnreadable() *hcmv3.HttpFilter {
 	const address = "x-envoy-external-address"
+	mapped := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: "::ffff:"}}
 	return translate.HTTPFilter(clientFilter, &rbacfilterv3.RBAC{Matcher: allowUnless(
 		allow(headerHas(clientHeader, equalTo(unnamed))),
 		deny(unknownClient, not(valueHas(&inputsv3.SourcePortInput{}, equalTo("0")))),
-		deny(unknownClient, headerHas(address, &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: "::ffff:"}})),
+		deny(unknownClient, headerHas(address, mapped)),
 		deny(unknownClient, headerHas(address, containing("%"))),
 	)})
 }
@@ -170,7 +176,10 @@ func explainUnknownClient() *hcmv3.ResponseMapper {
 	refused := &celv3.ExpressionFilter{Expression: "response.code_details == 'rbac_access_denied_matched_policy[" + unknownClient + "]'"}
 	return &hcmv3.ResponseMapper{
 		Filter: &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_ExtensionFilter{
-			ExtensionFilter: &accesslogv3.ExtensionFilter{Name: "cel", ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: translate.Pack(refused)}},
+			ExtensionFilter: &accesslogv3.ExtensionFilter{
+				Name:       "cel",
+				ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: translate.Pack(refused)},
+			},
 		}},
 		StatusCode: wrapperspb.UInt32(http.StatusBadRequest),
 		Body:       inline("federator: the load balancer has not named a valid address of the client\n"),

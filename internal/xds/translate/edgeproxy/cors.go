@@ -48,7 +48,9 @@ func withCORS(routes []*routev3.Route, rule *ingress.Rule) []*routev3.Route {
 	// Also a response without CORS headers varies, or a cache would give it to an origin that needs them.
 	vary := edgefilters.SetHeader("vary", "Origin")
 	vary.GetAppend().AppendAction = corev3.HeaderValueOption_APPEND_IF_EXISTS_OR_ADD
-	addVary := &headermutationv3.HeaderMutationPerRoute{Mutations: &headermutationv3.Mutations{ResponseMutations: []*mutationv3.HeaderMutation{vary}}}
+	addVary := &headermutationv3.HeaderMutationPerRoute{
+		Mutations: &headermutationv3.Mutations{ResponseMutations: []*mutationv3.HeaderMutation{vary}},
+	}
 	for _, route := range routes {
 		translate.ConfigureFilter(&route.TypedPerFilterConfig, varyFilter, addVary)
 		translate.ConfigureFilter(&route.TypedPerFilterConfig, corsFilter, corsPolicy(rule.CORS))
