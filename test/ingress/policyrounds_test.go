@@ -354,10 +354,14 @@ func (r *round) forgeries() (headers []string) {
 // forwardedFor returns the headers in which the first trusted hop has written an entry. HAProxy adds a line, nginx appends
 // with a space, and Google's load balancers append without one.
 func (r *round) forwardedFor(entry string) []string {
+	own := pick(r, "", "", forged+", ", forged+",", "198.51.100.9, "+forged+"\r\nX-Forwarded-For: ")
+	if entry == "" {
+		// Envoy's parser drops an empty line, which then is like a load balancer that appends nothing.
+		own = strings.Replace(own, "\r\nX-Forwarded-For: ", ", ", 1)
+	}
 	if r.balancer == "trustedHops: 2" {
 		entry += pick(r, ", 10.0.0.2", ",10.0.0.2", ", 10.0.0.2:4000", "\r\nX-Forwarded-For: 10.0.0.2")
 	}
-	own := pick(r, "", "", forged+", ", forged+",", "198.51.100.9, "+forged+"\r\nX-Forwarded-For: ")
 	return []string{"X-Forwarded-For: " + own + entry}
 }
 
