@@ -36,9 +36,8 @@ func releasedHandler(kind string) kindHandler {
 			return &pb.DeleteGateRequest{Name: c.Name}
 		})}
 	case kinds.KindMTLSPolicy:
-		return kindHandler{apply: withSpec(applyMTLSObject), list: listMTLSObjects, delete: deleteWith((*Server).DeleteMTLS, func(c *objectChange) *pb.DeleteMTLSRequest {
-			return &pb.DeleteMTLSRequest{Service: c.Name}
-		})}
+		request := func(c *objectChange) *pb.DeleteMTLSRequest { return &pb.DeleteMTLSRequest{Service: c.Name} }
+		return kindHandler{apply: withSpec(applyMTLSObject), list: listMTLSObjects, delete: deleteWith((*Server).DeleteMTLS, request)}
 	case kinds.KindTrustDomain:
 		return kindHandler{apply: withSpec(applyTrustDomainObject), list: listTrustDomainObjects, delete: deleteWith((*Server).DeleteTrustDomain, func(c *objectChange) *pb.DeleteTrustDomainRequest {
 			return &pb.DeleteTrustDomainRequest{Name: c.Name}

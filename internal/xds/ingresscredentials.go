@@ -7,9 +7,9 @@ import (
 	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 )
 
-// The token providers and API keys of a gateway are in its filters, and its route tables refer to them by name. Envoy
-// applies each resource on its own. If both change, either order would check some requests by one version and route
-// them by the other. So a gateway switches in four steps:
+// The token providers, API keys and long address lists of a gateway, here called its credentials, are in its filters.
+// Its route tables refer to them by name, and Envoy applies each resource on its own. If both change, either order would
+// check some requests by one version and route them by the other. So a gateway switches in four steps:
 //
 //  1. The filters keep the old credentials, and get the new ones under labeled names.
 //  2. Each table that has changed is sent with the labeled names.

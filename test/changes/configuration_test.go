@@ -18,7 +18,10 @@ const versions = 6
 // credential is what an edge policy can require. The empty one requires nothing.
 type credential string
 
-var credentials = []credential{"", "token-0", "token-1", "key-0", "key-1"}
+// These are long address lists. The first denies other clients, and the second denies all.
+const openList, closedList credential = "open-list", "closed-list"
+
+var credentials = []credential{"", "token-0", "token-1", "key-0", "key-1", openList, closedList}
 
 // accessPaths are those that the access policies of the service shop/guarded can allow.
 var accessPaths = []string{"/a", "/b", "/c"}
@@ -82,7 +85,10 @@ func (c configuration) atGateway(path string, has []credential) string {
 	case c.onlyAdmin:
 		required[1] = ""
 	}
-	if slices.ContainsFunc(required, func(one credential) bool { return one != "" && !slices.Contains(has, one) }) {
+	if slices.Contains(required, closedList) {
+		return "403"
+	}
+	if slices.ContainsFunc(required, func(one credential) bool { return one != "" && one != openList && !slices.Contains(has, one) }) {
 		return "401"
 	}
 	return backend
@@ -159,6 +165,15 @@ func (f files) edgePolicy(name, target string, c credential) string {
 	switch {
 	case c.isToken():
 		section = fmt.Sprintf("jwt: {providers: [{issuer: %s, jwks: {inline: %q}}]}", c, f.issuers[c].JWKS())
+	case c == openList || c == closedList:
+		var denied []string
+		for i := range 300 {
+			denied = append(denied, fmt.Sprintf(`"2001:db8:%x::/48"`, i+1))
+		}
+		if c == closedList {
+			denied = append(denied, "0.0.0.0/1", "128.0.0.0/1")
+		}
+		section = "clientAddresses: {deny: [" + strings.Join(denied, ", ") + "]}"
 	case c != "":
 		section = fmt.Sprintf(`apiKeys: {sources: [{digests: {acme: "%x"}}]}`, sha256.Sum256([]byte(c.apiKey())))
 	}

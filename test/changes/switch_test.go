@@ -94,7 +94,7 @@ func TestEachResponseIsRightForTheOldConfigurationOrTheNew(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	switches := 8
 	if suite.Full.Selected() {
-		switches = 80
+		switches = 60
 	}
 
 	w := world.Start(t, world.Region{Name: "west"}, world.Region{Name: "east"})

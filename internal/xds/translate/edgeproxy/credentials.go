@@ -27,7 +27,7 @@ func IsStreamFilter(name string) bool {
 	return strings.HasPrefix(name, "stream/") || name == AddressListsFilter()
 }
 
-// Credentials are one version of the filters that have a Gateway's token providers and API keys.
+// Credentials are one version of the filters that have a Gateway's token providers, API keys and long address lists.
 type Credentials struct {
 	// Label identifies the version.
 	Label   string
@@ -68,7 +68,7 @@ func extensionOf(r *translate.Resource) *corev3.TypedExtensionConfig {
 	return &config
 }
 
-// MayUseCredentials is false for a route table that refers to no token provider and no API key.
+// MayUseCredentials is false for a route table that refers to none of them.
 func MayUseCredentials(table *translate.Resource) bool {
 	return slices.ContainsFunc(edgefilters.CredentialFilters(), func(name string) bool {
 		return bytes.Contains(table.Body.GetValue(), []byte(name))
