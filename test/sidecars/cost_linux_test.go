@@ -15,18 +15,27 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/test/performance/result"
 )
 
-// minimalEnvoy is a hand-written bootstrap with one HTTP listener and one cluster. It is a format for the listener's
-// address and transport socket, and those of the cluster.
+// minimalEnvoy is a hand-written bootstrap with one listener and one cluster. It is a format for the listener's address,
+// transport socket and filter, and the cluster's transport socket, address and port.
 const minimalEnvoy = `{"static_resources": {
-  "listeners": [{"address": {"socket_address": {"address": %q, "port_value": 8000}}, "filter_chains": [{%s "filters": [{"name": "http", "typed_config": {
-    "@type": "type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager", "stat_prefix": "all",
-    "route_config": {"virtual_hosts": [{"name": "all", "domains": ["*"], "routes": [{"match": {"prefix": "/"}, "route": {"cluster": "next"}}]}]},
-    "http_filters": [{"name": "router", "typed_config": {"@type": "type.googleapis.com/envoy.extensions.filters.http.router.v3.Router"}}]}}]}]}],
+  "listeners": [{"address": {"socket_address": {"address": %q, "port_value": 8000}}, "filter_chains": [{%s "filters": [%s]}]}],
   "clusters": [{%s "name": "next", "load_assignment": {"cluster_name": "next", "endpoints": [{"lb_endpoints": [
     {"endpoint": {"address": {"socket_address": {"address": %q, "port_value": %d}}}}]}]}}]}}`
+
+const readsHTTP = `{"name": "http", "typed_config": {
+  "@type": "type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager", "stat_prefix": "all",
+  "route_config": {"virtual_hosts": [{"name": "all", "domains": ["*"], "routes": [{"match": {"prefix": "/"}, "route": {"cluster": "next"}}]}]},
+  "http_filters": [{"name": "router", "typed_config": {"@type": "type.googleapis.com/envoy.extensions.filters.http.router.v3.Router"}}]}}`
+
+const forwardsBytes = `{"name": "tcp", "typed_config": {
+  "@type": "type.googleapis.com/envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy", "stat_prefix": "all", "cluster": "next"}}`
 
 // minimalTLS is a format for the kind of context, its other fields, and the directory of the certificate.
 const minimalTLS = `"transport_socket": {"name": "tls", "typed_config": {
@@ -36,13 +45,13 @@ const minimalTLS = `"transport_socket": {"name": "tls", "typed_config": {
     "validation_context": {"trusted_ca": {"filename": "%[3]s/bundle.pem"}}}}},`
 
 // minimalPair starts two minimal Envoys with mTLS, which lead from port 8000 of the client's loopback to port 80 of the server.
-func (w *site) minimalPair() (client, server *pod) {
-	client, server = w.pod("plain/client"), w.pod("plain/server")
+func (w *site) minimalPair(namespace, serverFilter string) (client, server *pod) {
+	client, server = w.pod(namespace+"/client"), w.pod(namespace+"/server")
 	server.serveHTTP(80)
 	downstream := fmt.Sprintf(minimalTLS, "Downstream", `"require_client_certificate": true,`, server.writeIdentity().SVID)
-	server.startEnvoy(json.RawMessage(fmt.Sprintf(minimalEnvoy, server.Address(), downstream, "", server.Address(), 80)))
+	server.startEnvoy(json.RawMessage(fmt.Sprintf(minimalEnvoy, server.Address(), downstream, serverFilter, "", server.Address(), 80)))
 	upstream := fmt.Sprintf(minimalTLS, "Upstream", "", client.writeIdentity().SVID)
-	client.startEnvoy(json.RawMessage(fmt.Sprintf(minimalEnvoy, "127.0.0.1", "", upstream, server.Address(), 8000)))
+	client.startEnvoy(json.RawMessage(fmt.Sprintf(minimalEnvoy, "127.0.0.1", "", readsHTTP, upstream, server.Address(), 8000)))
 	client.gets("127.0.0.1:8000", "/", "200")
 	return client, server
 }
@@ -63,7 +72,9 @@ func (p *pod) cpu() (total time.Duration) {
 
 // measuredPath collects the CPU per request of each round, and the latency of all requests.
 type measuredPath struct {
-	client         *http.Client
+	client *http.Client
+	// moreClients send at the same time, each on a connection of its own.
+	moreClients    []*http.Client
 	address        any
 	envoys         []*pod
 	cpu, latencies []float64
@@ -77,12 +88,24 @@ func (m *measuredPath) round(w *site, requests int) {
 		return total
 	}
 	before := used()
-	for range requests {
-		began := time.Now()
-		answer := request(m.client, http.MethodGet, m.address, "/")
-		m.latencies = append(m.latencies, time.Since(began).Seconds())
-		w.is("a request", answer, "200")
+	clients := append([]*http.Client{m.client}, m.moreClients...)
+	latencies := make([]float64, requests)
+	var sending errgroup.Group
+	for first, client := range clients {
+		sending.Go(func() error {
+			for i := first; i < requests; i += len(clients) {
+				began := time.Now()
+				answer := request(client, http.MethodGet, m.address, "/")
+				latencies[i] = time.Since(began).Seconds()
+				if err := expect(answer, "200"); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	}
+	w.Must(sending.Wait())
+	m.latencies = append(m.latencies, latencies...)
 	m.cpu = append(m.cpu, (used()-before).Seconds()/float64(requests))
 }
 
@@ -90,32 +113,58 @@ func (m *measuredPath) latency(percentile int) float64 {
 	return slices.Sorted(slices.Values(m.latencies))[len(m.latencies)*percentile/100]
 }
 
+// loadedPath returns a path that a pod calls on eight connections at once.
+func loadedPath(client *pod, address any, envoys ...*pod) *measuredPath {
+	m := &measuredPath{client: client.httpClient(true), address: address, envoys: envoys}
+	for range 7 {
+		m.moreClients = append(m.moreClients, client.httpClient(true))
+	}
+	return m
+}
+
+// Each baseline reads HTTP as often as the sidecars beside it: the server's sidecar does so only for a policy on paths.
 func TestPerformanceSidecarRequests(t *testing.T) {
 	result.Require(t)
 	w := newSite(t)
-	client, server := w.meshed("shop/client"), w.pod("shop/server")
-	server.serveHTTP(80)
-	web := w.service("shop/web", "http", 80, server)
-	server.inject()
-	client.gets(web, "/", "200")
-	plainClient, plainServer := w.minimalPair()
+	client := w.meshed("shop/client")
+	meshedPair := func(name string) *measuredPath {
+		server := w.pod("shop/" + name)
+		server.serveHTTP(80)
+		service := w.service("shop/"+name, "http", 80, server)
+		server.inject()
+		client.gets(service, "/", "200")
+		return loadedPath(client, service, client, server)
+	}
+	sidecars := meshedPair("web")
+	withPolicy := meshedPair("guarded")
+	w.Object(catalog.KindAccessPolicy, "shop/guarded", access.Policy{
+		TargetRefs: []access.TargetRef{{Kind: "Service", Name: "guarded"}},
+		Deny:       []access.Rule{{Paths: []string{"/admin/*"}}},
+	})
+	client.gets(withPolicy.address, "/admin", "403")
 
-	sidecars := &measuredPath{client: client.httpClient(true), address: web, envoys: []*pod{client, server}}
-	minimal := &measuredPath{client: plainClient.httpClient(true), address: "127.0.0.1:8000", envoys: []*pod{plainClient, plainServer}}
-	direct := &measuredPath{client: plainClient.httpClient(true), address: plainServer.port(80)}
+	plainClient, plainServer := w.minimalPair("once", forwardsBytes)
+	minimal := loadedPath(plainClient, "127.0.0.1:8000", plainClient, plainServer)
+	direct := loadedPath(plainClient, plainServer.port(80))
+	plainClient, plainServer = w.minimalPair("twice", readsHTTP)
+	minimalHTTP := loadedPath(plainClient, "127.0.0.1:8000", plainClient, plainServer)
 	for range result.Size(21, 1) {
-		for _, path := range []*measuredPath{sidecars, minimal, direct} {
-			path.round(w, result.Size(1000, 10))
+		for _, path := range []*measuredPath{sidecars, minimal, withPolicy, minimalHTTP, direct} {
+			path.round(w, result.Size(4000, 16))
 		}
 	}
 	const baseline = "two minimal Envoys"
 	result.Record(t, result.Row{
 		Table: "sidecars", What: "CPU of two sidecars for one HTTP request", Unit: result.Seconds, Value: result.Median(sidecars.cpu),
-		Baseline: result.Median(minimal.cpu), BaselineName: baseline, MaxRatio: 1.15,
+		Baseline: result.Median(minimal.cpu), BaselineName: baseline, MaxRatio: 1.2,
+	})
+	result.Record(t, result.Row{
+		Table: "sidecars", What: "CPU of two sidecars for one HTTP request, with a policy on paths", Unit: result.Seconds,
+		Value: result.Median(withPolicy.cpu), Baseline: result.Median(minimalHTTP.cpu), BaselineName: "both read HTTP", MaxRatio: 1.2,
 	})
 	for _, percentile := range []int{50, 99} {
 		result.Record(t, result.Row{
-			Table: "sidecars", What: fmt.Sprintf("The latency that they add at the %dth percentile", percentile), Unit: result.Seconds,
+			Table: "sidecars", What: fmt.Sprintf("Without a policy, the latency that they add at the %dth percentile", percentile), Unit: result.Seconds,
 			Value:    sidecars.latency(percentile) - direct.latency(percentile),
 			Baseline: minimal.latency(percentile) - direct.latency(percentile), BaselineName: baseline,
 		})

@@ -15,30 +15,32 @@ import (
 const lossColumn = "20 % loss"
 
 // headlines returns the README's figures as Markdown, given the text of the two pages.
-func headlines(performanceText, reliabilityText string) (string, error) {
+func headlines(performanceText, labText string) (string, error) {
 	performance := &page{path: performancePath, text: performanceText}
-	reliability := &page{path: reliabilityPath, text: reliabilityText}
+	lab := &page{path: labPath, text: labText}
 	machine := performance.parts(performance.text, `Measured on \S+ with (\d+ cores \(.*\)) and `)[0]
 	table := result.Table{
 		Header: []string{"what", "result"},
 		Rows: [][]string{
-			regionLoss(reliability),
-			falseAlarms(reliability),
-			lostWrites(reliability),
+			regionLoss(performance),
+			falseAlarms(performance),
+			lostWrites(lab),
 			dnsCPU(performance),
 			sidecarCPU(performance),
+			ingressCPU(performance),
+			gatewayThroughput(performance),
 			peakMemory(performance),
 		},
 	}
 	text := fmt.Sprintf("On %s. The linked pages give the method, the commands and the other results.\n\n%s", machine, table.Markdown())
-	return text, errors.Join(performance.err, reliability.err)
+	return text, errors.Join(performance.err, lab.err)
 }
 
 func regionLoss(p *page) []string {
 	times := p.parts(p.cell("^time until all other agents report `out`$", lossColumn), `^(\S+ s) / (\S+ s)$`)
 	failures := p.parts(p.cell("^region failures$", lossColumn), `^\d+: (\d+) isolated, (\d+) killed$`)
 	return []string{
-		"[Every replica detects the loss of a region](docs/reliability.md#region-failure-detection), with 20 % packet loss",
+		"[Every replica detects the loss of a region](docs/performance.md#region-failure-detection), with 20 % packet loss",
 		fmt.Sprintf("%s median, %s worst of %s partitions and %s crashes", times[0], times[1], failures[0], failures[1]),
 	}
 }
@@ -46,7 +48,7 @@ func regionLoss(p *page) []string {
 func falseAlarms(p *page) []string {
 	minutes := p.parts(p.cell("^time without a region failure", lossColumn), `^(\d+)\.\d min$`)[0]
 	return []string{
-		fmt.Sprintf("[False alarms](docs/reliability.md#region-failure-detection) in %s minutes of that packet loss", minutes),
+		fmt.Sprintf("[False alarms](docs/performance.md#region-failure-detection) in %s minutes of that packet loss", minutes),
 		p.cell("^false alarms$", lossColumn),
 	}
 }
@@ -58,7 +60,7 @@ func lostWrites(p *page) []string {
 		lost += number(p, p.parts(cell, `^\d+, (\d+)$`)[0])
 	}
 	return []string{
-		fmt.Sprintf("[Acknowledged writes lost](docs/reliability.md#results) in %d scenarios with crashes, partitions and damaged disks",
+		fmt.Sprintf("[Acknowledged writes lost](test/lab/README.md#results) in %d scenarios with crashes, partitions and damaged disks",
 			len(scenarios)),
 		result.Count.Format(lost),
 	}
@@ -81,8 +83,25 @@ func dnsCPU(p *page) []string {
 
 func sidecarCPU(p *page) []string {
 	return []string{
-		"[CPU of two sidecars for a request](docs/performance.md#sidecars) without policies, beside two minimal Envoys with mTLS",
-		fmt.Sprintf("%.2f times as much", number(p, p.cell("^CPU of two sidecars for one HTTP request$", "ratio"))),
+		"[CPU of two sidecars for a request](docs/performance.md#sidecars), beside two minimal Envoys that do the same work",
+		fmt.Sprintf("%.2f times as much, and %.2f with a policy on paths",
+			number(p, p.cell("^CPU of two sidecars for one HTTP request$", "ratio")),
+			number(p, p.cell("^CPU of two sidecars for one HTTP request, with a policy on paths$", "ratio"))),
+	}
+}
+
+func ingressCPU(p *page) []string {
+	return []string{
+		"[CPU of an ingress gateway for a request](docs/performance.md#ingress), beside a minimal Envoy",
+		fmt.Sprintf("%.2f times as much", number(p, p.cell("^CPU for one request through a gateway with 30 routes$", "ratio"))),
+	}
+}
+
+func gatewayThroughput(p *page) []string {
+	const row = "^Throughput of one connection$"
+	return []string{
+		"[One connection between separate networks](docs/performance.md#gateways), through two gateways",
+		p.cell(row, "result") + ", beside " + p.cell(row, "baseline"),
 	}
 }
 

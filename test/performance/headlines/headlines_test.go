@@ -33,17 +33,14 @@ const performanceExample = `Measured on 2026-01-02 with 8 cores (Some(R) CPU) an
 | CPU for a query: NXDOMAIN, few names | 1 µs | 2 µs (NSD) | 0.50 |
 | CPU for a query during changes: A, few names | 1 µs | 3 µs (at rest) | 0.33 |
 | CPU of two sidecars for one HTTP request | 9 µs | 10 µs (two minimal Envoys) | 0.90 |
+| CPU of two sidecars for one HTTP request, with a policy on paths | 14 µs | 10 µs (two minimal Envoys) | 1.40 |
+| CPU for one request through a gateway with 30 routes | 7 µs | 4 µs (a minimal Envoy) | 1.75 |
+| Throughput of one connection | 2 MiB/s | 8 MiB/s (direct) | 0.25 |
 
 | measurement | result |
 |---|---|
 | shared names: peak resident memory | 1,010 MiB |
 | distinct names: peak resident memory | 1.1 GiB |
-`
-
-const reliabilityExample = `| scenario | writes acknowledged, lost | other |
-|---|---|---|
-| first | 10, 1 |  |
-| second | 20, 2 |  |
 
 |  | 300 ms jitter | 20 % loss |
 |---|---|---|
@@ -53,8 +50,14 @@ const reliabilityExample = `| scenario | writes acknowledged, lost | other |
 | **time until all other agents report ` + "`out`" + `** | **8.0 s / 9.0 s** | **1.5 s / 2.5 s** |
 `
 
+const labExample = `| scenario | writes acknowledged, lost | other |
+|---|---|---|
+| first | 10, 1 |  |
+| second | 20, 2 |  |
+`
+
 func TestEachFigureComesFromItsRowAndColumn(t *testing.T) {
-	text, err := headlines(performanceExample, reliabilityExample)
+	text, err := headlines(performanceExample, labExample)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +67,9 @@ func TestEachFigureComesFromItsRowAndColumn(t *testing.T) {
 		"in 12 minutes of that packet loss | 4 |",
 		"in 2 scenarios with crashes, partitions and damaged disks | 3 |",
 		"| 1.20 to 1.50 times as much |",
-		"| 0.90 times as much |",
+		"| 0.90 times as much, and 1.40 with a policy on paths |",
+		"| 1.75 times as much |",
+		"| 2 MiB/s, beside 8 MiB/s (direct) |",
 		"| 1.1 GiB |",
 	} {
 		if !strings.Contains(text, want) {
@@ -81,7 +86,7 @@ func TestAFigureThatCannotBeReadIsAnError(t *testing.T) {
 		"a ratio that is no number":    strings.NewReplacer("0.90", "inconclusive"),
 		"a failure that was not found": strings.NewReplacer("2.5 s", "2.5 s, 1 of 7 not in time"),
 	} {
-		if text, err := headlines(change.Replace(performanceExample), change.Replace(reliabilityExample)); err == nil {
+		if text, err := headlines(change.Replace(performanceExample), change.Replace(labExample)); err == nil {
 			t.Errorf("%s: no error, and the figures:\n%s", name, text)
 		}
 	}
