@@ -7,8 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	xdscredentials "google.golang.org/grpc/credentials/xds"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/federator/federator/internal/wait"
@@ -33,7 +35,7 @@ type dependency struct {
 // dependencies lists what each identity calls, besides the frontend's calls to shop/checkout.
 func dependencies() map[string][]dependency {
 	return map[string][]dependency{
-		"shop/frontend": {{"shop/catalog", 150 * time.Millisecond, 0}},
+		"shop/frontend": {{"shop/catalog", 150 * time.Millisecond, 0}, {ordersService, 200 * time.Millisecond, 0}},
 		"shop/checkout": {{paymentsService, 300 * time.Millisecond, 30}, {inventoryService, 500 * time.Millisecond, 0}},
 		"shop/catalog":  {{inventoryService, 400 * time.Millisecond, 0}},
 	}
@@ -44,6 +46,11 @@ func dependencies() map[string][]dependency {
 func (l *Lab) callDependencies(ctx context.Context) {
 	var calling sync.WaitGroup
 	defer calling.Wait()
+	calling.Go(func() {
+		if err := l.serveOrders(ctx); err != nil && ctx.Err() == nil {
+			l.Say("cannot serve %s: %v", ordersService, err)
+		}
+	})
 	for _, s := range sites() {
 		for identity, called := range dependencies() {
 			calling.Go(func() { l.playCaller(ctx, s.region, identity, called) })
@@ -52,36 +59,50 @@ func (l *Lab) callDependencies(ctx context.Context) {
 }
 
 func (l *Lab) playCaller(ctx context.Context, region, identity string, called []dependency) {
-	node := identity[strings.Index(identity, "/")+1:]
+	err := l.asWorkload(ctx, region, identity, func(bootstrap []byte) error {
+		var calling errgroup.Group
+		for _, d := range called {
+			calling.Go(func() error { return d.call(ctx, bootstrap) })
+		}
+		return calling.Wait()
+	})
+	if err != nil {
+		l.Say("%s in %s cannot call other services: %v", identity, region, err)
+	}
+}
+
+// asWorkload calls work with the xDS bootstrap of an identity, and renews its certificate until work returns.
+func (l *Lab) asWorkload(ctx context.Context, region, identity string, work func(bootstrap []byte) error) error {
+	_, node, _ := strings.Cut(identity, "/")
 	svid := filepath.Join(l.dir, region, "svid-"+node)
-	inRegion := func(args ...string) (out []byte, ok bool) {
-		for {
-			for _, r := range l.in(region) {
-				if out, err := l.runUnrecorded(ctx, append(args, "--socket", r.Socket)...); err == nil {
-					return out, true
-				}
-			}
-			if !wait.For(ctx, 5*time.Second) { // the region has been killed
-				return nil, false
+	l.inRegion(ctx, region, "svid", "issue", identity, "--out", svid)
+	bootstrap, ok := l.inRegion(ctx, region, "xds", "bootstrap", "--svid", svid, "--node", "demo-"+node)
+	if !ok {
+		return nil
+	}
+	var renewing sync.WaitGroup
+	defer renewing.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	renewing.Go(func() {
+		for wait.For(ctx, time.Hour) {
+			l.inRegion(ctx, region, "svid", "issue", identity, "--out", svid)
+		}
+	})
+	return work(bootstrap)
+}
+
+// inRegion runs a command at any replica of a region. It tries until the command succeeds or ctx ends.
+func (l *Lab) inRegion(ctx context.Context, region string, args ...string) (out []byte, ok bool) {
+	for {
+		for _, r := range l.in(region) {
+			if out, err := l.runUnrecorded(ctx, append(args, "--socket", r.Socket)...); err == nil {
+				return out, true
 			}
 		}
-	}
-	inRegion("svid", "issue", identity, "--out", svid)
-	bootstrap, ok := inRegion("xds", "bootstrap", "--svid", svid, "--node", "demo-"+node)
-	if !ok {
-		return
-	}
-	var calling sync.WaitGroup
-	defer calling.Wait()
-	for _, d := range called {
-		calling.Go(func() {
-			if err := d.call(ctx, bootstrap); err != nil {
-				l.Say("%s in %s cannot call %s: %v", identity, region, d.service, err)
-			}
-		})
-	}
-	for wait.For(ctx, time.Hour) {
-		inRegion("svid", "issue", identity, "--out", svid)
+		if !wait.For(ctx, 5*time.Second) { // the region has been killed
+			return nil, false
+		}
 	}
 }
 
@@ -90,8 +111,12 @@ func (d dependency) call(ctx context.Context, bootstrap []byte) error {
 	if err != nil {
 		return err
 	}
+	credentials, err := xdscredentials.NewClientCredentials(xdscredentials.ClientOptions{FallbackCreds: insecure.NewCredentials()})
+	if err != nil {
+		return err
+	}
 	namespace, name, _ := strings.Cut(d.service, "/")
-	conn, err := grpc.NewClient("xds:///"+name+"."+namespace, grpc.WithResolvers(resolver), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
+	conn, err := grpc.NewClient("xds:///"+name+"."+namespace, grpc.WithResolvers(resolver), grpc.WithTransportCredentials(credentials), grpc.WithNoProxy())
 	if err != nil {
 		return err
 	}

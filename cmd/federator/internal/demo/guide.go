@@ -55,7 +55,7 @@ printed below whenever it changes. To connect your own client or Envoy, see docs
 
 Press Ctrl-C to stop the demo.`,
 		l.dir, dig(west[0]), dig(central[0]), dig(east[0]), checkout, catalog,
-		east[0].Socket, unhealthy.FailURL, unhealthy.RecoverURL, agents, unhealthy.PID, l.alias(), l.canaryGuide()+"\n"+rolloutGuide+l.gatewayGuide)
+		east[0].Socket, unhealthy.FailURL, unhealthy.RecoverURL, agents, unhealthy.PID, l.alias(), l.canaryGuide()+"\n"+rolloutGuide+ordersGuide+l.gatewayGuide)
 }
 
 // alias makes the commands below work in a shell that does not find this program.

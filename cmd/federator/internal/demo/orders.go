@@ -1,0 +1,74 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	xdscredentials "google.golang.org/grpc/credentials/xds"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	grpcxds "google.golang.org/grpc/xds"
+
+	"github.com/federator/federator/internal/xds/inprocess"
+)
+
+// ordersService is the demo's only service whose server follows xDS, and so enforces mTLS and access policies.
+const (
+	ordersService = "shop/orders"
+	ordersRegion  = "us-west"
+	ordersIP      = "127.10.1.71"
+)
+
+const ordersObject = `apiVersion: federator.dev/v1alpha1
+kind: StaticService
+metadata: {name: orders, namespace: shop}
+spec:
+  identities: [shop/orders]
+  ports: [{name: grpc, port: %s}]
+  endpoints: [{address: %s, zone: a}]
+`
+
+const ordersGuide = `
+Require mTLS for shop/orders, whose gRPC server follows xDS, and see who may call it:
+  federator mtls require shop/orders
+  federator resolve shop/orders --as shop/frontend
+`
+
+// serveOrders publishes and serves [ordersService] until ctx ends.
+func (l *Lab) serveOrders(ctx context.Context) error {
+	_, port, _ := strings.Cut(l.at(ordersRegion, "")[0].Address, ":")
+	path := filepath.Join(l.dir, ordersRegion, "orders.yaml")
+	if err := os.WriteFile(path, fmt.Appendf(nil, ordersObject, port, ordersIP), 0o600); err != nil {
+		return err
+	}
+	if _, ok := l.inRegion(ctx, ordersRegion, "apply", "-f", path); !ok {
+		return nil
+	}
+	return l.asWorkload(ctx, ordersRegion, ordersService, func(bootstrap []byte) error {
+		credentials, err := xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()})
+		if err != nil {
+			return err
+		}
+		// Without a callback, grpc-go logs every change of the serving mode as an error.
+		quiet := grpcxds.ServingModeCallback(func(net.Addr, grpcxds.ServingModeChangeArgs) {})
+		own := grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap(bootstrap)) // see startCallers
+		server, err := grpcxds.NewGRPCServer(grpc.Creds(credentials), quiet, own)
+		if err != nil {
+			return err
+		}
+		defer server.Stop()
+		healthpb.RegisterHealthServer(server, health.NewServer())
+		listener, err := net.Listen("tcp", net.JoinHostPort(ordersIP, port))
+		if err != nil {
+			return err
+		}
+		defer context.AfterFunc(ctx, server.Stop)()
+		return server.Serve(listener)
+	})
+}
