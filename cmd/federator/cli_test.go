@@ -40,6 +40,7 @@ func TestCommandsPrintWhatTheAgentSays(t *testing.T) {
 	tests := []struct{ golden, command string }{
 		{"status", "status"},
 		{"check", "check"},
+		{"check-verbose", "check --verbose"},
 		{"members", "members"},
 		{"services", "services -n shop"},
 		{"endpoints", "endpoints shop/checkout"},
@@ -56,6 +57,7 @@ func TestCommandsPrintWhatTheAgentSays(t *testing.T) {
 		{"leave", "leave us-west-1"},
 		{"keyring", "keyring status"},
 		{"help", "help"},
+		{"help-all", "help --all"},
 	}
 	for _, tc := range tests {
 		t.Run(tc.golden, func(t *testing.T) {

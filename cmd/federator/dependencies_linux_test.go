@@ -37,7 +37,7 @@ type dependencyFault struct {
 	logs                    string // what the log must contain while the fault lasts
 }
 
-// dependencyFaults follows the table in docs/dependencies.md.
+// dependencyFaults follows the table in docs/operations.md.
 func dependencyFaults() []dependencyFault {
 	return []dependencyFault{
 		{"stderr", "missing", running, func(s *sandbox) func() { return s.stderr.closeReader() }, serves, ""},

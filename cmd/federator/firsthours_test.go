@@ -63,16 +63,16 @@ func TestVersionIsAFlagToo(t *testing.T) {
 
 func TestAMisspeltCommandIsAnsweredWithTheNearest(t *testing.T) {
 	for command, want := range map[string]string{
-		"polcy apply -f x":   `unknown command "polcy" for "federator"; did you mean policy?`,
+		"regon list -o json": `unknown command "regon" for "federator"; did you mean region?`,
 		"policy aply x":      `unknown command "aply" for "federator policy"; did you mean apply?`,
 		"drill schedule lst": `did you mean list`,
 		"service":            `did you mean services?`,
 		"services lst":       `unknown command "lst" for "federator services"`,
 		"put policies":       `unknown command "put" for "federator"; see federator --help`,
 		"policy show x":      `did you mean get?`,
-		"help polcy":         `unknown command "polcy" for "federator"; did you mean policy?`,
+		"help regon":         `unknown command "regon" for "federator"; did you mean region?`,
 		"help policy aply":   `unknown command "aply" for "federator policy"; did you mean apply?`,
-		"polcy --help":       `unknown command "polcy" for "federator"; did you mean policy?`,
+		"regon --help":       `unknown command "regon" for "federator"; did you mean region?`,
 		"policy aply -h":     `unknown command "aply" for "federator policy"; did you mean apply?`,
 		"resolve x --form a": `unknown flag: --form; did you mean --from?`,
 		"status --contxt a":  `unknown flag: --contxt; did you mean --context?`,

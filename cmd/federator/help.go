@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -8,6 +9,37 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
+
+const introduction = `Service discovery, failover and a service mesh for many clusters and machines.
+Sidecars give unmodified programs mTLS, routes and policies. Ingress gateways
+let traffic in. Clients reach the nearest healthy endpoints in any region.`
+
+const exitCodes = `
+
+Exit codes:
+  0  success
+  1  the command failed
+  2  the command line, or a file that was checked, is invalid
+  3  a check found problems
+  4  no agent could be reached`
+
+// dailyCommands are those that "federator --help" shows, in the order in which a new user needs them.
+const dailyCommands = "dev install join export run apply get status check resolve top ui"
+
+// printShortHelp prints the help of the program, which must fit a terminal of 80 columns and 24 lines.
+func printShortHelp(root *cobra.Command) {
+	out := root.OutOrStdout()
+	fmt.Fprintf(out, "%s\n\nUsage: federator COMMAND [flags]\n\n", introduction)
+	for name := range strings.FieldsSeq(dailyCommands) {
+		cmd, _, _ := root.Find([]string{name}) // a test finds each of them
+		fmt.Fprintf(out, "  %-8s %s\n", name, cmd.Short)
+	}
+	fmt.Fprint(out, `
+Pass --context NAME to reach a Kubernetes cluster.
+"federator help --all" lists the other commands, the flags and the exit codes.
+"federator COMMAND --help" explains one command.
+`)
+}
 
 // helpSections assigns each top-level command to a section of the help, by the user's task.
 var helpSections = []struct{ title, commands string }{
@@ -40,9 +72,15 @@ func groupCommands(root *cobra.Command) {
 // setUpHelp groups the commands, and makes the help fail for a command that does not exist.
 // By default, cobra prints the help of the nearest parent instead.
 func (a *app) setUpHelp(root *cobra.Command) {
+	var all bool
 	printHelp := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		if a.helpErr = unknownSubcommand(cmd); a.helpErr == nil {
+		a.helpErr = unknownSubcommand(cmd)
+		switch {
+		case a.helpErr != nil:
+		case cmd == root && !all:
+			printShortHelp(root)
+		default:
 			printHelp(cmd, args)
 		}
 	})
@@ -51,6 +89,7 @@ func (a *app) setUpHelp(root *cobra.Command) {
 	for _, c := range root.Commands() {
 		if c.Name() == "help" {
 			c.RunE = runHelp
+			c.Flags().BoolVar(&all, "all", false, "list all commands")
 			root.RemoveCommand(c) // cobra adds it again in Execute
 		}
 	}

@@ -1,7 +1,9 @@
 package main
 
 import (
-	"os"
+	"cmp"
+	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,50 +13,104 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/federator/federator/cmd/federator/internal/output"
-
 	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/internal/test/manual"
 )
 
-// Names of flags are compared in docs; here what a flag means that is not given.
-func TestTheHelpAndTheManualNameTheSameDefaults(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/commands.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	compared := 0
-	var walk func(*cobra.Command)
-	walk = func(c *cobra.Command) {
-		for _, below := range c.Commands() {
-			walk(below)
-		}
-		_, described, _ := strings.Cut(string(manual), "\n### `"+c.CommandPath()+"`\n")
-		described, _, _ = strings.Cut(described, "\n### ")
-		c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
-			row := regexp.MustCompile("(?m)^\\|[^|]*`--" + f.Name + "`[^|]*\\|([^|]*)\\|").FindStringSubmatch(described)
-			if want := defaultOf(f); row != nil && want != "" {
-				compared++
-				if told := strings.ReplaceAll(row[1], "`", ""); !strings.Contains(told, want) {
-					t.Errorf("%s --%s: the help says %q, the manual %q", c.CommandPath(), f.Name, want, strings.TrimSpace(told))
-				}
+const commandsPage = "../../docs/commands.md"
+
+func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
+	root := newApp(nowhere, cli.Stdio{}).root()
+	index := manual.Header("task", "commands")
+	var reference strings.Builder
+	flagsOf := map[string]string{}
+	for _, section := range helpSections {
+		fmt.Fprintf(&reference, "## %s\n\n", section.title)
+		var links []string
+		for name := range strings.FieldsSeq(section.commands) {
+			if cmd, _, err := root.Find([]string{name}); err == nil && cmd != root && !cmd.Hidden {
+				links = append(links, fmt.Sprintf("[`%s`](#federator-%[1]s)", name))
+				describeCommand(&reference, cmd, flagsOf)
 			}
-		})
+		}
+		index += manual.Row(section.title, strings.Join(links, ", "))
 	}
-	for _, c := range newApp(nowhere, cli.Stdio{}).root().Commands() {
-		walk(c)
+	older := manual.Header("command", "replacement")
+	for _, s := range superseded {
+		older += manual.Row("`"+s.command+"`", "`"+s.replacement+"`")
 	}
-	if compared < 50 {
-		t.Errorf("expected the defaults of most flags to be compared, found %d", compared)
+	manual.Generated(t, commandsPage, "index", index, *update)
+	manual.Generated(t, commandsPage, "global flags", manual.Header("flag", "meaning")+strings.Join(flagRows(root.PersistentFlags()), ""), *update)
+	manual.Generated(t, commandsPage, "older commands", older, *update)
+	manual.Generated(t, commandsPage, "commands", reference.String(), *update)
+}
+
+// describeCommand writes the help of a command and of those below it. flagsOf has the command that first had each row of flags.
+func describeCommand(w *strings.Builder, cmd *cobra.Command, flagsOf map[string]string) {
+	fmt.Fprintf(w, "### `%s`\n\n", cmd.CommandPath())
+	if cmd.Use != cmd.Name() {
+		fmt.Fprintf(w, "`%s %s`\n\n", cmd.Parent().CommandPath(), cmd.Use)
+	}
+	long, _, _ := strings.Cut(cmd.Long, "Kinds, and their names on the command line:") // objects.md has them
+	if long == "" {
+		long = cmd.Short + "."
+	}
+	for paragraph := range strings.SplitSeq(strings.TrimSpace(long), "\n\n") {
+		if strings.HasPrefix(paragraph, "  ") {
+			fmt.Fprintf(w, "```text\n%s\n```\n\n", paragraph)
+		} else {
+			fmt.Fprintf(w, "%s\n\n", asMarkdown(paragraph))
+		}
+	}
+	describeFlags(w, cmd, flagsOf)
+	for _, below := range cmd.Commands() {
+		if !below.Hidden {
+			describeCommand(w, below, flagsOf)
+		}
 	}
 }
 
-var told = regexp.MustCompile(`\(default:? ([^)]+)\)`)
-
-// defaultOf is what the help says that counts if a flag is not given, "" if nothing.
-func defaultOf(f *pflag.Flag) string {
-	if m := told.FindStringSubmatch(f.Usage); m != nil {
-		return m[1]
+// describeFlags writes the table of a command's flags. For three or more that an earlier command has too, it refers to that command.
+func describeFlags(w *strings.Builder, cmd *cobra.Command, flagsOf map[string]string) {
+	rows := flagRows(cmd.NonInheritedFlags())
+	shared := map[string][]string{}
+	for _, row := range rows {
+		shared[flagsOf[row]] = append(shared[flagsOf[row]], strings.Trim(strings.Fields(row)[1], ","))
 	}
+	maps.DeleteFunc(shared, func(earlier string, names []string) bool { return earlier == "" || len(names) < 3 })
+	rows = slices.DeleteFunc(rows, func(row string) bool { return shared[flagsOf[row]] != nil })
+	for _, row := range rows {
+		flagsOf[row] = cmp.Or(flagsOf[row], cmd.CommandPath())
+	}
+	if len(rows) > 0 {
+		fmt.Fprintf(w, "%s%s\n", manual.Header("flag", "meaning"), strings.Join(rows, ""))
+	}
+	for _, earlier := range slices.Sorted(maps.Keys(shared)) {
+		fmt.Fprintf(w, "As for [`%s`](#%s): %s.\n\n", earlier, strings.ReplaceAll(earlier, " ", "-"), strings.Join(shared[earlier], ", "))
+	}
+}
+
+func flagRows(flags *pflag.FlagSet) (rows []string) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || f.Name == "help" {
+			return
+		}
+		name := "`--" + f.Name + "`"
+		if f.Shorthand != "" {
+			name += ", `-" + f.Shorthand + "`"
+		}
+		_, text := pflag.UnquoteUsage(f)
+		if value := defaultOf(f); value != "" {
+			text += " (default: " + value + ")"
+		}
+		rows = append(rows, manual.Row(name, asMarkdown(text)))
+	})
+	return rows
+}
+
+// defaultOf returns the value of a flag that is not given, or "" if that is the zero value.
+func defaultOf(f *pflag.Flag) string {
 	if d, err := time.ParseDuration(f.DefValue); err == nil && d > 0 {
 		return output.Duration(d)
 	}
@@ -64,53 +120,43 @@ func defaultOf(f *pflag.Flag) string {
 	return ""
 }
 
-var (
-	helpGroup    = regexp.MustCompile(`(?m)^(\S.*):\n((?:  [a-z][a-z-]*  +\S.*\n)+)`)
-	helpEntry    = regexp.MustCompile(`(?m)^  (\S+)`)
-	manualEntry  = regexp.MustCompile("(?m)^### `federator ([a-z-]+)")
-	summaryRow   = regexp.MustCompile(`(?m)^\| \[(.+)\]\(#.*\) \| (.+) \|$`)
-	summaryEntry = regexp.MustCompile("`([a-z-]+)`")
-)
+var commandOrFlag = regexp.MustCompile(`"(federator [^"]*)"|\B(--[a-z][a-z0-9-]*)|([*<])`)
 
-// groupLine describes a group by its title and the sorted commands that entry finds in text.
-func groupLine(title string, entry *regexp.Regexp, text string) string {
-	var names []string
-	for _, m := range entry.FindAllStringSubmatch(text, -1) {
-		if m[1] != "help" { // the manual's introduction describes it
-			names = append(names, m[1])
+// asMarkdown sets the commands and flags in a help text as code, and escapes what would be markup.
+func asMarkdown(text string) string {
+	return commandOrFlag.ReplaceAllStringFunc(text, func(found string) string {
+		if len(found) == 1 {
+			return `\` + found
 		}
-	}
-	slices.Sort(names)
-	return title + ": " + strings.Join(slices.Compact(names), " ") + "\n"
+		return "`" + strings.Join(strings.Fields(strings.Trim(found, `"`)), " ") + "`"
+	})
 }
 
-func TestTheHelpAndTheManualGroupTheCommandsAlike(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/commands.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestTheFirstHelpFitsOneScreen(t *testing.T) {
 	help, _, _ := runCLI(t, "", "--help")
-	var want, sections, summary string
-	for _, m := range helpGroup.FindAllStringSubmatch(help, -1) {
-		want += groupLine(m[1], helpEntry, m[2])
+	lines := strings.Split(strings.TrimSpace(help), "\n")
+	if len(lines) > 23 {
+		t.Errorf("expected at most 23 lines and a prompt, found %d", len(lines))
 	}
-	if groups := strings.Count(want, "\n"); groups != len(helpSections) {
-		t.Fatalf("expected %d groups in the help, found %d:\n%s", len(helpSections), groups, want)
-	}
-	parts := strings.Split(string(manual), "\n## ")
-	for _, part := range parts {
-		if manualEntry.MatchString(part) {
-			title, text, _ := strings.Cut(part, "\n")
-			sections += groupLine(title, manualEntry, text)
+	for _, line := range lines {
+		if len(line) > 80 {
+			t.Errorf("a line has more than 80 columns: %s", line)
 		}
 	}
-	for _, m := range summaryRow.FindAllStringSubmatch(parts[0], -1) {
-		summary += groupLine(m[1], summaryEntry, m[2])
-	}
-	if sections != want {
-		t.Errorf("the help has the groups\n%s\nand docs/commands.md has the sections\n%s", want, sections)
-	}
-	if summary != want {
-		t.Errorf("the help has the groups\n%s\nand the first table of docs/commands.md has\n%s", want, summary)
+}
+
+func TestASupersededCommandIsHiddenAndNamesItsReplacement(t *testing.T) {
+	for _, s := range superseded {
+		words := strings.Fields(s.command)
+		cmd, _, _ := lookupTree().Find(words)
+		if cmd.CommandPath() != "federator "+s.command || !cmd.Hidden && !cmd.Parent().Hidden {
+			t.Errorf("expected the hidden command %s, found %s", s.command, cmd.CommandPath())
+		}
+		if help, _, _ := runCLI(t, "", append(words, "--help")...); !strings.Contains(help, "federator "+s.replacement) {
+			t.Errorf("the help of %s does not name its replacement:\n%s", s.command, help)
+		}
+		if err := (suggestion{args: strings.Fields(s.replacement)}).parse(); err != nil {
+			t.Errorf("the replacement of %s: %v", s.command, err)
+		}
 	}
 }

@@ -36,7 +36,7 @@ func terminal(t *testing.T) (master, end *os.File) {
 func TestCheckIsInColourOnATerminalOnly(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	const cross, plainCross = "\x1b[31m✗\x1b[0m clocks", "✗ clocks"
-	if out, _, _ := runCLI(t, "", "check", "--socket", socket); !strings.Contains(out, plainCross) || strings.Contains(out, "\x1b") {
+	if out, _, _ := runCLI(t, "", "check", "--verbose", "--socket", socket); !strings.Contains(out, plainCross) || strings.Contains(out, "\x1b") {
 		t.Errorf("expected plain text in a pipe, found %q", out)
 	}
 	for _, tt := range []struct{ variable, value, want string }{
@@ -49,7 +49,7 @@ func TestCheckIsInColourOnATerminalOnly(t *testing.T) {
 			}
 			return ""
 		}
-		run(t.Context(), []string{"check", "--socket", socket}, env, cli.Stdio{In: strings.NewReader(""), Out: end, Err: end})
+		run(t.Context(), []string{"check", "--verbose", "--socket", socket}, env, cli.Stdio{In: strings.NewReader(""), Out: end, Err: end})
 		shown := make([]byte, 1<<16)
 		n, err := master.Read(shown)
 		if err != nil {

@@ -36,7 +36,7 @@ func typed(c *cobra.Command, as string) []string {
 	})
 	for _, below := range c.Commands() {
 		// A laptop with an older release runs the hidden dial-stdio in pods of a newer one.
-		if below.Hidden && below.Name() != "dial-stdio" {
+		if below.Hidden && below.Annotations[supersededBy] == "" && below.Name() != "dial-stdio" {
 			continue
 		}
 		for _, name := range slices.Concat([]string{below.Name()}, below.Aliases) {

@@ -69,21 +69,9 @@ func (a *app) executeWith(ctx context.Context, root *cobra.Command, args []strin
 func (a *app) root() *cobra.Command {
 	var version bool
 	root := &cobra.Command{
-		Use:   "federator",
-		Short: "Multi-cluster service discovery, failover and workload identity",
-		Long: `Multi-cluster service discovery, failover and workload identity. Each service gets
-one name, which resolves to its nearest healthy endpoints in any cluster or region.
-Routes split and steer its requests. Policies set its failover order, timeouts, retries
-and allowed callers. Write both as YAML, and apply them with "federator apply -f FILE".
-
-To try it, run "federator dev", which starts three regions on this machine.
-
-Exit codes:
-  0  success
-  1  the command failed
-  2  the command line, or a file that was checked, is invalid
-  3  a check found problems
-  4  no agent could be reached`,
+		Use:           "federator",
+		Short:         "A multi-cluster service mesh with service discovery and failover",
+		Long:          introduction + exitCodes,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          usage.Args(cobra.NoArgs),
@@ -106,6 +94,7 @@ Exit codes:
 	}
 	root.AddCommand(completionCmd())
 	addAliases(root)
+	hideSuperseded(root)
 	a.setUpHelp(root)
 	return root
 }

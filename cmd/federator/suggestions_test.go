@@ -32,6 +32,9 @@ func TestEverySuggestedCommandParses(t *testing.T) {
 				continue
 			}
 			err := s.parse()
+			if cmd, _, _ := lookupTree().Find(s.args); cmd.Annotations[supersededBy] != "" && m.kind != helpExample {
+				err = fmt.Errorf("the command is hidden; suggest federator %s", cmd.Annotations[supersededBy])
+			}
 			if err != nil {
 				t.Errorf("%s: %s: %v", m.position, s, err)
 			}
@@ -217,6 +220,7 @@ func newCommandTree() *cobra.Command {
 // arguments and the required flags.
 func (s suggestion) parse() error {
 	root := newCommandTree()
+	root.InitDefaultHelpCmd() // as Execute does
 	if !s.reference {
 		root.SetArgs(s.args)
 		err := root.Execute()

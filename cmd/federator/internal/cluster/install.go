@@ -29,6 +29,8 @@ type installFlags struct {
 	scaled bool
 	// skipScheduling skips the check for node, storage and quota capacity.
 	skipScheduling bool
+	// withSidecars and withIngress report whether the command line turns them on.
+	withSidecars, withIngress bool
 }
 
 func (a *app) installCmd() *cobra.Command {
@@ -89,6 +91,8 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 	usage.Before(cmd, func() error {
 		keyed := i.keyFile != "" || i.values.RecoveryRecipient != ""
 		i.scaled = cmd.Flags().Changed("replicas")
+		i.withSidecars, _ = cmd.Flags().GetBool("sidecars") // the flags exist
+		i.withIngress, _ = cmd.Flags().GetBool("ingress")
 		switch {
 		case len(a.Connection.Contexts) == 0:
 			return errors.New("--context is missing: the cluster to install in; see federator install --help")
@@ -266,7 +270,14 @@ func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Val
 	if v.NoGateway {
 		facts.GatewayReplicas = 0 // the facts were read before the gateways were pruned
 	}
-	return a.printInstalled(cluster, v, i, facts)
+	state := setupState{
+		alone:      v.TrustDomain != "" && len(facts.Agent.GetRegions()) <= 1,
+		inNetwork:  v.Network != "",
+		sidecars:   i.withSidecars,
+		ingress:    i.withIngress,
+		withoutDNS: firstWithoutDNS(ctx, cluster),
+	}
+	return a.printInstalled(cluster, v, i, facts, state)
 }
 
 // printInstallPlan prints what an installation would apply and delete.
@@ -296,7 +307,7 @@ func (a *app) printInstallPlan(ctx context.Context, cluster *laptop.Cluster, man
 	return a.PrintResult(would, end)
 }
 
-func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, i installFlags, facts link.Facts) error {
+func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, i installFlags, facts link.Facts, state setupState) error {
 	trustDomain, paused := facts.Agent.GetTrustDomain(), facts.Installed && facts.Replicas == 0
 	switch {
 	case a.MachineReadable():
@@ -313,14 +324,14 @@ func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, i install
 		fmt.Fprintf(a.Out, "%s is installed as region %s, and is waiting to join a federation\nnext: %s\n", cluster.Context, v.Region, link.Command(cluster, "join", "--to CLUSTER"))
 		return nil
 	}
-	inNetwork, networkFlag := "", ""
+	inNetwork := ""
 	if v.Network != "" {
-		inNetwork, networkFlag = fmt.Sprintf(", in the network %s with %d gateway(s)", v.Network, facts.GatewayReplicas), " --network NAME"
+		inNetwork = fmt.Sprintf(", in the network %s with %d gateway(s)", v.Network, facts.GatewayReplicas)
 	}
 	fmt.Fprintf(a.Out, "%s runs as region %s of %s%s\n", cluster.Context, v.Region, trustDomain, inNetwork)
 	if i.keyFile != "" {
 		fmt.Fprintf(a.Out, "the recovery key is in %s; store it safely, outside the clusters\n", i.keyFile)
 	}
-	fmt.Fprintln(a.Out, "next: federator join --context CLUSTER --to "+cluster.Context+" --install"+networkFlag)
+	fmt.Fprintln(a.Out, "next: "+nextStep(cluster, state))
 	return nil
 }

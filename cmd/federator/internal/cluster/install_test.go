@@ -61,7 +61,7 @@ func TestPausedInstallationPrintsHowToStartIt(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		a := &app{&cli.App{Stdio: cli.Stdio{Out: &out}, Format: output}}
-		err := a.printInstalled(&laptop.Cluster{Context: "us-west", Namespace: "fed"}, deploy.Values{Region: "us-west", Paused: true}, installFlags{}, link.Facts{Installed: true})
+		err := a.printInstalled(&laptop.Cluster{Context: "us-west", Namespace: "fed"}, deploy.Values{Region: "us-west", Paused: true}, installFlags{}, link.Facts{Installed: true}, setupState{})
 		for _, w := range want {
 			if err != nil || !strings.Contains(out.String(), w) || strings.Contains(out.String(), "waiting to join") {
 				t.Errorf("%s: expected %q, found %q, %v", output, w, out.String(), err)

@@ -111,7 +111,7 @@ func (a *app) joinClusters(cmd *cobra.Command, j joinFlags) error {
 	if err != nil {
 		return err
 	}
-	return a.printLinked(result)
+	return a.printLinked(result, nextStep(joining, setupState{withoutDNS: firstWithoutDNS(ctx, joining, to)}))
 }
 
 // prepareInstall adds the manifests to task. An existing installation needs them only to change
@@ -212,7 +212,7 @@ func plan(context string, steps []string, done bool) planResult {
 	return planResult{context, append([]string{}, steps...), done} // JSON must have [] instead of null
 }
 
-func (a *app) printLinked(r link.Result) error {
+func (a *app) printLinked(r link.Result, next string) error {
 	if a.MachineReadable() {
 		return a.PrintData(r)
 	}
@@ -220,7 +220,7 @@ func (a *app) printLinked(r link.Result) error {
 	if r.Already {
 		how = "is already linked"
 	}
-	_, err := fmt.Fprintf(a.Out, "%s (region %s) %s with %s (region %s) in %s; known regions: %s\nnext: federator dns install --context %s\n",
-		r.Context, r.Region, how, r.To, r.ToRegion, r.TrustDomain, strings.Join(r.Regions, ", "), r.Context)
+	_, err := fmt.Fprintf(a.Out, "%s (region %s) %s with %s (region %s) in %s; known regions: %s\nnext: %s\n",
+		r.Context, r.Region, how, r.To, r.ToRegion, r.TrustDomain, strings.Join(r.Regions, ", "), next)
 	return err
 }

@@ -166,7 +166,7 @@ func entriesToStop(entries []maintenance.Entry, s maintenance.Spec) (names []str
 		names = append(names, e.Name)
 	}
 	if len(names) == 0 {
-		return nil, fmt.Errorf("no maintenance was started for %.100q with these flags, or it has ended; see: federator maintenance list", s.Endpoint)
+		return nil, fmt.Errorf("no maintenance was started for %.100q with these flags, or it has ended; see: federator get maintenance", s.Endpoint)
 	}
 	return names, nil
 }

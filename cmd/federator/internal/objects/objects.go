@@ -36,7 +36,7 @@ func (c commands) all() []*cobra.Command {
 }
 
 var errOldAgent = errors.New(`the agent does not support "apply", "get" and "delete", because it runs release 0.2 or older. ` +
-	`Upgrade the agent, or use the commands of each kind, such as "federator policy apply FILE" and "federator policy list"`)
+	"Upgrade the agent. Until then, the commands of that release still work")
 
 // call connects to the agent for one use.
 func (c commands) call(ctx context.Context, use func(context.Context, kindspb.ObjectsClient) error) error {

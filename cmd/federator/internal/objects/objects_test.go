@@ -250,6 +250,6 @@ func TestAnAgentOfRelease02IsRecognised(t *testing.T) {
 	a := &agent{t: t, kinds: kinds.Builtin()}
 	a.serve(grpc.NewServer())
 	for _, line := range []string{"apply -f -", "get policies", "delete policy default"} {
-		a.fails(checkout, line, "release 0.2 or older", "federator policy apply")
+		a.fails(checkout, line, "release 0.2 or older", "Upgrade the agent")
 	}
 }

@@ -19,7 +19,8 @@ import (
 )
 
 func (a *app) checkCmd() *cobra.Command {
-	return &cobra.Command{
+	var verbose bool
+	cmd := &cobra.Command{
 		Use: "check", Short: "Diagnose problems and suggest fixes",
 		Args: usage.Args(cobra.NoArgs),
 		Long: `Diagnose problems and suggest a fix for each. The exit code is 3 if there is a warning
@@ -29,22 +30,24 @@ With --context, the command also checks the Kubernetes side: the installation, t
 the cluster's DNS and your permissions. Repeat --context to check several clusters.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(a.Connection.Contexts) > 0 {
-				return a.checkClusters(cmd)
+				return a.checkClusters(cmd, verbose)
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
 				found, err := agent.Check(ctx, &pb.CheckRequest{})
 				if err != nil {
 					return err
 				}
-				return a.printProblems(found)
+				return a.printProblems(found, verbose)
 			})
 		},
 	}
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also list each check: passed (✓), a warning (!), an error (✗) or skipped (-)")
+	return cmd
 }
 
 // printProblems prints the findings. It returns an error if there is a warning or an error.
-func (a *app) printProblems(found *pb.CheckResponse) error {
-	if err := a.Print(found, func(p *output.Printer) { showProblems(p, found) }); err != nil {
+func (a *app) printProblems(found *pb.CheckResponse, verbose bool) error {
+	if err := a.Print(found, func(p *output.Printer) { showProblems(p, found, verbose) }); err != nil {
 		return err
 	}
 	for _, problem := range found.GetProblems() {
@@ -56,7 +59,7 @@ func (a *app) printProblems(found *pb.CheckResponse) error {
 }
 
 // checkClusters checks each cluster of --context, and adds the findings of a replica there.
-func (a *app) checkClusters(cmd *cobra.Command) error {
+func (a *app) checkClusters(cmd *cobra.Command, verbose bool) error {
 	all := &pb.CheckResponse{Checked: link.Checked()}
 	for _, name := range a.Connection.Contexts {
 		cluster, err := kubecontext.Open(&a.Connection, name)
@@ -78,7 +81,7 @@ func (a *app) checkClusters(cmd *cobra.Command) error {
 	slices.SortStableFunc(all.Problems, func(x, y *pb.Problem) int {
 		return cmp.Compare(slices.Index(severities(), x.GetSeverity()), slices.Index(severities(), y.GetSeverity()))
 	})
-	return a.printProblems(all)
+	return a.printProblems(all, verbose)
 }
 
 // checkCluster checks one cluster. If no replica answers, that is reported as a finding.
@@ -110,12 +113,8 @@ func checkInside(ctx context.Context, cluster *laptop.Cluster) (*pb.CheckRespons
 	return pb.NewOperatorClient(agent).Check(ctx, &pb.CheckRequest{})
 }
 
-// showProblems lists the checks with their status marks, and then the findings.
-func showProblems(p *output.Printer, found *pb.CheckResponse) {
-	for _, check := range found.GetChecked() {
-		p.Line("%s %s", markOf(check, found.GetProblems()), check)
-	}
-	p.Gap()
+// showProblems lists the findings, then with verbose the checks and their status marks, and last a summary.
+func showProblems(p *output.Printer, found *pb.CheckResponse, verbose bool) {
 	count := map[string]int{}
 	for _, problem := range found.GetProblems() {
 		count[problem.GetSeverity()]++
@@ -128,6 +127,12 @@ func showProblems(p *output.Printer, found *pb.CheckResponse) {
 			if part.text != "" {
 				p.Line("  %s:\t%s", part.name, strings.ReplaceAll(part.text, "\n", "\n  \t"))
 			}
+		}
+		p.Gap()
+	}
+	if verbose {
+		for _, check := range found.GetChecked() {
+			p.Line("%s %s", markOf(check, found.GetProblems()), check)
 		}
 		p.Gap()
 	}

@@ -33,7 +33,7 @@ func TestCheckTicksWhatIsWell(t *testing.T) {
 func TestCheckNamesTheReplicasThatFoundAProblem(t *testing.T) {
 	var out strings.Builder
 	p := output.NewPrinter(&out)
-	showProblems(p, &pb.CheckResponse{Problems: []*pb.Problem{{Severity: "error", Code: "xds-refused", Replicas: []string{"b"}}}})
+	showProblems(p, &pb.CheckResponse{Problems: []*pb.Problem{{Severity: "error", Code: "xds-refused", Replicas: []string{"b"}}}}, false)
 	if err := p.End(); err != nil || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), "seen by: replica b") {
 		t.Errorf("expected the replica, found %q, %v", out.String(), err)
 	}

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var (
+	quotedCode   = regexp.MustCompile("(?s)```[a-z]*\n.*?```|`[^`\n]+`")
+	citedCommand = regexp.MustCompile(`\bfederator ((?:[a-z][a-z-]* ?){1,3})`)
+)
+
+func TestEveryCommandThatAPageNamesExists(t *testing.T) {
+	pages, err := filepath.Glob("../../docs/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatal("no pages", err)
+	}
+	const changelog = "../../CHANGELOG.md"
+	for _, path := range append(pages, "../../README.md", "../../ARCHITECTURE.md", changelog) {
+		for _, said := range quotedCode.FindAllString(readPage(t, path), -1) {
+			said = strings.ReplaceAll(said, "-u federator ", "") // sudo: the user
+			for _, m := range citedCommand.FindAllStringSubmatch(said, -1) {
+				cmd, rest, _ := lookupTree().Find(strings.Fields(m[1]))
+				switch {
+				case strings.HasPrefix(m[1], "help"):
+				case !cmd.HasParent() || len(rest) > 0 && cmd.HasSubCommands():
+					t.Errorf("%s names %q, which is no command", path, m[0])
+				case cmd.Annotations[supersededBy] != "" && path != changelog:
+					t.Errorf("%s names %q; show federator %s instead", path, m[0], cmd.Annotations[supersededBy])
+				}
+			}
+		}
+	}
+}
+
+func readPage(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
