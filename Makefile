@@ -83,7 +83,7 @@ fuzz: ## every fuzz target, with FUZZTIME inputs each (default 100000x)
 ci: ## what must pass before a change lands; root on Debian; SKIP=e2e: without real Kubernetes
 	.ci/run
 
-release-check: ## all that CI does not run, recorded in docs/release-check.md; root on Debian, takes hours, and resumes; ONLY=a,b repeats steps; SKIP=a,b leaves them out
+release-check: ## all that CI does not run, recorded in test/release/RECORD.md; root on Debian, takes hours, and resumes; ONLY=a,b repeats steps; SKIP=a,b leaves them out
 	@bash -c '. .ci/flags && go build -o bin/release ./test/release && exec bin/release -only "$(ONLY)" -skip "$(SKIP)"'
 
 ##@ Measure, and update the manual; all but bench need root on Linux, and nothing else beside them
@@ -102,15 +102,18 @@ bench-report: envoy ## the tables of docs/performance.md; needs nsd and dnsperf;
 
 LAB_RESULTS = $(or $(FEDERATOR_LAB_RESULTS),$(CURDIR)/bin/$@)
 LAB = FEDERATOR_SUITES=full FEDERATOR_LAB_RESULTS=$(LAB_RESULTS) go test -tags e2e -count=1 -timeout 24h
-lab: ## every scenario of the failure lab, into docs/reliability.md; FEDERATOR_SEED=n plays other faults
+lab: ## every scenario of the failure lab, into test/lab/README.md; FEDERATOR_SEED=n plays other faults
 	$(LAB) -run '^TestFederatorKeepsItsPromises' ./test/lab $(TESTFLAGS)
-	go run ./test/lab/table $(LAB_RESULTS) docs/reliability.md; $(THEN_HEADLINES)
+	go run ./test/lab/table $(LAB_RESULTS) test/lab/README.md; $(THEN_HEADLINES)
 
 soak: ## faults composed by a seed on one world, for SOAK (default 10m)
 	SOAK=$${SOAK:-10m} $(LAB) -v -run '^TestSoak$$' ./test/lab
 
-verdicts: ## region failure detection beside memberlist, for VERDICTS (20m) of loss and of jitter, into docs/reliability.md
+verdicts: ## region failure detection beside memberlist, for VERDICTS (20m) of loss and of jitter, into docs/performance.md
 	VERDICTS=$${VERDICTS:-20m} $(LAB) -v -run '^TestRegionsLiveWith' ./test/lab/verdicts; $(THEN_HEADLINES)
+
+manual: ## the generated parts of docs/: commands, fields, problems and metrics
+	go test ./docs ./cmd/federator -run TheReference -update
 
 figures: ## all figures of the README; takes about an hour
 	@$(MAKE) --no-print-directory -j1 lab verdicts bench-report ONLY='DNS|SidecarRequests|Imports'

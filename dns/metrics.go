@@ -102,12 +102,13 @@ func newCollector(s *Server) *collector {
 		return prometheus.NewDesc("federator_dns_"+name, help, labels, nil)
 	}
 	return &collector{
-		s:          s,
-		queries:    d("queries_total", "Queries answered, by query type and response code.", "type", "rcode"),
-		truncated:  d("truncated_total", "Answers truncated with the TC bit."),
-		dropped:    d("dropped_total", "Packets dropped because they were too short, were responses, or exceeded the limit for unusual messages."),
-		limited:    d("limited_total", "Queries that exceeded the rate limit of their client network."),
-		latency:    d("answer_seconds", "Time to build an answer, for a sample of the queries."),
+		s:         s,
+		queries:   d("queries_total", "Queries answered, by query type and response code.", "type", "rcode"),
+		truncated: d("truncated_total", "Answers truncated with the TC bit."),
+		dropped:   d("dropped_total", "Packets dropped because they were too short, were responses, or exceeded the limit for unusual messages."),
+		limited:   d("limited_total", "Queries that exceeded the rate limit of their client network."),
+		latency: d("answer_seconds",
+			"Histogram of the time to build a UDP answer. Each reader measures its first 64 queries in a second, and then one in 64."),
 		services:   d("prepared_services", "Services that DNS answers for."),
 		tables:     d("prepared_tables", "Prepared weight tables, over all services and client localities."),
 		conns:      d("tcp_connections", "Open TCP connections."),

@@ -29,7 +29,7 @@ func TestNumbersInTheManualAreThoseOfTheProgram(t *testing.T) {
 
 // What operators read in a log they look for in the manual.
 func TestMessagesThatTheRunbooksQuoteAreThoseOfTheProgram(t *testing.T) {
-	program := sources(t, "../federation") + sources(t, "../identity") + sources(t, "../internal")
+	program := sources(t, "../federation") + sources(t, "../identity") + sources(t, "../internal") + sources(t, "../source")
 	text := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(page(t, "operations.md"), "")
 	quoted := regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1)
 	if len(quoted) < 5 {

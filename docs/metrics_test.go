@@ -2,13 +2,9 @@ package docs_test
 
 import (
 	"go/ast"
-	"go/parser"
-	"go/token"
-	"io/fs"
-	"path/filepath"
+	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -17,65 +13,180 @@ import (
 
 var metricName = regexp.MustCompile(`^federator_[a-z0-9_]*[a-z0-9]$`)
 
-func TestEveryMetricIsDocumented(t *testing.T) {
-	written := manual.FirstCells(page(t, "metrics.md"), metricName)
-	manual.Same(t, "metric", "metrics.md", registered(t), written)
-	for _, named := range regexp.MustCompile(`federator_[a-z0-9_]*[a-z0-9]`).FindAllString(page(t, "metrics.md"), -1) {
-		if !slices.Contains(written, named) {
-			t.Errorf("metrics.md speaks of %s and has no row for it", named)
+func TestTheReferenceOfMetricsIsCurrent(t *testing.T) {
+	rows := map[string]string{}
+	for _, files := range packages(t) {
+		for _, m := range metricsOf(files) {
+			if m.help == "" {
+				t.Errorf("%s: expected its help text beside its name", m.name)
+			}
+			labels := ""
+			if len(m.labels) > 0 {
+				labels = "`" + strings.Join(m.labels, "`, `") + "`"
+			}
+			rows[m.name] = manual.Row("`"+m.name+"`", m.kind(), labels, m.help)
+		}
+	}
+	table := manual.Header("metric", "type", "labels", "meaning")
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		table += rows[name]
+	}
+	manual.Generated(t, "alerts.md", "metrics", table, *update)
+}
+
+func TestEveryMetricThatAPageNamesExists(t *testing.T) {
+	listed := manual.FirstCells(page(t, "alerts.md"), metricName)
+	named := regexp.MustCompile("`(federator_[a-z0-9_]*[a-z0-9])[`{]")
+	for _, path := range pages(t) {
+		for _, m := range named.FindAllStringSubmatch(page(t, path), -1) {
+			if !slices.Contains(listed, m[1]) {
+				t.Errorf("%s names the metric %s, which the program does not have", path, m[1])
+			}
 		}
 	}
 }
 
-// registered returns the names of all metrics in the sources: whole names that
-// stand there as they are, and those that a function puts together from a prefix
-// and its first argument.
-func registered(t *testing.T) []string {
-	t.Helper()
-	var names []string
-	for _, files := range packages(t) {
-		prefixes := prefixing(files)
-		for _, f := range files {
-			ast.Inspect(f, func(n ast.Node) bool {
-				switch n := n.(type) {
-				case *ast.BasicLit:
-					if s := text(n); metricName.MatchString(s) {
-						names = append(names, s)
-					}
-				case *ast.CallExpr:
-					if prefix, ok := prefixes[called(n)]; ok && len(n.Args) > 0 && text(n.Args[0]) != "" {
-						names = append(names, prefix+text(n.Args[0]))
-					}
+// metric is a declaration in the sources.
+type metric struct {
+	name, help string
+	// options is the type that has the name, such as GaugeOpts, or "" for a descriptor.
+	options string
+	labels  []string
+}
+
+// kind follows from the options, or else from Prometheus's conventions for names.
+func (m metric) kind() string {
+	switch {
+	case m.options != "":
+		return strings.ToLower(strings.TrimSuffix(m.options, "Opts"))
+	case strings.HasSuffix(m.name, "_total"):
+		return "counter"
+	case strings.HasSuffix(m.name, "_duration_seconds") || strings.HasPrefix(m.help, "Histogram"):
+		return "histogram"
+	case strings.HasPrefix(m.help, "Sum and count"):
+		return "summary"
+	}
+	return "gauge"
+}
+
+// metricsOf finds the metrics of a package in two forms: options with Name and Help, and a call whose first two arguments
+// are those. Labels are the arguments that follow.
+func metricsOf(files []*ast.File) (found []metric) {
+	prefixes := prefixing(files)
+	nameOf := func(e ast.Expr, prefix string) string {
+		if call, is := e.(*ast.CallExpr); is && len(call.Args) == 1 {
+			prefix = prefixes[called(call)]
+			e = call.Args[0]
+		}
+		if text(e) == "" || !metricName.MatchString(prefix+text(e)) {
+			return ""
+		}
+		return prefix + text(e)
+	}
+	for _, f := range files {
+		ast.Inspect(f, func(n ast.Node) bool {
+			call, is := n.(*ast.CallExpr)
+			if !is || len(call.Args) == 0 {
+				return true
+			}
+			var m metric
+			rest := call.Args[1:]
+			if options, is := call.Args[0].(*ast.CompositeLit); is {
+				m.name = nameOf(valueOf(options, "Name"), "")
+				m.help = strings.Join(textsOf(valueOf(options, "Help")), "")
+				m.options = called(&ast.CallExpr{Fun: options.Type})
+				m.labels = keysOf(valueOf(options, "ConstLabels"))
+			} else if len(rest) > 0 {
+				m.name = nameOf(call.Args[0], prefixes[called(call)])
+				m.help = strings.Join(textsOf(rest[0]), "")
+				m.labels = fixedLabels(f, called(call))
+				rest = rest[1:]
+			}
+			if m.name != "" {
+				m.labels = append(m.labels, textsOf(rest...)...)
+				found = append(found, m)
+			}
+			return true
+		})
+	}
+	return found
+}
+
+// fixedLabels returns the labels that a function of the file gives to every descriptor.
+func fixedLabels(f *ast.File, name string) (labels []string) {
+	ast.Inspect(f, func(n ast.Node) bool {
+		if declared, _, body := function(n); declared == name && body != nil {
+			ast.Inspect(body, func(n ast.Node) bool {
+				if call, is := n.(*ast.CallExpr); is && called(call) == "NewDesc" {
+					labels = textsOf(call.Args[2])
+				} else if is && strings.HasSuffix(called(call), "Vec") {
+					labels = textsOf(call.Args[1])
 				}
 				return true
 			})
 		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
+		return true
+	})
+	return labels
 }
 
-// packages parses the sources of the repository that are not tests, by folder.
-func packages(t *testing.T) map[string][]*ast.File {
-	t.Helper()
-	out := map[string][]*ast.File{}
-	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && len(d.Name()) > 2 && strings.HasPrefix(d.Name(), "."), d.IsDir() && d.Name() == "pb":
-			return fs.SkipDir
-		case d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
-			return nil
+// textsOf returns the string literals that the expressions consist of, also through the variables of the file.
+func textsOf(expressions ...ast.Expr) (texts []string) {
+	for _, e := range expressions {
+		switch e := e.(type) {
+		case *ast.BasicLit:
+			if text(e) != "" {
+				texts = append(texts, text(e))
+			}
+		case *ast.BinaryExpr:
+			texts = append(texts, textsOf(e.X, e.Y)...)
+		case *ast.CompositeLit:
+			texts = append(texts, textsOf(e.Elts...)...)
+		case *ast.CallExpr:
+			if slices.Contains([]string{"append", "Concat", "Clone", "Clip"}, called(e)) {
+				texts = append(texts, textsOf(e.Args...)...)
+			}
+		case *ast.Ident:
+			if e.Obj != nil {
+				texts = append(texts, textsOf(initialValue(e))...)
+			}
 		}
-		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-		out[filepath.Dir(path)] = append(out[filepath.Dir(path)], f)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
-	return out
+	return texts
+}
+
+// initialValue returns the expression with which a variable or a constant was declared, or nil.
+func initialValue(name *ast.Ident) ast.Expr {
+	switch d := name.Obj.Decl.(type) {
+	case *ast.AssignStmt:
+		if i := slices.IndexFunc(d.Lhs, func(e ast.Expr) bool { return nameOf(e) == name.Name }); len(d.Lhs) == len(d.Rhs) {
+			return d.Rhs[i]
+		}
+	case *ast.ValueSpec:
+		if i := slices.IndexFunc(d.Names, func(e *ast.Ident) bool { return e.Name == name.Name }); len(d.Names) == len(d.Values) {
+			return d.Values[i]
+		}
+	}
+	return nil
+}
+
+// keysOf returns the keys of a map literal.
+func keysOf(e ast.Expr) (keys []string) {
+	if literal, is := e.(*ast.CompositeLit); is {
+		for _, pair := range literal.Elts {
+			keys = append(keys, text(pair.(*ast.KeyValueExpr).Key))
+		}
+	}
+	return keys
+}
+
+func valueOf(literal *ast.CompositeLit, key string) ast.Expr {
+	for _, e := range literal.Elts {
+		if pair, is := e.(*ast.KeyValueExpr); is && nameOf(pair.Key) == key {
+			return pair.Value
+		}
+	}
+	return nil
 }
 
 // prefixing returns the functions that put "federator_ROOM_" before their first
@@ -145,28 +256,4 @@ func prefixOf(body *ast.BlockStmt, parameter string, known map[string]string) (p
 		return true
 	})
 	return prefix
-}
-
-// called is the name of the function that is called.
-func called(n *ast.CallExpr) string {
-	switch f := n.Fun.(type) {
-	case *ast.Ident:
-		return f.Name
-	case *ast.SelectorExpr:
-		return f.Sel.Name
-	}
-	return ""
-}
-
-// text is the value of a string literal, "" of anything else.
-func text(e ast.Expr) string {
-	lit, ok := e.(*ast.BasicLit)
-	if !ok || lit.Kind != token.STRING {
-		return ""
-	}
-	s, err := strconv.Unquote(lit.Value)
-	if err != nil {
-		return ""
-	}
-	return s
 }

@@ -5,7 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"sigs.k8s.io/yaml"
+
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
 func TestOnlyTheReferenceShowsTheOlderFormatOfPolicies(t *testing.T) {
@@ -20,25 +23,37 @@ func TestOnlyTheReferenceShowsTheOlderFormatOfPolicies(t *testing.T) {
 	}
 }
 
-// A policy is in a YAML block, or in a here-document of a shell block.
-var policyExample = regexp.MustCompile("(?s)\n(?:```yaml|[^\n]*<<END[^\n]*)\n(.*?)\n(?:```|END)")
+// An object is in a YAML block, or in a here-document of a shell block.
+var objectExample = regexp.MustCompile("(?s)\n(?:```yaml|[^\n]*<<END[^\n]*)\n(.*?)\n(?:```|END)")
 
-func TestApplyAcceptsEveryExampleOfAResolutionPolicy(t *testing.T) {
+var ownKind = regexp.MustCompile(`(?m)^apiVersion: (federator\.dev|gateway\.networking\.k8s\.io)/|^kind: (Policy|ExportRule)$`)
+
+func TestApplyAcceptsEveryExampleOfAnObject(t *testing.T) {
 	found := 0
 	for _, path := range pages(t) {
-		for _, m := range policyExample.FindAllStringSubmatch(page(t, path), -1) {
-			if !strings.Contains(m[1], "kind: ResolutionPolicy") && !strings.Contains(m[1], "kind: Policy") {
-				continue
-			}
-			found++
-			loader := kinds.Loader{Kinds: kinds.Builtin()}
-			loader.Load(path, []byte(m[1]), nil)
-			if len(loader.Mistakes) > 0 || len(loader.Objects) == 0 {
-				t.Errorf("%s: %v\n%s", path, loader.Mistakes, m[1])
+		for _, m := range objectExample.FindAllStringSubmatch(page(t, path), -1) {
+			switch {
+			case !ownKind.MatchString(m[1]):
+			case strings.Contains(m[1], "kind: Drill\n"): // only Kubernetes stores it
+				if err := yaml.UnmarshalStrict([]byte(m[1]), &v1alpha1.Drill{}); err != nil {
+					t.Errorf("%s: %v\n%s", path, err, m[1])
+				}
+			default:
+				found++
+				loader := kinds.Loader{Kinds: kinds.Builtin()}
+				loader.Load(path, []byte(m[1]), keysOfAConsumer)
+				if len(loader.Mistakes) > 0 || len(loader.Objects) == 0 {
+					t.Errorf("%s: %v\n%s", path, loader.Mistakes, m[1])
+				}
 			}
 		}
 	}
-	if found < 8 {
-		t.Errorf("expected at least 8 examples, found %d", found)
+	if found < 30 {
+		t.Errorf("expected at least 30 examples, found %d", found)
 	}
+}
+
+// keysOfAConsumer stands in for the files that an example names.
+func keysOfAConsumer(name string) ([]byte, error) {
+	return []byte("acme=0123456789abcdef-" + name + "\n"), nil
 }

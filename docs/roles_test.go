@@ -9,21 +9,22 @@ import (
 	"github.com/federator/federator/internal/test/manual"
 )
 
-// commandsOfCalls are the commands that make each call of the operator API.
+// commandsOfCalls are the commands that make each call of the operator API. The roles for apply and delete are in
+// the table of kinds.
 var commandsOfCalls = map[string][]string{
 	"Version": {"version --agent"}, "Status": {"status"}, "Check": {"check"}, "Members": {"members"}, "Services": {"services"},
 	"Endpoints": {"endpoints"}, "Resolve": {"resolve"}, "ListAudit": {"audit"}, "GetTrust": {"svid trust"},
-	"ListPolicies": {"policy list"}, "GetPolicy": {"policy get"}, "ApplyPolicy": {"policy apply"}, "DeletePolicy": {"policy delete"},
-	"ListExportRules": {"export-rule list"}, "GetExportRule": {"export-rule get"}, "CheckExport": {"export-rule check"},
-	"ApplyExportRules": {"export-rule apply"}, "DeleteExportRule": {"export-rule delete"},
+	"ListPolicies": {"get"}, "GetPolicy": {"get"}, "ApplyPolicy": {}, "DeletePolicy": {},
+	"ListExportRules": {"get"}, "GetExportRule": {"get"}, "CheckExport": {"export-rule check"},
+	"ApplyExportRules": {}, "DeleteExportRule": {},
 	"ListEvacuations": {"evacuate"}, "Evacuate": {"evacuate"}, "StopEvacuation": {"evacuate"},
 	"PlanDrill": {"drill plan"}, "ListDrills": {"drill list"}, "GetDrill": {"drill status"}, "ReportDrill": {"drill report"},
 	"StartDrill": {"drill start"}, "StopDrill": {"drill stop"}, "ExtendDrill": {"drill extend"},
 	"ListGates": {"drill gate list"}, "OpenGate": {"drill gate open"}, "CloseGate": {"drill gate close"},
-	"CreateGate": {"drill gate create"}, "DeleteGate": {"drill gate delete"},
-	"ListSchedules": {"drill schedule list", "drill schedule get"}, "ApplySchedule": {"drill schedule apply"},
-	"RunSchedule": {"drill schedule run"}, "DeleteSchedule": {"drill schedule delete"},
-	"ApplyServices": {"services apply"}, "DeleteService": {"services delete"},
+	"CreateGate": {}, "DeleteGate": {},
+	"ListSchedules": {"drill schedule list"}, "ApplySchedule": {},
+	"RunSchedule": {"drill schedule run"}, "DeleteSchedule": {},
+	"ApplyServices": {}, "DeleteService": {},
 	"CAStatus": {"ca status"}, "ChangeCA": {"ca rotate", "ca taint", "ca keep", "ca takeover", "ca set", "ca pause", "ca resume", "ca csr", "ca import", "ca detach"},
 	"KeyringStatus": {"keyring status"}, "RotateKeyring": {"keyring rotate"},
 	"ListTokens": {"token list"}, "CreateToken": {"token create"}, "RevokeToken": {"token delete"},
@@ -31,14 +32,14 @@ var commandsOfCalls = map[string][]string{
 	"SignSVID": {"svid issue"}, "RequireMTLS": {"mtls require"}, "ListMTLS": {"mtls list"}, "DeleteMTLS": {"mtls delete"},
 	"ListXDSServers": {"xds bootstrap"}, "ListXDSClients": {"xds clients"}, "GetXDSConfig": {"xds config"},
 	"IssueJWT": {"svid serve"}, "CreateMachineToken": {"svid token create"}, "ListMachineTokens": {"svid token list"}, "RevokeMachineToken": {"svid token delete"},
-	"GetBundles": {"trust-domain bundle"}, "PutTrustDomain": {"trust-domain add"}, "ListTrustDomains": {"trust-domain list"}, "DeleteTrustDomain": {"trust-domain delete"},
+	"GetBundles": {"trust-domain bundle"}, "PutTrustDomain": {"trust-domain add"}, "ListTrustDomains": {"trust-domain list"}, "DeleteTrustDomain": {},
 	"Leave": {"leave"}, "RemoveRegion": {"region delete"}, "Backup": {"backup"},
 	"SetRegionTrust": {"region trust set"}, "ListRegionTrust": {"region trust list"},
 }
 
 func TestWhoMayDoWhatIsAsTheManualSays(t *testing.T) {
 	// These use the Load, Live, Tap and Objects services.
-	may := map[string][]string{"viewer": {"top", "ui", "maintenance list"}, "operator": {"maintenance start", "maintenance stop", "tap"}}
+	may := map[string][]string{"viewer": {"top", "ui"}, "operator": {"maintenance start", "maintenance stop", "tap"}}
 	for _, m := range regexp.MustCompile(`pb\.Operator_(\w+)_FullMethodName: +(\w+)`).FindAllStringSubmatch(page(t, "../peering/rpc/methods.go"), -1) {
 		if commandsOfCalls[m[1]] == nil {
 			t.Errorf("call %s: expected the commands that make it in this test", m[1])

@@ -59,7 +59,7 @@ func TestEveryTestThatAPageNamesExists(t *testing.T) {
 func TestTheRulesOfKEP1645AreThoseThatAreTested(t *testing.T) {
 	const function = "TestKEP1645"
 	var between, one []string
-	for line := range strings.Lines(section(t, page(t, "kubernetes-internals.md"), "The rules of KEP-1645")) {
+	for line := range strings.Lines(section(t, page(t, "../kube/DESIGN.md"), "The rules of KEP-1645")) {
 		cells := strings.Split(line, "|")
 		if len(cells) != 5 || strings.Contains(cells[3], function) { // no row, or the first
 			continue
@@ -75,8 +75,8 @@ func TestTheRulesOfKEP1645AreThoseThatAreTested(t *testing.T) {
 			one = append(one, function+quoted[1])
 		}
 	}
-	manual.Same(t, "rule between clusters", "kubernetes-internals.md", subtests(t, "../test/kube/kep_test.go", function), unique(between))
-	manual.Same(t, "rule of one cluster", "kubernetes-internals.md", slices.DeleteFunc(tests(t, "../kube/imports"), func(f string) bool { return !strings.HasPrefix(f, function) }), unique(one))
+	manual.Same(t, "rule between clusters", "../kube/DESIGN.md", subtests(t, "../test/kube/kep_test.go", function), unique(between))
+	manual.Same(t, "rule of one cluster", "../kube/DESIGN.md", slices.DeleteFunc(tests(t, "../kube/imports"), func(f string) bool { return !strings.HasPrefix(f, function) }), unique(one))
 }
 
 // unique returns the names once each, in order.
@@ -128,10 +128,10 @@ func subtests(t *testing.T, path, function string) (names []string) {
 func TestTheThreatModelIsWhatIsTested(t *testing.T) {
 	const function = "TestAnIntruder"
 	var named []string
-	for line := range strings.Lines(page(t, "regions.md")) {
+	for line := range strings.Lines(page(t, "security.md")) {
 		if cells := strings.Split(line, "|"); len(cells) == 4 && strings.HasPrefix(cells[2], " `/") {
 			named = append(named, function+strings.Trim(cells[2], " `"))
 		}
 	}
-	manual.Same(t, "threat", "regions.md", subtests(t, "../federation/intruder_test.go", function), named)
+	manual.Same(t, "threat", "security.md", subtests(t, "../federation/intruder_test.go", function), named)
 }

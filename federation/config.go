@@ -25,17 +25,18 @@ import (
 // Config is the runtime configuration of a replica. Its identity (trust domain, region, cluster, name and
 // advertised addresses) is set by init or join, and is stored in its data directory.
 type Config struct {
-	// DataDir is the replica's data directory, made by init or join.
+	// DataDir is the replica's data directory, made by init or join. Default /var/lib/federator.
 	DataDir string `json:"dataDir"`
-	// Zone is the DNS zone. Default "clusterset.local".
+	// Zone is the DNS zone of the federation, of up to 100 characters. It must be the same on all replicas. Default
+	// "clusterset.local".
 	Zone string `json:"zone,omitempty"`
 	// Services is the path of a services file, which is watched for changes; empty for none.
 	Services string `json:"services,omitempty"`
 	// Kubernetes configures the replica's Kubernetes cluster, if it has one. It can be combined with a
 	// services file.
 	Kubernetes Kubernetes `json:"kubernetes,omitzero"`
-	// Advertise overrides the addresses that init or join stored. The addresses of a pod change at every
-	// start.
+	// Advertise overrides the addresses that init or join stored. The addresses of a pod change at every start. The agent
+	// stores them, so an omitted field keeps its last value.
 	Advertise Advertise `json:"advertise,omitempty"`
 	Listen    Listen    `json:"listen,omitempty"`
 	DNS       DNS       `json:"dns,omitempty"`
@@ -47,8 +48,8 @@ type Config struct {
 	// Signer is the socket of federator-pkcs11, whose CA then certifies each root. It takes effect only in
 	// the authority region. Default: none.
 	Signer string `json:"signer,omitempty"`
-	// AlarmCredentials is a file with the credentials for the URLs of alarms and latency queries. It is read
-	// at every poll. Default: none.
+	// AlarmCredentials is a file with the credentials for the URLs of alarms and latency queries. It is read at every poll.
+	// Default: none; in a pod, the key credentials.yaml of the Secret federator-alarms.
 	AlarmCredentials string `json:"alarmCredentials,omitempty"`
 	// LeafLifetime is the lifetime of a replica's certificate, which is renewed after half of it. 1 minute to
 	// 720h, default 24h.
@@ -82,19 +83,20 @@ type Kubernetes struct {
 
 // Advertise holds the addresses and the zone that a replica publishes. An empty field keeps its stored value.
 type Advertise struct {
-	// Peer, Gossip and DNS are the host:port at which other machines reach the mTLS port, the gossip port and
-	// the DNS server.
-	Peer   string `json:"peer,omitempty"`
+	// Peer is the HOST:PORT at which other machines reach the mTLS port.
+	Peer string `json:"peer,omitempty"`
+	// Gossip is the same for gossip. With port 9, the replica gossips only over TCP.
 	Gossip string `json:"gossip,omitempty"`
-	DNS    string `json:"dns,omitempty"`
+	// DNS is the same for DNS. It is shown to operators, and used for the name ns.dns.ZONE.
+	DNS string `json:"dns,omitempty"`
 	// Zone is the zone that the replica is in.
 	Zone string `json:"zone,omitempty"`
 	// Siblings is an additional TCP address of the replicas in the same region and cluster. It is host:port
 	// with NAME in place of the replica's name, such as NAME.federator-peers.federator-system.svc:7443. The
 	// replicas use it to find each other when all their addresses have changed at once.
 	Siblings string `json:"siblings,omitempty"`
-	// XDS is the IP address at which the workloads and gateways of the replica's own network reach its xDS
-	// port. Set it if they cannot reach the host of Peer, as behind NAT. It is not stored.
+	// XDS is the IP address at which the workloads and gateways of the replica's own network reach its xDS port, which then
+	// listens on all addresses. Set it if they cannot reach the peer address, as behind NAT. It is not stored.
 	XDS string `json:"xds,omitempty"`
 }
 
@@ -128,7 +130,7 @@ type Listen struct {
 	// Peer is the mTLS port. Default: the port of the advertised peer address, on
 	// the advertised host if that is an address of this machine.
 	Peer string `json:"peer,omitempty"`
-	// Gossip is the UDP port for gossip and heartbeats. Default as for Peer.
+	// Gossip is the UDP port for gossip and heartbeats. Default: from the advertised gossip address.
 	Gossip string `json:"gossip,omitempty"`
 	// DNS are the UDP and TCP addresses of the DNS server. Default: the advertised
 	// DNS address; none means no DNS.
@@ -136,21 +138,21 @@ type Listen struct {
 	// HTTP serves /metrics, /healthz and /readyz. Default "127.0.0.1:7480"; "off" turns it off. It is
 	// plaintext HTTP, so prefer a loopback address.
 	HTTP string `json:"http,omitempty"`
-	// XDSPort is the port of xDS, at the host of Peer; 0 turns it off. Default: 7444 if the
-	// port of Peer is 7443, else off.
+	// XDSPort is the port of xDS, at the host of the mTLS port; 0 turns it off. Default: 7444 if the mTLS port is 7443, else
+	// off.
 	XDSPort *int `json:"xdsPort,omitempty"`
-	// Socket is the operator's unix socket. Default DATADIR/federator.sock.
+	// Socket is the path of the socket for local commands, of up to 103 bytes. Default DATADIR/federator.sock.
 	Socket string `json:"socket,omitempty"`
 }
 
 // BundleEndpoint configures the HTTPS endpoint that serves the SPIFFE bundle without authentication.
 type BundleEndpoint struct {
-	// Listen is host:port. Default: none.
+	// Listen is the HOST:PORT to listen on. Default: none.
 	Listen string `json:"listen,omitempty"`
-	// Certificate and Key are PEM files, which are read again when they change. Without them the endpoint
-	// presents an SVID.
+	// Certificate is a PEM file, which is read again when it changes. Without it the endpoint presents an SVID.
 	Certificate string `json:"certificate,omitempty"`
-	Key         string `json:"key,omitempty"`
+	// Key is the PEM file of its key.
+	Key string `json:"key,omitempty"`
 }
 
 func (b BundleEndpoint) validate() error {
@@ -165,7 +167,7 @@ func (b BundleEndpoint) validate() error {
 
 // DNS configures the answers.
 type DNS struct {
-	// TTL of answers, 1s to 24h, whole seconds. Default 5s.
+	// TTL is the TTL of answers, 1s to 24h in whole seconds. Default 5s.
 	TTL *catalog.Duration `json:"ttl,omitempty"`
 	// TrustedECS lists the senders whose EDNS client subnet option is trusted.
 	TrustedECS []netip.Prefix `json:"trustedECS,omitempty"`
@@ -186,9 +188,9 @@ type Raft struct {
 
 // Log configures what the agent writes to standard error.
 type Log struct {
-	// Level is debug, info, warn or error. Default info.
+	// Level is one of debug, info, warn and error. Default info.
 	Level string `json:"level,omitempty"`
-	// Format is text or json. Default text.
+	// Format is either text or json. Default text. Logs go to standard error.
 	Format string `json:"format,omitempty"`
 }
 

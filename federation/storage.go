@@ -168,7 +168,8 @@ func (v sharingView) Reset(s catalog.Snapshot, now time.Time) error {
 // refusedExports returns a gauge of the exports that export rules refuse.
 func refusedExports(c *catalog.Catalog) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "federator_catalog_refused_exports", Help: "Exports of all clusters that export rules refuse, as this replica enforces them.",
+		Name: "federator_catalog_refused_exports",
+		Help: "Exports that export rules deny, counted for each service and cluster. federator check lists them.",
 	}, func() float64 { return float64(len(c.Refusals())) })
 }
 

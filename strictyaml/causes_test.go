@@ -65,7 +65,7 @@ func TestWhatBelongsElsewhereIsNamed(t *testing.T) {
 	for file, want := range map[string]string{
 		"apiVersion: example.org/v1\nkind: Recipe\nmetadata: {name: cake}\nspec: {title: a}\n": "line 1: this is a Kubernetes object, which belongs to kubectl apply; expected kind: Recipe, name and spec",
 		"kind: Policy\nname: a\nspec: {regionOrder: [a]}\n":                                    `line 1: kind: expected "Recipe", found "Policy"`,
-		"services:\n- name: shop/a\n":                                                          "line 1: this is a services file, which belongs to federator services apply -f FILE; expected kind: Recipe, name and spec",
+		"services:\n- name: shop/a\n":                                                          "line 1: this is a services file, which belongs to federator apply -f FILE; expected kind: Recipe, name and spec",
 	} {
 		if _, err := parse(file); err == nil || err.Error() != want {
 			t.Errorf("%s: expected %s, found %v", file, want, err)

@@ -153,7 +153,7 @@ func misplaced(root *yaml.Node) string {
 	case ValueOf(root, "apiVersion") != nil:
 		return "this is a Kubernetes object, which belongs to kubectl apply"
 	case ValueOf(root, "kind") == nil && ValueOf(root, "services") != nil:
-		return "this is a services file, which belongs to federator services apply -f FILE"
+		return "this is a services file, which belongs to federator apply -f FILE"
 	}
 	return ""
 }

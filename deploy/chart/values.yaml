@@ -28,7 +28,7 @@ loadBalancerAnnotations: {}
 sidecars:
   enabled: false
   # What redirects a pod's traffic: "init", a container with NET_ADMIN in each pod, or "cni", a
-  # DaemonSet in kube-system, for namespaces under a Pod Security Standard (docs/sidecars-cni.md).
+  # DaemonSet in kube-system, for namespaces under a Pod Security Standard (docs/sidecars.md).
   capture: init
   # The image of Envoy, as NAME:TAG or NAME@DIGEST. The default is the official image.
   envoyImage: ""
@@ -36,7 +36,7 @@ sidecars:
   cniConfigDir: /etc/cni/net.d
   cniBinaryDir: /opt/cni/bin
 
-# Runs the Gateways of the class federator (docs/ingress-kubernetes.md). It adds a controller
+# Runs the Gateways of the class federator (docs/ingress.md). It adds a controller
 # that may read Secrets and create Deployments in all namespaces.
 ingress:
   enabled: false

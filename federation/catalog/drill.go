@@ -41,9 +41,13 @@ const (
 // Scope is what a drill takes out of service: a region, optionally narrowed to a zone or a
 // cluster, to one service, or both.
 type Scope struct {
-	Region  string      `json:"region"`
-	Zone    string      `json:"zone,omitempty"`
-	Cluster string      `json:"cluster,omitempty"`
+	// Region is the region that the drill affects.
+	Region string `json:"region"`
+	// Zone narrows the scope to one zone of the region.
+	Zone string `json:"zone,omitempty"`
+	// Cluster narrows it to one cluster of the region.
+	Cluster string `json:"cluster,omitempty"`
+	// Service narrows it to one service, written as NAMESPACE/NAME.
 	Service ServiceName `json:"service,omitzero"`
 }
 
@@ -72,8 +76,11 @@ func (s Scope) Overlaps(o Scope) bool { return s.Concerns(o.Service) || o.Concer
 // Shape is the timing of a drill. Traffic moves away during Ramp, stays away for Hold, and
 // comes back during Return.
 type Shape struct {
-	Ramp   Duration `json:"ramp,omitempty"`
-	Hold   Duration `json:"hold"`
+	// Ramp is the time over which traffic moves away.
+	Ramp Duration `json:"ramp,omitempty"`
+	// Hold is how long it stays away.
+	Hold Duration `json:"hold"`
+	// Return is the time over which it moves back.
 	Return Duration `json:"return,omitempty"`
 }
 
@@ -226,15 +233,18 @@ type DrillEnd struct {
 // Alarm is an external check that must pass while a drill runs. Exactly one of URL and Query
 // is set.
 type Alarm struct {
+	// Name identifies the alarm in reports.
 	Name string `json:"name"`
 	// URL must answer a GET with a status from 200 to 299.
 	URL string `json:"url,omitempty"`
-	// Query is a PromQL expression for the Prometheus at Prometheus; its one value
-	// must stay within Min and Max, of which at least one is set.
-	Prometheus string   `json:"prometheus,omitempty"`
-	Query      string   `json:"query,omitempty"`
-	Min        *float64 `json:"min,omitempty"`
-	Max        *float64 `json:"max,omitempty"`
+	// Prometheus is the URL of the server for the query.
+	Prometheus string `json:"prometheus,omitempty"`
+	// Query is a PromQL expression with one value. It requires min, max or both.
+	Query string `json:"query,omitempty"`
+	// Min is the lowest value that passes.
+	Min *float64 `json:"min,omitempty"`
+	// Max is the highest value that passes.
+	Max *float64 `json:"max,omitempty"`
 }
 
 // Gate is a lock that a service can require to be open during drills; see [Safety]. Only the
@@ -247,28 +257,36 @@ type Gate struct {
 
 // Schedule starts a drill at regular times. The region that it names coordinates the drills.
 type Schedule struct {
+	// Region coordinates the drills. The default is the region where you apply the schedule.
 	Region string `json:"region"`
-	// Days are the weekdays ("mon" to "sun"; none: every day) and At the times of
-	// day ("15:04", UTC) at which it is due.
+	// Days are weekdays, such as tue. The default is every day.
 	Days []string `json:"days,omitempty"`
-	At   []string `json:"at"`
-	// Blocked lists the windows in which nothing begins, and what runs ends.
+	// At are the times of day in UTC, such as "10:00".
+	At []string `json:"at"`
+	// Blocked lists the windows in which no drill starts, and a running one is interrupted.
 	Blocked []Window `json:"blocked,omitempty"`
-	Suspend bool     `json:"suspend,omitempty"`
+	// Suspend keeps the schedule from starting drills.
+	Suspend bool `json:"suspend,omitempty"`
 
-	Kind      DrillKind `json:"kind"`
-	Scope     Scope     `json:"scope"`
-	Shape     Shape     `json:"shape"`
-	Objective Duration  `json:"objective,omitempty"`
-	Alarms    []Alarm   `json:"alarms,omitempty"`
+	// Kind is evacuate or isolate.
+	Kind  DrillKind `json:"kind"`
+	Scope Scope     `json:"scope"`
+	Shape Shape     `json:"shape"`
+	// Objective is how long after the ramp an answer may still name the scope. It decides the verdict.
+	Objective Duration `json:"objective,omitempty"`
+	// Alarms abort a drill if they fail.
+	Alarms []Alarm `json:"alarms,omitempty"`
 }
 
 // Window is a time in which scheduled drills are blocked: From and To both as
 // dates with a time (RFC 3339), or both as times of day ("15:04", UTC; over
 // midnight if To is not later) on Days.
 type Window struct {
-	From string   `json:"from"`
-	To   string   `json:"to"`
+	// From is the beginning, as a time of day in UTC or in RFC 3339.
+	From string `json:"from"`
+	// To is the end, in the same form.
+	To string `json:"to"`
+	// Days restricts a daily window to these weekdays.
 	Days []string `json:"days,omitempty"`
 }
 

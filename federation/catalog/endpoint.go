@@ -36,10 +36,14 @@ const (
 // Port is one port of a service. Name may be empty for a service's only port;
 // SRV records exist for named ports only (Multi-Cluster Services DNS 1.0.0).
 type Port struct {
-	Name        string   `json:"name,omitempty"`
-	Protocol    Protocol `json:"protocol"`
-	Number      uint16   `json:"port"`
-	AppProtocol string   `json:"appProtocol,omitempty"`
+	// Name has up to 15 characters of a-z, 0-9 and hyphens, including a letter. Only a named port has its own SRV name.
+	Name string `json:"name,omitempty"`
+	// Protocol is TCP, which is the default, UDP or SCTP.
+	Protocol Protocol `json:"protocol"`
+	// Number is from 1 to 65535.
+	Number uint16 `json:"port"`
+	// AppProtocol is the protocol of the application, such as http or grpc.
+	AppProtocol string `json:"appProtocol,omitempty"`
 }
 
 // Endpoint is one address of a service in a cluster.

@@ -24,11 +24,11 @@ const RegionSelector = "region:"
 // if no rule matches the service, or if any matching rule allows the cluster. So {Services:
 // ["*/*"]} alone denies everything, and each further rule adds an exception.
 type ExportRule struct {
-	// Services are patterns of the form "namespace/name". Each part may contain one '*', which
-	// matches zero or more characters: "payments/*", "pay*/api", "*/*-internal".
+	// Services are 1 to 256 patterns of the form NAMESPACE/NAME. Each part may contain one *, which matches zero or more
+	// characters.
 	Services []string `json:"services"`
-	// Clusters are cluster names with at most one '*', or "region:NAME" for all clusters of a
-	// region. An empty list allows no cluster.
+	// Clusters are up to 256 cluster names with at most one *, or region:NAME for all clusters of a region. An empty list
+	// allows no cluster.
 	Clusters []string `json:"clusters"`
 }
 

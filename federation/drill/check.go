@@ -236,7 +236,7 @@ func (j *evaluator) closedGates() []Finding {
 		of := fmt.Sprintf("; it must be open for %s", plural(wanted[name], "service"))
 		switch {
 		case !exists:
-			f.Found, f.Do = "it does not exist, so it is closed"+of, "ask an admin to create it: federator drill gate create "+name+" --operators NAME"
+			f.Found, f.Do = "it does not exist, so it is closed"+of, "ask an admin to write a DrillGate named "+name+", and to run: federator apply -f FILE"
 		case gate.OpenUntil.After(j.w.Now):
 			continue
 		default:

@@ -46,12 +46,15 @@ func newMetrics(reg prometheus.Registerer, queued func() float64) (*metrics, err
 
 		echoes:   counter("echoes_total", "Heartbeats to each region, by result: sent, answered, lost.", "region", "result"),
 		messages: counter("messages_total", "Gossip messages, by direction (in, out) and kind.", "direction", "kind"),
-		dropped:  counter("dropped_total", "Packets, messages and streams dropped, by reason.", "reason"),
+		dropped: counter("dropped_total",
+			"Dropped packets, messages and streams, by reason: oversize, undecodable, undecryptable, overflow, rate, "+
+				"unknown, or cut-off (by an isolation drill).", "reason"),
 		rtt:      gauge("rtt_seconds", "Smoothed round-trip time to each region.", "region"),
 		skew:     gauge("clock_skew_seconds", "Largest clock offset of a replica in each region. Positive if that clock is ahead.", "region"),
 		silent:   gauge("region_silent", "1 while this replica considers the region unreachable (silent).", "region"),
 		isolated: prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_gossip_isolated", Help: "1 while every other region is unreachable."}),
-		pauses:   prometheus.NewCounter(prometheus.CounterOpts{Name: "federator_gossip_pauses_total", Help: "Times that this process was paused for long enough to delay failure detection."}),
+		pauses: prometheus.NewCounter(prometheus.CounterOpts{Name: "federator_gossip_pauses_total",
+			Help: "Times that this process was paused for more than 250 ms, which delays failure detection."}),
 	}
 	pending := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "federator_gossip_pending_changes", Help: "Health changes waiting to be gossiped.",

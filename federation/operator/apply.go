@@ -113,7 +113,7 @@ func parseServices(document []byte, files map[string][]byte, cluster string) (fi
 	services, err := file.ParseWith(document, cluster, func(path string) ([]byte, error) {
 		content, sent := files[path]
 		if !sent {
-			return nil, errors.New("the file was not sent with the document; make sure that it is readable where \"federator services apply\" runs, and that the command is not older than the agent")
+			return nil, errors.New("the file was not sent with the document; make sure that it is readable where the command runs, and that the command is not older than the agent")
 		}
 		return content, nil
 	})

@@ -89,7 +89,7 @@ func printSchedule(_ string, s catalog.Schedule) any {
 
 // Gate is the spec of a DrillGate. Whether the gate is open is not part of it.
 type Gate struct {
-	// Operators may open the gate.
+	// Operators are the operators who may open the gate.
 	Operators []string `json:"operators"`
 }
 
@@ -110,7 +110,7 @@ func drillGate() *Kind {
 type MTLS struct {
 	// Ports are the names or numbers of the ports that use TLS. None means all TCP ports.
 	Ports []string `json:"ports,omitempty"`
-	// Redirect sends the clients of a plaintext port to a port that uses TLS.
+	// Redirect sends the clients of a plaintext port to a port that uses TLS, as in {grpc: grpc-tls}.
 	Redirect map[string]string `json:"redirect,omitempty"`
 	// Callers are NAMESPACE/ACCOUNT or NAMESPACE/*. None means every workload.
 	Callers []string `json:"callers,omitempty"`
@@ -149,7 +149,7 @@ func mtlsPolicy() *Kind {
 type RegionTrust struct {
 	// All trusts every region, including those that join later.
 	All bool `json:"all,omitempty"`
-	// Regions are the trusted regions. An empty list that is not nil trusts no other region.
+	// Regions are the trusted regions. An empty list trusts no other region.
 	Regions []string `json:"regions,omitzero"`
 }
 

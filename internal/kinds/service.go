@@ -15,46 +15,75 @@ import (
 // Service is the spec of a StaticService: an entry of a services file without its name. Package
 // source/file validates it, so that both forms follow the same rules.
 type Service struct {
-	Headless   bool           `json:"headless,omitempty"`
-	Ports      []catalog.Port `json:"ports,omitzero"`
-	Identities []string       `json:"identities,omitempty"`
-	Check      *check         `json:"check,omitempty"`
-	Endpoints  []endpoint     `json:"endpoints,omitempty"`
+	// Headless gives each endpoint its own DNS name.
+	Headless bool `json:"headless,omitempty"`
+	// Ports are required unless the service is headless. There can be 64, and with several each needs a name.
+	Ports []catalog.Port `json:"ports,omitzero"`
+	// Identities are up to 16 identities that the servers run as, each NAMESPACE/ACCOUNT or a SPIFFE ID. mTLS needs them.
+	Identities []string `json:"identities,omitempty"`
+	// Check is the health check, with exactly one of http, https, tcp and grpc.
+	Check *check `json:"check,omitempty"`
+	// Endpoints are up to 10,000 servers.
+	Endpoints []endpoint `json:"endpoints,omitempty"`
 }
 
 type check struct {
-	HTTP               *probe           `json:"http,omitempty"`
-	HTTPS              *probe           `json:"https,omitempty"`
-	TCP                *probe           `json:"tcp,omitempty"`
-	GRPC               *probe           `json:"grpc,omitempty"`
-	Interval           catalog.Duration `json:"interval"`
-	Timeout            catalog.Duration `json:"timeout"`
-	HealthyThreshold   int              `json:"healthyThreshold"`
-	UnhealthyThreshold int              `json:"unhealthyThreshold"`
+	// HTTP expects a status for a GET.
+	HTTP *probe `json:"http,omitempty"`
+	// HTTPS does the same over TLS.
+	HTTPS *probe `json:"https,omitempty"`
+	// TCP expects a connection.
+	TCP *probe `json:"tcp,omitempty"`
+	// GRPC asks the health service.
+	GRPC *probe `json:"grpc,omitempty"`
+	// Interval is from 100ms to 5m. The default is 2s.
+	Interval catalog.Duration `json:"interval"`
+	// Timeout is from 10ms to 1m, and at most ten intervals. The default is 1s.
+	Timeout catalog.Duration `json:"timeout"`
+	// HealthyThreshold is the number of successes in a row, from 1 to 10. The default is 2.
+	HealthyThreshold int `json:"healthyThreshold"`
+	// UnhealthyThreshold is the number of failures in a row, from 1 to 10. The default is 2.
+	UnhealthyThreshold int `json:"unhealthyThreshold"`
 }
 
 type probe struct {
-	Port       string            `json:"port,omitempty"`
-	Path       string            `json:"path,omitempty"`
-	Host       string            `json:"host,omitempty"`
-	Status     string            `json:"status,omitempty"`
-	Headers    map[string]string `json:"headers,omitempty"`
-	Service    string            `json:"service,omitempty"`
-	TLS        bool              `json:"tls,omitempty"`
-	ServerName string            `json:"serverName,omitempty"`
-	SkipVerify bool              `json:"skipVerify,omitempty"`
-	// CA holds PEM certificates. A services file refers to them with CAFile instead.
-	CA     string `json:"ca,omitempty"`
+	// Port is the name of a TCP port of the service. The default is the first port.
+	Port string `json:"port,omitempty"`
+	// Path is for http and https. The default is /.
+	Path string `json:"path,omitempty"`
+	// Host is for http and https. The default is the address or the host name of the endpoint.
+	Host string `json:"host,omitempty"`
+	// Status lists the healthy statuses of http and https, such as 200-299,401. The default is 200-399.
+	Status string `json:"status,omitempty"`
+	// Headers are for http and https, and can have 4 KiB. All regions can read them, so do not include secrets.
+	Headers map[string]string `json:"headers,omitempty"`
+	// Service is the service that grpc asks about.
+	Service string `json:"service,omitempty"`
+	// TLS makes tcp and grpc connect with TLS.
+	TLS bool `json:"tls,omitempty"`
+	// ServerName is the name that the certificate must have. The default is the host.
+	ServerName string `json:"serverName,omitempty"`
+	// SkipVerify accepts any certificate.
+	SkipVerify bool `json:"skipVerify,omitempty"`
+	// CA holds up to 16 KiB of trusted CAs in PEM. The default is those of the system.
+	CA string `json:"ca,omitempty"`
+	// CAFile names a file with those CAs, relative to the file of the service. It is read where that file is.
 	CAFile string `json:"caFile,omitempty"`
 }
 
 type endpoint struct {
-	Address  string            `json:"address"`
-	Zone     string            `json:"zone,omitempty"`
-	Weight   uint32            `json:"weight,omitempty"`
-	Hostname string            `json:"hostname,omitempty"`
-	Ports    map[string]uint16 `json:"ports,omitempty"`
-	ID       string            `json:"id,omitempty"`
+	// Address is a unicast IP address, or a host name.
+	Address string `json:"address"`
+	// Zone is a DNS label.
+	Zone string `json:"zone,omitempty"`
+	// Weight is the share within the locality, from 1 to 65535. The default is 1.
+	Weight uint32 `json:"weight,omitempty"`
+	// Hostname is a DNS label that names an endpoint of a headless service.
+	Hostname string `json:"hostname,omitempty"`
+	// Ports has port numbers by port name, if they differ on this endpoint.
+	Ports map[string]uint16 `json:"ports,omitempty"`
+	// ID is unique in the service, and has up to 253 printable characters without spaces. The default is the address.
+	ID string `json:"id,omitempty"`
 }
 
 func staticService() *Kind {

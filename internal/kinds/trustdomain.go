@@ -16,7 +16,7 @@ import (
 
 // TrustDomain is the spec of a foreign SPIFFE trust domain. The object has the domain's name.
 type TrustDomain struct {
-	// URL is the bundle endpoint. Without it, Bundle is never refreshed.
+	// URL is the bundle endpoint. Without it, the bundle is never refreshed.
 	URL string `json:"url,omitempty"`
 	// EndpointID is the SPIFFE ID of an https_spiffe endpoint.
 	EndpointID string `json:"endpointID,omitempty"`
@@ -24,7 +24,8 @@ type TrustDomain struct {
 	Workloads []string `json:"workloads,omitempty"`
 	// WebCA holds the PEM certificates that verify an https_web endpoint.
 	WebCA string `json:"webCA,omitempty"`
-	// Bundle is the current bundle, as SPIFFE JSON or as PEM certificates.
+	// Bundle is the current bundle, as SPIFFE JSON or as PEM certificates. If you omit it, federator keeps the one that it
+	// has.
 	Bundle string `json:"bundle,omitempty"`
 }
 

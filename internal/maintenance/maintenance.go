@@ -21,14 +21,15 @@ const (
 
 // Spec selects endpoints of one cluster.
 type Spec struct {
-	// Endpoint is their address, their ID or their host name.
+	// Endpoint is an address, an ID or a host name.
 	Endpoint string `json:"endpoint"`
 	// Service is NAMESPACE/NAME. Empty means every service, and so the whole machine.
 	Service string `json:"service,omitempty"`
-	// Cluster may be left out if only one has such an endpoint. The agent then fills it in.
+	// Cluster may be left out if only one cluster has such an endpoint. With it, the endpoint does not have to exist yet.
 	Cluster string `json:"cluster,omitempty"`
-	Reason  string `json:"reason"`
-	// Until is when the endpoints return by themselves. Zero means never.
+	// Reason is required, and is one line of at most 256 bytes.
+	Reason string `json:"reason"`
+	// Until is when the endpoints return, such as 2030-01-31T18:00:00Z, by the clock of each replica. The default is never.
 	Until time.Time `json:"until,omitzero"`
 }
 

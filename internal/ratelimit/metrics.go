@@ -9,7 +9,8 @@ type metrics struct {
 func newMetrics(r prometheus.Registerer, c *counters) *metrics {
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "federator_ratelimit_requests_total",
-		Help: "Requests about which Envoys asked this replica.",
+		Help: "Requests about which Envoys asked this replica: allowed, limited, or unknown if no named limit applies to the " +
+			"caller. Those pass.",
 	}, []string{"result"})
 	ownerFailures := prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "federator_ratelimit_owner_failures_total",
@@ -17,7 +18,7 @@ func newMetrics(r prometheus.Registerer, c *counters) *metrics {
 	})
 	size := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "federator_ratelimit_counters",
-		Help: "Counters of regional rate limits that this replica owns.",
+		Help: "Counts that this replica keeps, of at most 250,000.",
 	}, func() float64 {
 		n, _ := c.statistics()
 		return float64(n)

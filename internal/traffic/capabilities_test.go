@@ -24,7 +24,7 @@ func TestTheManualHasTheTableOfCapabilities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(page), table.String()+"\n") {
+	if !strings.Contains(string(page)+"\n", table.String()+"\n") {
 		t.Errorf("expected this table in docs/routes.md:\n%s", &table)
 	}
 }

@@ -137,7 +137,7 @@ type OutlierDetection struct {
 
 // CircuitBreaker limits what each client has in progress. A request over a limit fails at once.
 type CircuitBreaker struct {
-	// MaxConnections limits the connections to the service.
+	// MaxConnections limits the connections to the service. Envoy allows at least one for each endpoint and worker thread.
 	// +kubebuilder:validation:Minimum=1
 	MaxConnections *uint32 `json:"maxConnections,omitempty"`
 	// MaxPendingRequests limits the requests that wait for a connection.
@@ -151,8 +151,8 @@ type CircuitBreaker struct {
 // Retry repeats failed requests. A request that a server has answered is repeated only if its
 // status is listed in Codes or GRPCCodes. Envoy also repeats an idempotent request that was reset.
 type Retry struct {
-	// Attempts is the number of retries after the first try. The default is 2 if codes or
-	// grpcCodes are set. gRPC clients make at most 4.
+	// Attempts is the number of retries after the first try. The default is 2 if codes or grpcCodes are set, and otherwise 5.
+	// gRPC clients make at most 4.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10
 	Attempts *uint32 `json:"attempts,omitempty"`
@@ -161,7 +161,7 @@ type Retry struct {
 	// +kubebuilder:validation:items:Minimum=400
 	// +kubebuilder:validation:items:Maximum=599
 	Codes []uint32 `json:"codes,omitempty"`
-	// GRPCCodes are the gRPC status codes that are retried.
+	// GRPCCodes are the gRPC status codes that are retried. UNAVAILABLE includes a reset.
 	// +kubebuilder:validation:MaxItems=5
 	// +kubebuilder:validation:items:Enum=CANCELLED;DEADLINE_EXCEEDED;INTERNAL;RESOURCE_EXHAUSTED;UNAVAILABLE
 	GRPCCodes []string `json:"grpcCodes,omitempty"`
@@ -170,7 +170,7 @@ type Retry struct {
 	Backoff *Duration `json:"backoff,omitempty"`
 	// MaxBackoff limits the pause. The default is ten times the backoff.
 	MaxBackoff *Duration `json:"maxBackoff,omitempty"`
-	// Budget limits the concurrent retries of each client.
+	// Budget limits the concurrent retries of each client. It also limits the retries of unsent requests.
 	Budget *RetryBudget `json:"budget,omitempty"`
 }
 
@@ -187,7 +187,8 @@ type RetryBudget struct {
 
 // Timeouts limit the duration of requests. A zero duration disables a timeout.
 type Timeouts struct {
-	// Request limits a request with all of its retries. It also ends streams.
+	// Request limits a request with all of its retries, and also ends streams. The caller gets 504 or DEADLINE_EXCEEDED. The
+	// default, 0s, means no limit.
 	Request *Duration `json:"request,omitempty"`
 	// BackendRequest limits each try.
 	BackendRequest *Duration `json:"backendRequest,omitempty"`
@@ -212,7 +213,7 @@ type Fault struct {
 
 // FaultDelay delays a share of the requests.
 type FaultDelay struct {
-	// FixedDelay is the length of the delay.
+	// FixedDelay is the length of the delay, up to 1h.
 	FixedDelay Duration `json:"fixedDelay"`
 	// Percentage is the share of the requests that is delayed, from 0.0001 to 100.
 	// +kubebuilder:validation:Minimum=0
@@ -227,7 +228,8 @@ type FaultAbort struct {
 	// +kubebuilder:validation:Minimum=400
 	// +kubebuilder:validation:Maximum=599
 	HTTPStatus uint32 `json:"httpStatus,omitempty"`
-	// GRPCStatus is the name of a gRPC status, such as UNAVAILABLE. Use it only for gRPC services.
+	// GRPCStatus is the name of a gRPC status, such as UNAVAILABLE. Use it only for gRPC services. Envoy answers other
+	// requests with an empty 200.
 	// +kubebuilder:validation:MaxLength=32
 	GRPCStatus string `json:"grpcStatus,omitempty"`
 	// Percentage is the share of the requests that fails, from 0.0001 to 100.

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/internal/xds/translate"
 )
 
-// The limits of clients; docs/xds-reference.md lists them.
+// The limits of clients; internal/xds/DESIGN.md lists them.
 const (
 	maxRequestBytes = 8 << 20
 	maxNames        = 50_000 // in one request

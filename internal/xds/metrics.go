@@ -26,12 +26,14 @@ type metrics struct {
 }
 
 func newMetrics(r prometheus.Registerer) *metrics {
-	sent := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_resources_sent_total", Help: "Resources sent to xDS clients."}, []string{"type"})
+	sent := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_resources_sent_total",
+		Help: "Resources sent, by type: LDS, RDS, CDS or EDS, and for ingress gateways SDS, ECDS or SRDS."}, []string{"type"})
 	refused := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_refusals_total", Help: "Responses that xDS clients refused."}, []string{"type"})
 	m := &metrics{
 		clients:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_xds_clients", Help: "Open xDS streams."}),
 		reporters: prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_xds_load_report_streams", Help: "Open streams of load reports."}),
-		dropped:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_dropped_streams_total", Help: "xDS streams that the replica ended."}, []string{"reason"}),
+		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_xds_dropped_streams_total",
+			Help: "Streams that the replica closed, by reason: over a limit, invalid, or too slow."}, []string{"reason"}),
 	}
 	for k := range translate.Kinds {
 		m.sent[k], m.refused[k] = sent.WithLabelValues(k.String()), refused.WithLabelValues(k.String())

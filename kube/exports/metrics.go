@@ -19,7 +19,9 @@ func newMetrics(reg prometheus.Registerer, v *verdicts) (*metrics, error) {
 		return m, nil
 	}
 	return m, errors.Join(reg.Register(m.endpoints), reg.Register(&exportsCollector{v, prometheus.NewDesc(
-		"federator_kube_exports", "ServiceExports of this cluster by the reason of their condition Valid.", []string{"reason"}, nil)}))
+		"federator_kube_exports",
+		"This cluster's ServiceExports, by the reason of their Valid condition: Valid, NoService, InvalidServiceType "+
+			"or TooManyPorts.", []string{"reason"}, nil)}))
 }
 
 // exportsCollector counts the exports when it is asked.

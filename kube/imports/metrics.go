@@ -21,12 +21,14 @@ type writerMetrics struct {
 func newWriterMetrics(w *Writer) *writerMetrics {
 	m := &writerMetrics{
 		writes: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "federator_kube_import_writes_total", Help: "Writes to the API server, by kind of object, verb and result.",
+			Name: "federator_kube_import_writes_total",
+			Help: "Writes to the API server: ok, raced (a conflict, which is retried), unanswered or refused.",
 		}, []string{"kind", "verb", "result"}),
 	}
 	for u, name := range [...]string{"dead", "flipped", "rest"} {
 		m.queue = append(m.queue, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "federator_kube_import_queue_services", Help: "Services that are queued for a write, by urgency.",
+			Name:        "federator_kube_import_queue_services",
+			Help:        "Services waiting to be written, by urgency: dead (clients reach no live endpoint), flipped (health changed) or rest.",
 			ConstLabels: prometheus.Labels{"urgency": name},
 		}, func() float64 {
 			if t := w.leading.Load(); t != nil {

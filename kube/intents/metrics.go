@@ -18,7 +18,8 @@ func newRegistrarMetrics(r *Registrar) *registrarMetrics {
 			Name: "federator_kube_intent_statuses_total", Help: "Writes of the status of ResolutionPolicies and Drills to the API server, by kind and result.",
 		}, []string{"kind", "result"}),
 		records: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "federator_kube_intent_records_total", Help: "Writes of ResolutionPolicies and Drills to the federation, by kind and result.",
+			Name: "federator_kube_intent_records_total",
+			Help: "Writes of ResolutionPolicies and Drills to the federation: ok or failed (will be retried).",
 		}, []string{"kind", "result"}),
 		standing: policyCollector{r, prometheus.NewDesc("federator_kube_resolution_policies", "ResolutionPolicies of the cluster by the reason of their condition Ready; none on replicas that do not write.", []string{"reason"}, nil)},
 	}

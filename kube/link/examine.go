@@ -12,6 +12,41 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem api-unreachable: The API server does not respond.
+//
+// Problem kubernetes-version: Kubernetes is older than 1.31.
+//
+// Problems clock, clocks-apart: The API server's clock differs from your machine's, or from the other cluster's.
+//
+// Problems rights, rights-unknown: The user of the context lacks a required permission, or the permissions could not be checked with a
+// SelfSubjectAccessReview.
+//
+// Problems crds-missing, crds-version: The CRDs of the Multi-Cluster Services API are missing, or do not serve `v1beta1`.
+//
+// Problem own-crds: A CRD of `federator.dev` is missing.
+//
+// Problem not-installed: federator is not installed.
+//
+// Problem other-namespace: federator is installed in another namespace. A cluster can have only one installation.
+//
+// Problem namespace-ending: federator's namespace is being deleted.
+//
+// Problem no-config: The ConfigMap `federator` has no region or no cluster name.
+//
+// Problem paused: The StatefulSet is scaled to zero.
+//
+// Problems replicas, pod: Pods are not ready. The cause is given for each pod: its image, node or disk, or what its log says it is
+// waiting for.
+//
+// Problems agent-silent, agent-not-ready: No replica responds, or the replica is not ready.
+//
+// Problems no-balancer, balancer-pending: A LoadBalancer Service is missing, has no port for a pod, or has no address.
+//
+// Problem no-disruption-budget: The PodDisruptionBudget is missing, so a node drain can break the quorum.
+//
+// Problems dns-zone, dns-node-local: CoreDNS does not [forward the zone](kubernetes.md#4-forward-the-dns-zone) to federator, or pods use
+// NodeLocal DNSCache.
+
 // What federator needs of a cluster.
 const (
 	oldestMinor = 31 // the rules of the CRDs use the IP functions of CEL

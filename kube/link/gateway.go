@@ -17,6 +17,9 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
+// Problem gateway-pod: Gateways are not ready, cannot be created, or are scaled to zero. The cause is given for each pod. It is an error
+// if no gateway is ready.
+
 const (
 	// gatewayName is the name of every object of the gateways.
 	gatewayName     = "federator-gateway"

@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
+// Problems nodes, storage, quota, no-prometheus-operator: The pods [would never start](#scheduling-checks).
+
 // addedGateways is the number of gateways that the installation adds.
 func (t *installTarget) addedGateways(f *Facts) int { return max(0, t.gateways-f.GatewayReplicas) }
 

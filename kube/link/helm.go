@@ -6,6 +6,9 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem helm: The installation comes from the [Helm chart](helm.md), so `install` and `uninstall` do not change it. For `unlink`, it is
+// a warning that a sync would start the replicas again.
+
 // The Helm chart owns the objects of its installation. The commands do not apply or delete them,
 // because Helm, Argo CD or Flux would revert the change or fail at the next upgrade.
 

@@ -21,6 +21,17 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
+// Problem ingress-disabled: Gateways name federator's class, but the installation has no [ingress](ingress.md#on-kubernetes).
+//
+// Problem ingress-controller: The ingress controller is not ready. Running Gateways keep working, but get no renewed certificate.
+//
+// Problem ingress-crds: The CRD of EdgePolicy or some of the Gateway API are missing, or are too old.
+//
+// Problem gateway-not-programmed: A Gateway or one of its listeners [does not work](ingress.md#when-a-gateway-is-not-programmed). The
+// first 20 are listed.
+//
+// Problem ingress-in-use: Gateways remain, and `uninstall`, `unlink` or `install --ingress=false` is about to stop serving them.
+
 // ingressFacts describe the ingress controller and the cluster's Gateways.
 type ingressFacts struct {
 	enabled bool
@@ -155,7 +166,7 @@ func (f *Facts) examineIngressKinds(l *problemList) {
 	}
 	if len(missing) > 0 {
 		l.note(severity, "ingress-crds", "the CustomResourceDefinitions of the Gateway API 1.6", "no current version of "+strings.Join(missing, ", "),
-			"to use these kinds, install the Gateway API's standard channel (docs/ingress-kubernetes.md); no restart is needed")
+			"to use these kinds, install the Gateway API's standard channel (docs/ingress.md); no restart is needed")
 	}
 }
 

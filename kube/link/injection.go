@@ -18,6 +18,39 @@ import (
 	"github.com/federator/federator/internal/traffic/access"
 )
 
+// Problem sidecar: A sidecar of `federator mesh` cannot pull its image, crashes, or does not listen. Or an injected sidecar is not ready,
+// in a pod that is over two minutes old.
+//
+// Problem sidecar-missing: A pod should have a [sidecar](sidecars.md#which-pods-get-a-sidecar), but was created without one. The problem
+// has the restart command.
+//
+// Problem sidecar-label: The label `federator.dev/inject` of a namespace or a pod is neither `enabled` nor `disabled`.
+//
+// Problem sidecar-refused: A Deployment cannot create pods, because the webhook refuses them or cannot be reached, or a policy refuses
+// their sidecar. For other workloads, see their Events.
+//
+// Problem sidecar-stranded: An earlier installation injected a pod, or the Service `federator-sidecars` was created again. The sidecar
+// reaches no replica, and keeps its last endpoints and policies. The problem has the restart command.
+//
+// Problem sidecar-old: Another release injected a pod. Its sidecar keeps working, and the problem has the restart command.
+//
+// Problem sidecars-disabled: A namespace has the label `federator.dev/inject=enabled`, but the installation injects no sidecars.
+//
+// Problem sidecars-unknown: Sidecars were not fully checked, because the user of the context lacks a permission, or there are over 5,000
+// pods with or without one.
+//
+// Problem webhook: The webhook that injects sidecars is missing, has no valid `caBundle`, or has another `failurePolicy` than `Fail`.
+//
+// Problem pod-security: A labelled namespace enforces the baseline or restricted Pod Security Standard, which requires [the CNI
+// DaemonSet](sidecars.md#restricted-namespaces).
+//
+// Problem cni: That DaemonSet is missing, or is not ready on some nodes.
+//
+// Problem network-plugin: Cilium's socket load balancer, or Calico's connect-time load balancer, replaces a Service's address before the
+// sidecar sees it.
+//
+// Problem port-protocol: A Service whose pods have sidecars has a port without a declared protocol, which is forwarded as TCP.
+
 // examineInjection reports what keeps transparent sidecars from being injected, or from seeing their pods' calls.
 func (f *Facts) examineInjection(l *problemList) {
 	in := &f.injection

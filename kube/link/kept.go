@@ -14,6 +14,9 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
+// Problem kept-volumes: The [volumes of an earlier installation](kubernetes.md#volumes-of-an-earlier-installation) will be resumed, or
+// they override its settings.
+
 // Volumes outlive their StatefulSet, for example after helm uninstall. A replica on such a volume keeps its trust
 // domain, region, cluster and network, whatever the new installation says.
 

@@ -18,6 +18,8 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
+// Problem meshed: Workloads depend on the replicas that `uninstall` or `unlink` is about to stop.
+
 // dependent is a workload whose pods cannot start without federator.
 type dependent struct {
 	kind, namespace, name string

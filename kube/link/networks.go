@@ -11,6 +11,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem network: `--network` differs from the network in which the cluster is installed.
+//
+// Problem no-gateway: The clusters are in different networks, and one of those has no gateway. For `unlink`, it is a warning that other
+// regions use only the gateways of this one.
+//
+// Problem pod-addresses: The clusters are in different networks, but the replicas of one use `--expose pod`.
+
 // networkAnnotation holds the network in the pod template of the replicas. Manifests that were
 // built with kustomize lack it.
 const networkAnnotation = "federator.dev/network"

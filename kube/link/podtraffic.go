@@ -18,6 +18,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem pods-unreachable: The pods of two clusters in one network [cannot connect to each other](kubernetes.md#the-network-test).
+
 // podTrafficTimeout limits the whole test, including the time to start its programs in the pods.
 const podTrafficTimeout = connectiontest.Timeout + 20*time.Second
 

@@ -12,6 +12,25 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem isolated: The region cannot reach any other region.
+//
+// Problems nodes-overlap, pods-overlap: Two clusters use the same node addresses or pod networks. Put them into [separate
+// networks](networks.md#on-kubernetes).
+//
+// Problem same-cluster: Two contexts point to the same cluster.
+//
+// Problems region, cluster-name: `--region` or `--cluster` differs from the installed name.
+//
+// Problems region-taken, cluster-taken: Another cluster already uses the name.
+//
+// Problems other-federation, founds-itself: The cluster belongs to another federation, or is configured to create its own.
+//
+// Problem region-removed: The cluster's disks belong to a region that was removed.
+//
+// Problem other-token: The cluster has a join token that this command did not create.
+//
+// Problems image, protocol: The clusters run different images, or incompatible releases.
+
 func sorted(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
 // Wanted holds the requested settings of the joining cluster.

@@ -19,6 +19,8 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
+// Problem balancer-unused: No replica or gateway uses a LoadBalancer Service.
+
 // balancerName matches the Services of one pod, and captures the pod's ordinal.
 var balancerName = regexp.MustCompile(`^federator-(\d+)(-gossip)?$`)
 

@@ -22,6 +22,10 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
+// Problem gateway-crds: A ServiceExport opts in to [routes](routes.md#routes-in-kubernetes), but the CRDs of the Gateway API are missing.
+//
+// Problem not-accepted: The status of a route or a policy says that it is not accepted.
+
 // routeFacts is what a cluster says about its routes and their policies.
 type routeFacts struct {
 	// withoutAPI are the ServiceExports that opt in to routes, if the Gateway API is not installed.
@@ -138,7 +142,7 @@ func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 func (f *Facts) examineRoutes(l *problemList) {
 	if names := f.routes.withoutAPI; len(names) > 0 {
 		l.note(warning, "gateway-crds", "the CustomResourceDefinitions of the Gateway API", "none, although these ServiceExports opt in to routes: "+brief.List(names, maxNamed),
-			"install the Gateway API's standard channel, version 1.1 or later (docs/kubernetes-routes.md)")
+			"install the Gateway API's standard channel, version 1.1 or later (docs/routes.md)")
 	}
 	const most = 20
 	rejected := f.routes.rejected

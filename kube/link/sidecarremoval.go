@@ -17,6 +17,9 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
+// Problem injected: Pods have sidecars, or namespaces ask for them, and `uninstall`, `unlink` or `install --sidecars=false` is about to
+// stop serving them.
+
 // injectedFacts say what would be affected if the replicas no longer served sidecars.
 type injectedFacts struct {
 	// labelled are the namespaces that ask for sidecars. pods counts the injected pods of each namespace.

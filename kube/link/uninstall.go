@@ -11,6 +11,9 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem linked: `uninstall` was run without `--from`, but the cluster is linked to other regions, or no replica responds to rule that
+// out.
+
 // Uninstall deletes federator from a cluster that is not linked to any other region. For a
 // linked cluster, use [Unlink], which removes its region from the federation first.
 type Uninstall struct {

@@ -10,6 +10,11 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problems authority, own-region, others: The region cannot be removed: it is the authority region, it is the region of `--from`, or it
+// has replicas outside this cluster.
+//
+// Problem only-there: Some services have healthy endpoints only in the region that is being removed.
+
 // maxNamed is how many replicas or services a note names.
 const maxNamed = 10
 

@@ -26,7 +26,7 @@ func convertible(what, from string) string {
 // foreign recognizes a document of another tool, and returns advice. It returns "" for an unknown
 // format. It is used only for a document with errors.
 func foreign(root *yaml.Node) string {
-	own := map[string]string{"Policy": "policy", "ExportRule": "export-rule", "DrillSchedule": "drill schedule"}
+	own := []string{"Policy", "ExportRule", "DrillSchedule"}
 	switch kind := strictyaml.ValueOf(root, "kind"); {
 	case root.Kind == yaml.ScalarNode:
 		return hclOf([]byte(root.Value))
@@ -34,8 +34,8 @@ func foreign(root *yaml.Node) string {
 		return convertible(prometheus, "prometheus")
 	case root.Kind == yaml.SequenceNode && hasAny(first(root), "ServiceName", "Service"):
 		return convertible("an answer of Consul", "consul")
-	case kind != nil && strictyaml.ValueOf(root, "apiVersion") == nil && own[kind.Value] != "":
-		return fmt.Sprintf("this is a file of kind %s, and not a services file; apply it with: federator %s apply FILE", kind.Value, own[kind.Value])
+	case kind != nil && strictyaml.ValueOf(root, "apiVersion") == nil && slices.Contains(own, kind.Value):
+		return fmt.Sprintf("this is a file of kind %s, and not a services file; apply it with: federator apply -f FILE", kind.Value)
 	case kind == nil || strictyaml.ValueOf(root, "apiVersion") == nil:
 	case slices.Contains([]string{"Endpoints", "EndpointsList", "EndpointSlice", "EndpointSliceList", "List"}, kind.Value):
 		return convertible(kubernetes+" of kind "+kind.Value, "endpoints")

@@ -88,7 +88,7 @@ func ParseNode(root *yaml.Node, cluster string, read ReadFile) (Services, error)
 // parse parses a file as a whole, with the YAML library.
 func parse(data []byte, cluster string, read ReadFile) (document, error) {
 	if len(data) > MaxBytes {
-		return document{}, fmt.Errorf("%w: expected at most %d bytes; write it more compactly, or add some services with federator services apply -f FILE", errTooBig, MaxBytes)
+		return document{}, fmt.Errorf("%w: expected at most %d bytes; write it more compactly, or add some services with federator apply -f FILE", errTooBig, MaxBytes)
 	}
 	if len(data) == 0 {
 		return document{}, fmt.Errorf("%w, found a file of 0 bytes", errBlank)

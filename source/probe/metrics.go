@@ -18,7 +18,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 			Name: "federator_probe_targets", Help: "Endpoints that this replica probes.",
 		}),
 		probes: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "federator_probe_results_total", Help: "Probes by kind of check and result (ok, failed, local_error).",
+			Name: "federator_probe_results_total", Help: "Probes, by kind (http, tcp or grpc) and result (ok, failed or local_error).",
 		}, []string{"kind", "result"}),
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "federator_probe_duration_seconds", Help: "How long probes took.",

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/test/controlplane"
 )
 
-// podOfTheManual runs the pod of docs/kubernetes-identity.md, with the gRPC server and client of
+// podOfTheManual runs the pod of docs/identity.md, with the gRPC server and client of
 // docs/xds.md in it.
 func podOfTheManual(t *testing.T) {
 	f := need(t)
@@ -49,12 +49,12 @@ func (s *shop) startPod(c *cluster, containers ...string) {
 	s.Helper()
 	s.apply(c, s.command(c, "svid", "trust"))
 	s.apply(c, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: checkout}}`)
-	page, err := os.ReadFile(root + "/docs/kubernetes-identity.md")
+	page, err := os.ReadFile(root + "/docs/identity.md")
 	ok(s.T, err)
 	_, rest, _ := strings.Cut(string(page), "```yaml\napiVersion: v1\nkind: Pod\n")
 	pod, _, found := strings.Cut(rest, "  containers:\n")
 	if !found {
-		s.Fatal("docs/kubernetes-identity.md has no pod")
+		s.Fatal("docs/identity.md has no pod")
 	}
 	s.apply(c, "apiVersion: v1\nkind: Pod\n"+strings.Replace(pod, "namespace: shop", "labels: {app: grpc}", 1)+"  containers: ["+strings.Join(containers, ", ")+"]")
 }

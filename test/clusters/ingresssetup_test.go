@@ -56,9 +56,9 @@ func ingressFromInstallationToRemoval(t *testing.T, f *federation, c *cluster) {
 // applyExample applies the first example of a section of the manual.
 func (s *ingressStory) applyExample(heading string) {
 	s.Helper()
-	page, err := os.ReadFile(root + "/docs/ingress-kubernetes.md")
+	page, err := os.ReadFile(root + "/docs/ingress.md")
 	ok(s.T, err)
-	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
+	_, section, _ := strings.Cut(string(page), "\n### "+heading+"\n")
 	_, example, _ := strings.Cut(section, "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
 	for object := range strings.SplitSeq(example, "---\n") {

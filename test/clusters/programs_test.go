@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/test/controlplane"
 )
 
-const debianImage = "federator.test/debian:1"
+const debianImage = controlplane.SampleImage
 
 // application is testdata/programs.yaml in the namespace shop.
 type application struct {
@@ -31,7 +31,7 @@ type application struct {
 	legacy space
 }
 
-// TestProgramsGoFromPlaintextToStrictMTLS takes the steps of docs/sidecar-guide.md under load, and logs what the commands print.
+// TestProgramsGoFromPlaintextToStrictMTLS takes the steps of docs/sidecars.md under load, and logs what the commands print.
 func TestProgramsGoFromPlaintextToStrictMTLS(t *testing.T) {
 	a := startApplication(t)
 	a.federator("ca", "set", "--workload", "2m", "--yes") // a new root waits until the certificates have expired
@@ -88,13 +88,7 @@ func startApplication(t *testing.T) *application {
 
 func loadDebianImage(t *testing.T, c *cluster) {
 	image := filepath.Join(t.TempDir(), "debian.tar")
-	packages := []string{"curl", "nginx", "postgresql", "redis-server", "tcpdump"}
-	ok(t, controlplane.WriteDebianImage(t.Context(), image, controlplane.DebianImage{
-		Names:    []string{debianImage},
-		Program:  "bin/dash",
-		Packages: packages,
-		Omitted:  []string{"libllvm", "libz3", "perl", "libperl", "locales"},
-	}))
+	ok(t, controlplane.WriteSampleImage(t.Context(), image))
 	ok(t, c.real.Load(t.Context(), image))
 }
 

@@ -57,7 +57,7 @@ func TestMaintenanceOutlastsPanicModeAndARestart(t *testing.T) {
 	answers("panic mode to use only the other endpoint", other)
 
 	endpoints[1].Recover()
-	west.CLI("maintenance", "stop", other).Fails(t, 1, "federator maintenance list")
+	west.CLI("maintenance", "stop", other).Fails(t, 1, "federator get maintenance")
 	west.CLI("maintenance", "stop", out).OK(t)
 	answers("the machine to return", out, other)
 

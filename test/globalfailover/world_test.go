@@ -5,7 +5,6 @@ package globalfailover
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/manual"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
@@ -43,9 +43,8 @@ func (w *site) regions() []*region { return []*region{w.west, w.central, w.east}
 
 // sample returns the first YAML sample of the manual's page that contains a text.
 func (w *site) sample(text string) string {
-	page, err := os.ReadFile("../../docs/global-failover.md")
-	w.Must(err)
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+	page := manual.Section(w, "../../docs/ingress.md", "## Global failover")
+	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
 		}

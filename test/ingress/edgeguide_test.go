@@ -141,9 +141,9 @@ func (r *edgeRegion) awaitAdmitted(t *testing.T, limit int, url string, header f
 	})
 }
 
-// manualExample returns the example of docs/edge-policy.md that has a policy.
+// manualExample returns the example of docs/ingress.md that has a policy.
 func manualExample(t *testing.T, policy string) string {
-	manual, err := os.ReadFile("../../docs/edge-policy.md")
+	manual, err := os.ReadFile("../../docs/ingress.md")
 	ok(t, err)
 	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(manual), -1) {
 		if strings.Contains(example[1], "metadata: {name: "+policy+",") {

@@ -15,16 +15,16 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/manual"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // TestTheGuide follows docs/ingress.md with an agent, on ports that need no privilege.
 func TestTheGuide(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/ingress.md")
-	ok(t, err)
-	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1)
-	if len(examples) != 2 || !strings.Contains(string(page), "envoy -c envoy.yaml "+strings.Join(envoyprocess.IngressFlags(), " ")) {
+	page := manual.Section(t, "../../docs/ingress.md", "## On machines")
+	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(page, -1)
+	if len(examples) != 2 || !strings.Contains(page, "envoy -c envoy.yaml "+strings.Join(envoyprocess.IngressFlags(), " ")) {
 		t.Fatalf("expected examples for HTTP and HTTPS, and the flags %s", envoyprocess.IngressFlags())
 	}
 	f := fleet.New(t, fleet.Program(t))

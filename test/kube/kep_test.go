@@ -102,7 +102,7 @@ func onlyExported(x *scene) {
 	}
 	x.export(eu, "web")
 	x.imported(asia, "web", west, eu)
-	x.lists(eu, "web", "eu-central 10.1.0.1") // the nearest first; see docs/kubernetes-internals.md
+	x.lists(eu, "web", "eu-central 10.1.0.1") // the nearest first; see kube/DESIGN.md
 }
 
 func lifetime(x *scene) {

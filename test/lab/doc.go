@@ -13,7 +13,7 @@
 // Everything that is chosen at random follows from one seed, which each run
 // prints and FEDERATOR_SEED repeats. CI plays a fixed set of scenarios, and "make lab" plays all. What
 // each scenario found goes into FEDERATOR_LAB_RESULTS as JSON, of which package
-// table makes the table in docs/reliability.md.
+// table makes the table in test/lab/README.md.
 //
 // It needs root on Linux. Nothing is left behind, however it ends: the network
 // has no names, agents die with the test, full disks are file systems without a

@@ -22,12 +22,12 @@ func names() []string {
 }
 
 func TestEveryScenarioHasARowOnThePageAndEveryRowAScenario(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reliability.md")
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if listed := lab.Listed(string(page)); !slices.Equal(listed, names()) {
-		t.Errorf("expected the table of docs/reliability.md to have the rows\n%q\nfound\n%q\nrun make lab", names(), listed)
+		t.Errorf("expected the table of test/lab/README.md to have the rows\n%q\nfound\n%q\nrun make lab", names(), listed)
 	}
 }
 

@@ -1,5 +1,5 @@
 // Command release is "make release-check". It runs the suites that CI does not run, two steps at a time, and records their
-// results in docs/release-check.md. Run it at the top of the checkout.
+// results in test/release/RECORD.md. Run it at the top of the checkout.
 package main
 
 import (
@@ -21,7 +21,7 @@ import (
 
 const (
 	logDir   = "bin/release-check"
-	pagePath = "docs/release-check.md"
+	pagePath = "test/release/RECORD.md"
 	// stepLimit ends a step that takes too long. Split such a step.
 	stepLimit = 30 * time.Minute
 )

@@ -107,6 +107,7 @@ func steps() []step {
 		network  = slices.Concat(tools, []string{"ip", "nft", "iptables", "curl"})
 		nodes    = slices.Concat(network, []string{"containerd", "runc", "/usr/lib/cni/ptp", "pgrep"})
 		packages = slices.Concat(network, []string{"chromium", "openssl", "prometheus", "systemd-analyze", "javac"})
+		ingress  = slices.Concat(network, []string{"nginx", "haproxy"})
 		servers  = slices.Concat(network, []string{"openssl", "nginx", "haproxy", "prometheus", "javac", "mvn", "/usr/lib/postgresql/*/bin/initdb"})
 	)
 	const (
@@ -123,6 +124,7 @@ func steps() []step {
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
 		{name: "machines", suites: "machines", waits: true, needs: network},
 		{name: "mesh", suites: "mesh encryption", needs: network},
+		{name: "ingress", suites: "ingress changes", waits: true, needs: ingress},
 		{name: "servers", suites: "servers", needs: servers},
 		{name: "sidecars", suites: "sidecars", needs: network},
 		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},
@@ -155,7 +157,7 @@ func steps() []step {
 		{name: "verdicts", command: "make verdicts", waits: true},
 
 		{name: "race-simulations", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v " + simulations, needs: []string{"gcc"}},
-		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(network, []string{"gcc"})},
+		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(ingress, []string{"gcc"})},
 		{name: "fuzz", command: "make fuzz"},
 		{name: "bench", command: "make tools bench BENCHTIME=1x", needs: slices.Concat(network, []string{"chromium"})},
 		{name: "bench-report", command: "make bench-report SMALL=1", needs: slices.Concat(nodes, []string{"nsd", "dnsperf"})},

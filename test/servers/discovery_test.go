@@ -27,7 +27,7 @@ type discovery struct {
 	httpClient *http.Client
 }
 
-// TestHAProxyNginxAndPrometheusFollowDNS runs the samples of docs/load-balancers.md. The
+// TestHAProxyNginxAndPrometheusFollowDNS runs the samples of docs/dns.md. The
 // service has more endpoints than fit into a UDP answer, and than a resolver gets.
 func TestHAProxyNginxAndPrometheusFollowDNS(t *testing.T) {
 	d := newDiscovery(t, 120, 3)
@@ -111,7 +111,7 @@ func (d *discovery) export(region string, addresses []string) {
 // block returns the sample in a language, with the test's replica in the place of both of
 // the manual's, and listening on an address of the test.
 func (d *discovery) block(language, listen string) string {
-	_, rest, _ := strings.Cut(d.read(root+"/docs/load-balancers.md"), "```"+language+"\n")
+	_, rest, _ := strings.Cut(d.read(root+"/docs/dns.md"), "```"+language+"\n")
 	block, _, found := strings.Cut(rest, "```")
 	block = strings.NewReplacer(
 		"10.1.0.5:53", d.replica.DNS, "10.1.0.6:53", d.replica.DNS, "bind :80", "bind "+listen, "listen 80", "listen "+listen,

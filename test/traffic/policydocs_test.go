@@ -5,20 +5,17 @@ package traffic
 import (
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/manual"
 )
 
 // The cases have the names of the policies in the manual.
 func TestTrafficPolicyExamplesInTheManual(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/traffic-policy.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := manual.Section(t, "../../docs/routes.md", "## Traffic policies")
 	checks := map[string]func(*policyCase, []*echoServer){
 		"retries": func(c *policyCase, servers []*echoServer) {
 			servers[0].setBehavior(always(unavailableAnswer))
@@ -58,7 +55,7 @@ func TestTrafficPolicyExamplesInTheManual(t *testing.T) {
 		"regional": func(*policyCase, []*echoServer) {}, // and so has TestRegionalRateLimits
 	}
 	cases := map[string]func(*policyCase){}
-	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?metadata: {name: (\\w+).*?)```").FindAllStringSubmatch(string(manual), -1) {
+	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?metadata: {name: (\\w+).*?)```").FindAllStringSubmatch(page, -1) {
 		cases[example[2]] = func(c *policyCase) {
 			c.apply("west", strings.NewReplacer("namespace: shop", "namespace: $NS", "name: checkout", "name: "+c.service).Replace(example[1]))
 			servers := c.serve("west", "a", "b")

@@ -13,7 +13,8 @@ import (
 func routeExamples(s *scenario) (examples []string) {
 	page, err := os.ReadFile("../../docs/routes.md")
 	s.must(err)
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+	routes, _, _ := strings.Cut(string(page), "\n## Traffic policies\n")
+	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(routes, -1) {
 		examples = append(examples, strings.NewReplacer("namespace: shop", "namespace: $NS", "namespace: staging", "namespace: $NS-staging").Replace(block[1]))
 	}
 	return examples

@@ -23,7 +23,7 @@ import (
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 
-// The headings under "Envoy settings" in docs/xds-reference.md.
+// The headings under "Envoy settings" in internal/xds/DESIGN.md.
 const (
 	endpointSettings = "Connections to endpoints"
 	httpSettings     = "The HTTP port"
@@ -118,7 +118,7 @@ func children(m protoreflect.Message, f protoreflect.FieldDescriptor) (out []pro
 
 // documentedSettings reads the tables of the manual: heading, then setting, then value.
 func documentedSettings(t *testing.T) map[string]map[string]string {
-	page, err := os.ReadFile("../../docs/xds-reference.md")
+	page, err := os.ReadFile("../../internal/xds/DESIGN.md")
 	ok(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Envoy settings\n")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -18,10 +18,13 @@ func (c *command) page() string { return strings.Join(append([]string{"federator
 // addManual adds a manual page for a command and for each command below it. The pages are made from
 // the program's own help, so the two cannot differ. ask runs the program, and c is nil for the root.
 func addManual(to files, ask func(...string) ([]byte, error), version string, c *command) error {
-	if c == nil {
+	arguments := []string{"help", "--all"}
+	if c != nil {
+		arguments = slices.Concat(c.path, []string{"--help"})
+	} else {
 		c = &command{summary: "multi-cluster service discovery, traffic management and workload identity"}
 	}
-	help, err := ask(slices.Concat(c.path, []string{"--help"})...)
+	help, err := ask(arguments...)
 	if err != nil {
 		return err
 	}

@@ -115,9 +115,8 @@ spec:
                 - message: expected httpStatus or grpcStatus, found both
                   rule: '!has(self.httpStatus) || !has(self.grpcStatus)'
               objective:
-                description: |-
-                  Objective is how long after the end of the ramp answers may still name the
-                  scope; the verdict is by it.
+                description: Objective is how long after the ramp an answer may still
+                  name the scope. It decides the verdict.
                 maxLength: 16
                 pattern: ^([0-9]{1,5}(h|m|s|ms))+$
                 type: string
@@ -125,11 +124,12 @@ spec:
                 - message: expected 0s to 24h
                   rule: duration(self) <= duration('24h')
               reason:
-                description: Reason is for the report.
+                description: Reason is shown in the report.
                 maxLength: 512
                 type: string
               scope:
-                description: Scope is where the service is taken away.
+                description: Scope is the region, zone or cluster that the service
+                  leaves.
                 properties:
                   cluster:
                     description: Cluster is the name of a cluster of the region, as
@@ -138,15 +138,13 @@ spec:
                     pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$
                     type: string
                   region:
-                    description: 'Label is a DNS label: the name of a region, a zone,
-                      a gate or a service.'
+                    description: Region is the region that the drill affects.
                     maxLength: 63
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
                   zone:
-                    description: 'Label is a DNS label: the name of a region, a zone,
-                      a gate or a service.'
+                    description: Zone narrows the scope to one zone of the region.
                     maxLength: 63
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -165,22 +163,22 @@ spec:
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                 type: string
               shape:
-                description: Shape is how the drill goes over time.
+                description: Shape is the course of the drill over time.
                 properties:
                   hold:
-                    description: Duration is a length of time, such as "90s" or "1h30m".
+                    description: Hold is how long it stays away.
                     maxLength: 16
                     pattern: ^([0-9]{1,5}(h|m|s|ms))+$
                     type: string
                   ramp:
                     default: 0s
-                    description: Duration is a length of time, such as "90s" or "1h30m".
+                    description: Ramp is the time over which traffic moves away.
                     maxLength: 16
                     pattern: ^([0-9]{1,5}(h|m|s|ms))+$
                     type: string
                   return:
                     default: 0s
-                    description: Duration is a length of time, such as "90s" or "1h30m".
+                    description: Return is the time over which it moves back.
                     maxLength: 16
                     pattern: ^([0-9]{1,5}(h|m|s|ms))+$
                     type: string

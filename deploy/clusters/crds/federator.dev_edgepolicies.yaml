@@ -118,7 +118,8 @@ spec:
                   address.
                 properties:
                   allow:
-                    description: Allow, if set, denies all other addresses.
+                    description: Allow lists addresses or networks. All other clients
+                      get status 403.
                     items:
                       maxLength: 49
                       type: string
@@ -126,7 +127,8 @@ spec:
                     minItems: 1
                     type: array
                   deny:
-                    description: Deny takes precedence over Allow.
+                    description: Deny lists addresses or networks whose clients get
+                      status 403, even if they are allowed.
                     items:
                       maxLength: 49
                       type: string
@@ -134,12 +136,14 @@ spec:
                     type: array
                 type: object
               compression:
-                description: Compression compresses text, JSON, JavaScript, XML and
-                  SVG with Brotli or gzip, for the clients that accept it.
+                description: |-
+                  Compression compresses text, JSON, JavaScript, XML and SVG with Brotli or gzip, for the clients that accept it. It
+                  leaves responses under 256 bytes alone.
                 type: object
               exempt:
-                description: Exempt lists the sections of wider policies that do not
-                  apply to the targets. It requires routes as targets.
+                description: |-
+                  Exempt lists the sections of wider policies that do not apply to the targets. It requires routes as targets. It also
+                  marks a rule as public on purpose, so that its overlaps are not reported.
                 items:
                   description: Section is the name of a section of a policy.
                   enum:
@@ -239,14 +243,15 @@ spec:
                           description: JWKS has the issuer's public keys.
                           properties:
                             caCertificates:
-                              description: CACertificates, in PEM, verify the server
-                                of the URL. The default is the authorities of the
-                                operating system.
+                              description: |-
+                                CACertificates are the authorities, in PEM, that verify the server of the URL. The default is those of the operating
+                                system.
                               maxLength: 16384
                               type: string
                             inline:
-                              description: Inline is the key set as JSON. It may have
-                                only public keys.
+                              description: Inline is the key set as JSON, of at most
+                                32 KiB. It may have only public RSA, EC and Ed25519
+                                keys.
                               maxLength: 32768
                               type: string
                             maxAge:
@@ -306,8 +311,9 @@ spec:
                     type: integer
                 type: object
               maxBodyBytes:
-                description: MaxBodyBytes limits the body of a request. A larger one
-                  gets status 413.
+                description: |-
+                  MaxBodyBytes limits the body of a request. A larger one gets status 413. The gateway does not buffer the body, so the
+                  backend may see its beginning. The limit covers a whole gRPC stream, and no WebSocket.
                 format: int32
                 minimum: 1
                 type: integer
@@ -327,13 +333,14 @@ spec:
                         no replica answers. By default they pass.
                       type: boolean
                     header:
-                      description: Header is the header of a limit per Header.
+                      description: Header is the header of a limit per Header. One
+                        of jwt.forwardClaims or apiKeys counts by its verified value.
                       maxLength: 256
                       type: string
                     per:
                       description: |-
-                        Per gives each consumer, tier, client address, or value of a claim or header its own count. The requests
-                        without such a value share one count. Without Per, all requests share one count.
+                        Per gives each consumer, tier, client address, or value of a claim or header its own count. The requests without such a
+                        value share one count, and so do all requests by default. An IPv6 client is its /64 network.
                       enum:
                       - Consumer
                       - Tier
@@ -348,8 +355,8 @@ spec:
                       minimum: 1
                       type: integer
                     tiers:
-                      description: Tiers replace Requests for the consumers of some
-                        tiers.
+                      description: Tiers set other numbers of requests for the consumers
+                        of some tiers, who are counted separately.
                       items:
                         description: TierLimit is the rate limit of one tier.
                         properties:
@@ -383,8 +390,9 @@ spec:
                 maxItems: 8
                 type: array
               requestID:
-                description: RequestID gives each request an ID, which the backend
-                  and the client receive.
+                description: |-
+                  RequestID gives each request a new UUID, which replaces one that the client has sent. The backend and the client both
+                  receive it.
                 properties:
                   header:
                     description: Header has the ID in the request and in the response.

@@ -75,6 +75,7 @@ spec:
                 properties:
                   maxConnections:
                     description: MaxConnections limits the connections to the service.
+                      Envoy allows at least one for each endpoint and worker thread.
                     format: int32
                     minimum: 1
                     type: integer
@@ -218,8 +219,8 @@ spec:
                 properties:
                   attempts:
                     description: |-
-                      Attempts is the number of retries after the first try. The default is 2 if codes or
-                      grpcCodes are set. gRPC clients make at most 4.
+                      Attempts is the number of retries after the first try. The default is 2 if codes or grpcCodes are set, and otherwise 5.
+                      gRPC clients make at most 4.
                     format: int32
                     maximum: 10
                     minimum: 0
@@ -232,6 +233,7 @@ spec:
                     type: string
                   budget:
                     description: Budget limits the concurrent retries of each client.
+                      It also limits the retries of unsent requests.
                     properties:
                       minConcurrency:
                         description: MinConcurrency is the number of concurrent retries
@@ -261,6 +263,7 @@ spec:
                     type: array
                   grpcCodes:
                     description: GRPCCodes are the gRPC status codes that are retried.
+                      UNAVAILABLE includes a reset.
                     items:
                       enum:
                       - CANCELLED
@@ -295,8 +298,9 @@ spec:
                     pattern: ^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$
                     type: string
                   request:
-                    description: Request limits a request with all of its retries.
-                      It also ends streams.
+                    description: |-
+                      Request limits a request with all of its retries, and also ends streams. The caller gets 504 or DEADLINE_EXCEEDED. The
+                      default, 0s, means no limit.
                     pattern: ^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$
                     type: string
                 type: object

@@ -32,7 +32,8 @@ func (a *Admission) Attest(cluster kubernetes.Interface, metrics prometheus.Regi
 	a.cluster = cluster
 	a.pods = attest.New(cluster, a.Members.Self.Cluster, a.Members.TrustDomain)
 	a.svids = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "federator_kube_svids_total", Help: "Requests of pods for the certificate of their service account.",
+		Name: "federator_kube_svids_total",
+		Help: "Certificate requests from pods: issued, refused or unanswered (the API server or the region's voters did not respond).",
 	}, []string{"result"})
 	for _, result := range []string{svidIssued, svidRefused, svidUnanswered} {
 		a.svids.WithLabelValues(result)

@@ -14,6 +14,20 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem access-backend-denies (error): The access policies of [a route's backend](access.md#backends-of-routes) allow nobody, so the
+// requests that are routed to it fail.
+//
+// Problem access-dry-run (warning): A [dry run](access.md#dry-runs) would deny a workload that has called the service in the last hour.
+//
+// Problem access-not-enforced (warning): An AccessPolicy governs a service, and a healthy endpoint in this region is not connected to xDS
+// as a server.
+//
+// Problem access-foreign-backend (warning): A service has access policies and routes to [another namespace](access.md#other-namespaces),
+// where they do not apply.
+//
+// Problem mtls-backend-direct-calls (warning): A route's backend is exported and has no mTLS policy. Its servers [require mTLS for the
+// parent](access.md#backends-of-routes), so direct calls fail.
+
 // AccessFacts are what check needs to compare access policies with the region's servers and callers.
 type AccessFacts struct {
 	// Replicas list their xDS clients.

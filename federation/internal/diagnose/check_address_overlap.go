@@ -11,6 +11,9 @@ import (
 	"github.com/federator/federator/federation/internal/feature"
 )
 
+// Problem address-overlap (warning): Two Kubernetes clusters of one network have overlapping pod CIDRs or node addresses. Clients may
+// reach the wrong pod. Put the clusters into [separate networks](networks.md).
+
 // clusterPrefix is one client prefix of a cluster.
 type clusterPrefix struct {
 	netip.Prefix

@@ -183,7 +183,7 @@ func drillTroubles() []problemCase {
 		}, "warning drill-aborted drill d1", "an alarm fired"},
 		{"a policy names a missing gate", func(v *View) {
 			v.Conditions.Policies["default"] = catalog.Policy{Safety: &catalog.Safety{Gates: []string{"dba"}}}
-		}, "warning gate-missing gate dba", "federator drill gate create dba"},
+		}, "warning gate-missing gate dba", "a DrillGate named dba"},
 		{"a schedule names an unknown region", func(v *View) {
 			v.Objects = []*catalog.Object{object(catalog.KindSchedule, "nightly", catalog.Schedule{Region: "mars", At: []string{"03:00"}, Kind: drill.Kind, Scope: drill.Scope})}
 		}, "warning schedule-cannot-run schedule nightly", "region mars"},

@@ -14,6 +14,17 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// Problem drill-running (info): A [drill](drills.md) is running.
+//
+// Problem drill-aborted (warning): A drill failed or was aborted in the last hour.
+//
+// Problem drill-set-aside (warning): Some services ignore a running drill because of a safety rule.
+//
+// Problem gate-missing (warning): A policy requires a [gate](drills.md#gates) that does not exist, so drills of its services cannot
+// start.
+//
+// Problem schedule-cannot-run (warning): A [scheduled drill](drills.md#schedule-drills) could not start if it were due now.
+
 // reportAbortsFor is how long check reports an aborted drill.
 const reportAbortsFor = time.Hour
 
@@ -64,7 +75,7 @@ func (v *View) checkGates() []problem {
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		out = append(out, problem{severity: warning, code: "gate-missing", subject: "gate " + name, expected: "the gate exists",
 			found:  "it does not exist, but is required by policy " + strings.Join(most(wanted[name], 5), ", ") + " (drills of these services cannot start)",
-			action: "create it: federator drill gate create " + name + " --operators NAME; or remove it from the policy"})
+			action: "write a DrillGate named " + name + ", and run federator apply -f FILE; or remove it from the policy"})
 	}
 	return out
 }
@@ -92,7 +103,7 @@ func (v *View) checkSchedules() []problem {
 			reasons = append(reasons, "blocked windows cover all of its start times in the next five weeks")
 		}
 		if len(reasons) > 0 {
-			p.found, p.action = strings.Join(reasons, "; "), "fix the cause; or change or suspend the schedule with federator drill schedule apply -f FILE"
+			p.found, p.action = strings.Join(reasons, "; "), "fix the cause; or change or suspend the schedule with federator apply -f FILE"
 			out = append(out, p)
 		}
 	}

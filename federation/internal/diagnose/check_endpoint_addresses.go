@@ -14,6 +14,16 @@ import (
 	"github.com/federator/federator/source/file"
 )
 
+// Problem endpoint-local (warning): Endpoints have the address 127.0.0.1, ::1 or 169.254.x.x, which clients on other machines cannot use.
+//
+// Problem endpoint-claimed-twice (warning): Two clusters of one [network](networks.md) export the same address and port for a service.
+//
+// Problem client-network-claimed-twice (warning): The services files of two clusters of one network list the same client network. Its
+// clients get different answers in different regions.
+//
+// Problem same-services-file (warning): Clusters in two regions have the same endpoints, probably from the same services file. A failover
+// would reach the same machines.
+
 // checkEndpointAddresses reports endpoints that other machines cannot reach, and endpoints or client
 // prefixes that two clusters claim. Clusters in different networks may use the same addresses.
 func (v *View) checkEndpointAddresses() []problem {

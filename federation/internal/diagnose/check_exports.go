@@ -8,6 +8,15 @@ import (
 	"github.com/federator/federator/federation/internal/feature"
 )
 
+// Problem export-refused (warning): No [export rule](services.md#restrict-who-may-export-a-service) allows a cluster's export, so it gets
+// no traffic.
+//
+// Problem export-rule-unreadable (error): A rule needs a newer release, and is not enforced here.
+//
+// Problem export-rule-unknown (warning): A rule names unknown clusters or regions.
+//
+// Problem export-rule-beyond (error): The rules together exceed the size limit, so this rule is not enforced.
+
 // checkExportRules reports refused exports, and rules that are not enforced or that name unknown
 // clusters.
 func (v *View) checkExportRules() []problem {
@@ -16,7 +25,7 @@ func (v *View) checkExportRules() []problem {
 		out = append(out, problem{severity: warning, code: "export-refused", subject: "service " + r.Service.String() + " in cluster " + r.Cluster + " of " + r.Region,
 			affects:  feature.OfService(r.Service),
 			expected: "an export rule allows the export", found: "refused by " + RulesNamed(r.Rules) + "; no clients are sent to it",
-			action: "stop exporting the service from that cluster, or allow cluster " + r.Cluster + " in one of the rules for the service: federator export-rule get " + r.Rules[0]})
+			action: "stop exporting the service from that cluster, or allow cluster " + r.Cluster + " in one of the rules for the service: federator get exportrule " + r.Rules[0] + " -o yaml"})
 	}
 	rules := map[string]catalog.ExportRule{}
 	for _, o := range living(v.Objects, catalog.KindExportRule) {

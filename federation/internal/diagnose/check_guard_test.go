@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/internal/test/manual"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -119,11 +119,8 @@ func TestEveryDocumentedProblemIsProvokedByATest(t *testing.T) {
 // documentedCodes returns the codes in the first column of the manual's table of problems.
 func documentedCodes(t *testing.T) (codes []string) {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/problems.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]+)\\|").FindAllStringSubmatch(string(page), -1) {
+	page := manual.Section(t, "../../../docs/problems.md", "## Problems of the federation")
+	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]+)\\|").FindAllStringSubmatch(page, -1) {
 		codes = append(codes, regexp.MustCompile(`[a-z][a-z0-9-]*`).FindAllString(cell[1], -1)...)
 	}
 	if len(codes) < 80 {

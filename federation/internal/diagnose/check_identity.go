@@ -11,6 +11,25 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// Problems certificate-missing, certificate-expired (error): A replica has no valid
+// [certificate](operations.md#a-certificate-has-expired-or-expires-soon).
+//
+// Problems certificate-expiring, renewal-failing (warning): A replica has not renewed its
+// [certificate](operations.md#a-certificate-has-expired-or-expires-soon).
+//
+// Problems intermediate-expiring, root-expiring (warning, error): A [CA
+// certificate](operations.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has expired (error).
+//
+// Problem trust-list (warning, error): The trust list is outdated or missing, or does not list this region.
+//
+// Problem secret-locked (warning, error): A replica cannot unseal a secret.
+//
+// Problem pods-unattested (warning): The API server does not review the tokens of [pods](identity.md#in-a-pod), so they get no
+// certificates.
+//
+// Problem pods-unsigned (warning): A [pod certificate](identity.md#from-the-kubelet) or the trust bundle cannot be written, or the
+// region's CA expires within an hour. New pods wait.
+
 // caNotice is how long before a CA certificate expires check warns. CAs with a short lifetime get a
 // shorter notice.
 const caNotice = 30 * 24 * time.Hour

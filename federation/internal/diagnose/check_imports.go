@@ -9,6 +9,21 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem imports-unanswered (warning): The API server has not responded for 10 s. Existing
+// [imports](../kube/DESIGN.md#the-import-writer) stay unchanged.
+//
+// Problem imports-refused (error): A replica may not become the writer of the imports, because a role or binding is missing.
+//
+// Problem imports-unwritten (warning): No replica holds the writer's Lease, or the ServiceImport CRD is not installed.
+//
+// Problem imports-behind (warning): For a minute, the writer has skipped imports that were written from [newer data than it
+// has](../kube/DESIGN.md#the-import-writer).
+//
+// Problem imports-foreign (warning): An object that federator did not create has a name that an import needs.
+//
+// Problem imports-contested (warning): Something, such as an admission webhook, keeps [reverting](../kube/DESIGN.md#the-import-writer) an
+// object of an import or the conditions of an export.
+
 // Imports is the state of the imports in this replica's Kubernetes cluster. The fields are documented
 // on the released type of the same name in package operator.
 type Imports struct {

@@ -1,5 +1,8 @@
 package diagnose
 
+// Problems limit-near, limit-reached (warning): The federation has more than 90 % of a [supported limit](performance.md#limits), or has
+// reached it. At the limit, existing data keeps working and further growth is refused.
+
 // checkLimits reports the resources that are near or at their supported limit.
 func (v *View) checkLimits() []problem {
 	var out []problem

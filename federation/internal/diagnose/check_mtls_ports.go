@@ -16,6 +16,10 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// Problem mtls-not-enforced (error, warning): A port that requires mTLS answers in plaintext or asks for no client certificate (error),
+// or does not answer a TLS handshake (warning). Each `check` tries handshakes for up to 3 seconds with a random sample of the region's
+// healthy endpoints: up to 16 for each port and cluster, and 1,024 in total.
+
 // The limits of the TLS handshakes that one check tries.
 const (
 	maxHandshakes        = 1024

@@ -8,6 +8,9 @@ import (
 	"github.com/federator/federator/federation/internal/feature"
 )
 
+// Problem service-in-panic (warning): Clients of a service are [sent to failing endpoints](failover.md#panic), although some endpoints
+// are healthy.
+
 // lastingPanic is how long a service may be in panic mode before check warns. A restart of its
 // endpoints, or the first health checks, may cause a shorter one.
 const lastingPanic = 15 * time.Second

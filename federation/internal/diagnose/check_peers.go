@@ -13,6 +13,25 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// Problem replica-dead (warning): [A replica died](operations.md#a-replica-died).
+//
+// Problem clock-skew (warning, error): [Clocks are wrong](operations.md#clocks-are-wrong).
+//
+// Problem protocol-range (error): A replica does not support the protocol that its region uses.
+//
+// Problems protocol-old, mixed-builds (info): An [upgrade](operations.md#upgrading) is not finished.
+//
+// Problem isolated (error): [No other region answers](operations.md#this-region-is-isolated).
+//
+// Problem region-silent (warning): [A region's replicas do not answer](operations.md#a-region-is-unreachable), and its endpoints are
+// being probed.
+//
+// Problems region-control-plane-lost, region-out (error): [A region's replicas do not answer](operations.md#a-region-is-unreachable).
+// With `region-out`, its endpoints do not answer either.
+//
+// Problems region-unknown, stream-stale, stream-lag (warning): [A region's data is missing or
+// stale](operations.md#data-of-a-region-is-stale).
+
 // checkReach reports the regions that this replica cannot reach.
 func (v *View) checkReach() []problem {
 	if v.Conditions.Isolated {

@@ -6,6 +6,9 @@ import (
 	"github.com/federator/federator/federation/internal/feature"
 )
 
+// Problem kubernetes-rights (error): The API server denies a replica a [permission](operations.md#missing-crds-or-permissions) that it
+// needs. The problem names the verb, resource and API group, and the role that grants it.
+
 // MissingRight is a permission that the API server denies to this replica.
 type MissingRight struct {
 	// Right describes the verb, resource and API group.

@@ -1,5 +1,8 @@
 package diagnose
 
+// Problem health-checks-blocked (warning): In the last 30 s, a health check could not run because of a [local
+// error](operations.md#something-on-the-replicas-machine-fails), such as too many open files. Endpoints keep their last health.
+
 // checkProbes reports health checks that cannot run because of a problem on the machine.
 func (v *View) checkProbes() []problem {
 	if v.ProbeFault == nil {

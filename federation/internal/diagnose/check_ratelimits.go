@@ -2,6 +2,9 @@ package diagnose
 
 import "github.com/federator/federator/federation/internal/feature"
 
+// Problem rate-limit-without-mtls (warning): A TrafficPolicy has [limits by caller or for the region](routes.md#rate-limits), but the
+// service does not require mTLS, so its servers do not enforce them.
+
 // callerLimitsWithoutMTLS reports the rate limits by caller, and the regional ones, that no server can enforce.
 func (v *View) callerLimitsWithoutMTLS() (out []problem) {
 	for _, s := range v.Services {

@@ -10,6 +10,30 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
+// Problem not-ready (warning): The replica is still starting, or another server is using its DNS or HTTP port.
+//
+// Problem raft-halted (error): [A replica halted](operations.md#a-replica-halted).
+//
+// Problem raft (error): A replica's Raft reports another error.
+//
+// Problem no-leader (error): A leader election is in progress, or keeps failing.
+//
+// Problem quorum-lost (error): [No majority of the voters answers](operations.md#the-region-has-lost-its-quorum).
+//
+// Problem raft-lag (warning): A replica is more than 1,000 committed changes behind.
+//
+// Problem few-replicas (warning): The region has fewer than three replicas, and cannot tolerate the loss of a voter.
+//
+// Problem cluster-holds-quorum (warning): The region would lose its quorum if one cluster failed.
+//
+// Problems disk, disk-low, import-cache (error, warning, warning): [The disk is full](operations.md#the-disk-is-full), or nearly full.
+//
+// Problem region-removed (error): [This region was removed](operations.md#a-removed-region-comes-back).
+//
+// Problem needs-epoch (error): The region was recovered or restored, and is waiting for a new epoch from the authority region.
+//
+// Problem objects-suspect (warning): The region was restored, and is waiting for the policies of the other regions.
+
 func (v *View) checkReady() []problem {
 	var out []problem
 	for _, what := range v.WaitingFor {

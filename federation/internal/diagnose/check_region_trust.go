@@ -9,6 +9,11 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// Problems trust-wider, trust-removed (warning): The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed
+// through a region that trusts more regions, or by reusing the name of a removed region.
+//
+// Problem object-unsigned (warning): A region replicates an object that the writing region has not [signed](security.md#signed-objects).
+
 // maxNamed is how many regions or objects a message names.
 const maxNamed = 10
 

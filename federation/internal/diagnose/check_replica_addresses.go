@@ -6,6 +6,13 @@ import (
 	"strings"
 )
 
+// Problem address-unreached (warning): Another replica of the region cannot reach this address over TCP or UDP. A firewall blocks it, the
+// address is wrong, or the replica has [moved](configuration.md#when-a-replicas-address-changes). Addresses are tested when a replica
+// starts and when they change.
+//
+// Problem udp-blocked (warning): A firewall blocks UDP between replicas. Health changes and membership use TCP meanwhile, so nothing is
+// lost.
+
 // Unreached records that one replica could not reach another replica of its region at an address.
 type Unreached struct {
 	Replica string

@@ -16,6 +16,9 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
+// Problem replica-unchecked (warning, info): Another replica of the region did not answer or sent too many problems (warning), or runs
+// release 0.2 or earlier (info). Run `check` on that replica.
+
 const (
 	// checksReplicas is the name under which replicas that were not checked are listed.
 	checksReplicas = "results of the region's other replicas"

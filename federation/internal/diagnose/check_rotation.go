@@ -9,6 +9,18 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem rotation-waits (warning, info): [A rotation is waiting](ca.md#a-rotation-waits) for a region, a replica or an outdated client.
+//
+// Problem rotation-paused (info): Rotations were paused with `ca pause`.
+//
+// Problems tainted-in-use, old-pin (warning, info): Workloads or operators have [certificates from a tainted
+// CA](ca.md#what-to-do-after-a-taint), or pin a [tainted root](ca.md#a-key-was-stolen).
+//
+// Problem root-unsigned (warning): The next root needs a certificate from [the upstream CA](ca.md#after-the-first-import).
+//
+// Problem root-missing (error): The authority region was [restored from a backup that is older than the current
+// root](ca.md#old-pins-old-backups-long-stops).
+
 // checkRotations reports what key rotations are waiting for, and which clients a taint affects.
 func (v *View) checkRotations() (out []problem) {
 	out = v.checkUpstreamConstraints()

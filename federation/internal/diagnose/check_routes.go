@@ -11,6 +11,20 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
+// Problems route-rejected, traffic-policy-rejected (warning): A [route](routes.md#precedence) or a TrafficPolicy or TelemetryPolicy has
+// no effect on one of its services. The finding gives the reason.
+//
+// Problems route-shadowed, traffic-policy-shadowed (warning): A rule or a section has no effect, because another one takes precedence, or
+// the collector of a TelemetryPolicy is not exported.
+//
+// Problem route-without-backend (error, warning): A backend of a route cannot be used, or a rule has none. It is an error if requests
+// fail because of it.
+//
+// Problems access-policy-rejected, access-policy-ineffective (error or warning, warning): An AccessPolicy or a cluster's MTLSPolicy is
+// invalid or not in effect, or a part of it does not do what it seems to. An invalid policy denies every request.
+//
+// Problem route-old-replica (error): A replica runs a release that ignores routes and access policies. Upgrade it.
+
 // checkRoutes reports the routes and policies that do not take effect as they were written.
 func (v *View) checkRoutes() []problem {
 	var out []problem

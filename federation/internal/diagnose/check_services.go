@@ -13,6 +13,38 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// Problem dns-off (info): A replica does not serve DNS.
+//
+// Problem write-lost (warning, info after a day): Two regions wrote an object concurrently, and this write was overwritten.
+//
+// Problem write-refused (error): This region rejects an object from another region, usually because [clocks are
+// wrong](operations.md#clocks-are-wrong).
+//
+// Problem unowned-health (warning): No replica of a cluster is running, so its endpoints are not checked.
+//
+// Problem service-conflict (warning): Clusters export a service with different properties. The oldest export takes precedence.
+//
+// Problem no-endpoints (warning): A cluster exports a service without endpoints.
+//
+// Problem health-unknown (warning): None of a service's endpoints has a health check result yet.
+//
+// Problem no-healthy-endpoint (error): A service has no healthy endpoint in any region.
+//
+// Problem no-healthy-endpoint-in-region (warning): All endpoints of a service in one region are unhealthy. Other regions serve its
+// clients.
+//
+// Problem policy-unreadable (error): A policy needs a newer release.
+//
+// Problems policy-region, policy-unused (warning, info): A policy names unknown regions, or an unknown service.
+//
+// Problem policy-refused (warning): A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because its cluster may not
+// export the service.
+//
+// Problem evacuated (info): A region is [evacuated](failover.md#evacuate-a-region).
+//
+// Problem evacuation-ignored (warning): Some services still use an evacuated region, because they have no other endpoints or a safety
+// rule requires it.
+
 // checkSources reports sources that cannot be read, and clusters in which no replica runs health
 // checks.
 func (v *View) checkSources() []problem {
@@ -156,7 +188,7 @@ func (v *View) checkPolicies() []problem {
 				affects:  feature.OfService(p.About()),
 				expected: "the cluster is allowed to export " + p.About().String(),
 				found:    "refused by " + RulesNamed(p.Rules) + "; the policy has no effect",
-				action:   "delete the ResolutionPolicy, or allow the cluster in one of the export rules for the service: federator export-rule get " + p.Rules[0]})
+				action:   "delete the ResolutionPolicy, or allow the cluster in one of the export rules for the service: federator get exportrule " + p.Rules[0] + " -o yaml"})
 		case p.Standing == catalog.StandsInForce && len(strays) > 0:
 			out = append(out, problem{severity: warning, code: "policy-region", subject: subject,
 				affects:  feature.OfService(p.About()),

@@ -8,6 +8,11 @@ import (
 	"github.com/federator/federator/source/file"
 )
 
+// Problem source (error): [A source cannot be read](operations.md#a-source-cannot-be-read).
+//
+// Problem services-file-differs (warning): A replica's [services file is missing or
+// differs](operations.md#the-services-files-of-a-cluster-differ) from what its cluster has published.
+
 // checkLocalSources reports the sources of this replica that would change or stop the updates
 // of the cluster's services if this replica became the cluster's owner.
 func (v *View) checkLocalSources() (out []problem) {

@@ -10,6 +10,12 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem taint-waits (error, warning): [A taint is waiting](ca.md#a-taint-waits), and the stolen CA is still trusted. [Workloads stay
+// listed](ca.md#what-to-do-after-a-taint) until their old certificates expire.
+//
+// Problems tainted-replica, tainted-changes (error, info): A replica that [a tainted credential
+// admitted](ca.md#credentials-created-with-a-stolen-ca) is still a member, or changes made with such a credential need a review.
+
 // staysListed explains why a finding remains after its remedy. Replicas record only when the
 // certificates that they issued expire, and not whether a workload has replaced its certificate.
 const staysListed = "A workload stays listed until its old certificate expires, even if it already has a new one"

@@ -7,6 +7,9 @@ import (
 	"github.com/federator/federator/federation/internal/health"
 )
 
+// Problems requests-failing, connections-failing (warning): Clients report that [more than 1 % of the requests, or of the TCP
+// connections](observe.md#health), to a service or an external service fail.
+
 // A destination fails if more than one in failureOneIn of its requests or connections fail. The minimums keep
 // a single failure of a service with little traffic from being reported.
 const (

@@ -6,6 +6,12 @@ import (
 	"github.com/federator/federator/internal/spiffe/bundle"
 )
 
+// Problems bundle-stale, bundle-expires (warning, error): No region can fetch the bundle of [another trust
+// domain](identity.md#outages-and-root-rotation), or the bundle's last root expires within 30 days or has expired.
+//
+// Problem bundle-endpoint (warning): A replica's [bundle endpoint](identity.md#serve-your-bundle) cannot listen, or has no valid
+// certificate.
+
 // warnAhead is how long before a bundle expires check warns, if the bundle is not being refreshed.
 const warnAhead = 30 * brief.Day
 

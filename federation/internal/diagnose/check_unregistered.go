@@ -6,6 +6,9 @@ import (
 	"github.com/federator/federator/federation/internal/feature"
 )
 
+// Problem region-unregistered (error): The authority region was [restored](operations.md#restore-a-region) from a backup that is older
+// than this region.
+
 // checkUnregistered reports the regions that a restored authority region does not know. The authority region
 // learns of them from their reports, and the other regions from the trust list.
 func (v *View) checkUnregistered() (out []problem) {

@@ -2,6 +2,9 @@ package diagnose
 
 import "github.com/federator/federator/federation/internal/ca/rotation"
 
+// Problem root-constraints (warning): The upstream CA has [name constraints](ca.md#name-constraints) under which OpenSSL or Java reject
+// workloads.
+
 // checkUpstreamConstraints reports an upstream CA whose name constraints make verifiers reject
 // workloads. Only a chain that release 0.2 imported, and its renewals, can have them.
 func (v *View) checkUpstreamConstraints() (out []problem) {

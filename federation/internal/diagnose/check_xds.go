@@ -12,6 +12,23 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem xds-port (warning): A replica cannot open its xDS port.
+//
+// Problem xds-refused (error): An [xDS client](xds.md) rejects its configuration.
+//
+// Problem xds-stalled (error): A gRPC program has [stopped following xDS](../CHANGELOG.md#040-commit-32392591). Restart it with a new
+// bootstrap.
+//
+// Problem xds-certificate-rejected (error): The replicas reject a workload's certificate, so it keeps its last configuration. Restart the
+// pod, or issue a new certificate.
+//
+// Problem xds-kept (warning): A client keeps part of its earlier configuration, because the replica [has no data of another
+// region](xds.md#when-replicas-are-lost).
+//
+// Problem xds-unknown (info): An xDS client requests a service or port that does not exist.
+//
+// Problem mtls-not-offered (error): A service requires [mTLS](xds.md#mtls), and one of its clusters lists no identity for it.
+
 // checkXDS reports a failing xDS port, and clients of this replica that reject their configuration or
 // request unknown services.
 func (v *View) checkXDS() (out []problem) {

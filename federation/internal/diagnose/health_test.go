@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/health"
+	"github.com/federator/federator/internal/test/manual"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -96,11 +96,8 @@ func expectUnhealthyParts(t *testing.T, result *health.Result, p *pb.Problem) {
 // documentedErrors returns the codes that the manual lists with the severity error.
 func documentedErrors(t *testing.T) (codes []string) {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/problems.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, row := range regexp.MustCompile("(?m)^\\| (`[^|]+)\\|([^|]+)\\|").FindAllStringSubmatch(string(page), -1) {
+	page := manual.Section(t, "../../../docs/problems.md", "## Problems of the federation")
+	for _, row := range regexp.MustCompile("(?m)^\\| (`[^|]+)\\|([^|]+)\\|").FindAllStringSubmatch(page, -1) {
 		names, severities := regexp.MustCompile(`[a-z][a-z0-9-]*`).FindAllString(row[1], -1), strings.Split(row[2], ",")
 		for i, code := range names {
 			severity := row[2]

@@ -13,6 +13,10 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Problem mtls-shared-servers (error, warning): An mTLS policy also applies to [the servers of another
+// service](xds.md#services-that-share-an-identity-and-a-port). They reject that service's plaintext clients (error) or some of its
+// allowed callers (warning).
+
 // SharedServers says that an mTLS policy also applies to the servers of another port. A server
 // tells xDS only its identity and its listen address, which is often 0.0.0.0. A policy therefore
 // applies to every server with one of its identities and ports, or at one of its addresses.

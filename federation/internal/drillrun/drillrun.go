@@ -43,8 +43,10 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	m := &Metrics{
 		running: prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_federation_drills_running", Help: "Drills that are running, as this replica sees them."}),
 		cutOff:  prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_federation_drill_cut_off", Help: "1 while a drill cuts this replica's region off."}),
-		votes:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_federation_drill_votes_total", Help: "Votes that this replica cast as leader."}, []string{"vote"}),
-		ends:    prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_federation_drill_ends_total", Help: "Drills that this replica ended as leader, by outcome."}, []string{"outcome"}),
+		votes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_federation_drill_votes_total",
+			Help: "Votes that this replica cast as leader: granted or refused."}, []string{"vote"}),
+		ends: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_federation_drill_ends_total",
+			Help: "Drills that this replica ended as leader: aborted (by a safety rule, gate or alarm) or interrupted."}, []string{"outcome"}),
 	}
 	var errs []error
 	for _, c := range []prometheus.Collector{m.running, m.cutOff, m.votes, m.ends} {

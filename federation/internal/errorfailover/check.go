@@ -9,6 +9,12 @@ import (
 	"github.com/federator/federator/federation/internal/feature"
 )
 
+// Problem xds-no-load-reports (info): A service uses [failover on errors](failover.md#failover-on-errors), and an xDS client sends no
+// [load reports](observe.md#load-reports).
+//
+// Problem error-failover (warning): A locality fails too many requests, so [failover on errors](failover.md#failover-on-errors) moves its
+// traffic.
+
 // Snapshot is empty, because the services carry their breakers.
 type Snapshot struct{}
 

@@ -9,7 +9,8 @@ import (
 // NewCollector exports the breakers of a region's clients. It reads the catalog when it is scraped.
 func NewCollector(c *catalog.Catalog, region string) prometheus.Collector {
 	labels := []string{"destination_service", "destination_region", "state"}
-	return collector{c, region, prometheus.NewDesc("federator_error_failover_breakers", "Breakers of this region's clients that are not closed.", labels, nil)}
+	return collector{c, region, prometheus.NewDesc("federator_error_failover_breakers",
+		"Breakers of this region's clients that are probing, open or half-open.", labels, nil)}
 }
 
 type collector struct {

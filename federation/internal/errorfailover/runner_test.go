@@ -232,7 +232,7 @@ func (w *world) expectDeleted() {
 	})
 }
 
-// TestSimulatedRates prints the table in docs/simulations.md.
+// TestSimulatedRates prints the table in test/SIMULATIONS.md.
 func TestSimulatedRates(t *testing.T) {
 	suite.Full.Require(t)
 	for _, perSecond := range []float64{1, 10, 1000} {

@@ -120,7 +120,7 @@ func TestAZoneThatHasWorkedNeedsItsOwnConfirmation(t *testing.T) {
 	}
 }
 
-// TestSimulatedRatesWithZones prints the table for three zones in docs/simulations.md.
+// TestSimulatedRatesWithZones prints the table for three zones in test/SIMULATIONS.md.
 func TestSimulatedRatesWithZones(t *testing.T) {
 	suite.Full.Require(t)
 	for _, perSecond := range []float64{10, 100, 1000} {

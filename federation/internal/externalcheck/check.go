@@ -10,6 +10,12 @@ import (
 	"github.com/federator/federator/internal/traffic"
 )
 
+// Problem external-service-rejected (warning): An ExternalService is [invalid, or conflicts with another](access.md#scope-and-conflicts).
+// The finding gives the reason.
+//
+// Problem external-host-unresolved (warning): The replica cannot resolve a host of an [ExternalService](access.md#protocols) whose
+// addresses the sidecars need.
+
 // Feature returns the feature of a directory.
 func Feature(d *external.Directory) feature.Feature {
 	return feature.Feature{Run: []func(context.Context) error{d.Run}, Snapshot: func() feature.Snapshot { return Snapshot{d} }}

@@ -13,6 +13,21 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// Problem network-without-gateway (error): There are several [networks](networks.md), and one has no gateway. No call enters or leaves
+// it.
+//
+// Problem gateway-unadvertised (warning, error): A gateway has no address for other networks, usually because its load balancer is
+// pending. It is an error if no gateway of the region has one.
+//
+// Problem gateway-unreachable (warning, info for 15 s): A gateway that this region uses does not answer probes. It gets no traffic.
+//
+// Problem no-ready-gateway (error): All gateways that this region uses are unreachable or draining.
+//
+// Problem single-gateway (info): This region has one gateway, so calls between networks fail whenever it stops.
+//
+// Problem path-down (error): No local gateway [reaches the gateways of a region](networks.md#failures). Check those gateways, their load
+// balancer, and the [firewalls](networks.md#firewall-rules).
+
 const (
 	// restartGrace is how long an unreachable gateway is only information. One that has drained and
 	// stopped stays registered for ten seconds.

@@ -10,10 +10,14 @@ import (
 // network and no gateway has none.
 func (m *Monitor) Collector() prometheus.Collector {
 	return &collector{
-		monitor:    m,
-		instances:  prometheus.NewDesc("federator_gateway_instances", "Gateways that this replica's region uses, by state.", []string{"state"}, nil),
-		paths:      prometheus.NewDesc("federator_gateway_path_state", "1 for the current state of the path to a region in another network.", []string{"region", "state"}, nil),
-		lanes:      prometheus.NewDesc("federator_gateway_lanes", "Lanes of this region's gateways, by state.", []string{"state"}, nil),
+		monitor: m,
+		instances: prometheus.NewDesc("federator_gateway_instances",
+			"Gateways that this replica's region uses: ready, draining or unreachable.", []string{"state"}, nil),
+		paths: prometheus.NewDesc("federator_gateway_path_state",
+			"For each region in another network, 1 for the current state of the path and 0 for the others: up, down, "+
+				"no-local-gateway or no-remote-gateway.", []string{"region", "state"}, nil),
+		lanes: prometheus.NewDesc("federator_gateway_lanes",
+			"Lanes of this region's gateways: opening, open or released. A released lane keeps its ports for a while.", []string{"state"}, nil),
 		lanesLimit: prometheus.NewDesc("federator_gateway_lanes_limit", "The number of lanes that a region can have.", nil, nil),
 		failures:   prometheus.NewDesc("federator_gateway_probe_failures_total", "Failed probes of gateways and of paths.", []string{"target"}, nil),
 	}

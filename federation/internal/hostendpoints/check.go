@@ -10,6 +10,9 @@ import (
 	"github.com/federator/federator/internal/hostnames/lookup"
 )
 
+// Problem host-name-unresolved (error, warning): The [host name of an endpoint](objects.md#host-names) does not resolve. It keeps its
+// last addresses (warning), or has none (error).
+
 // Feature runs the resolver of applied services. file is nil if the replica has no services file.
 func Feature(applied *Applied, file *Source) feature.Feature {
 	return feature.Feature{

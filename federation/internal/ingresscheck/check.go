@@ -15,6 +15,33 @@ import (
 	"github.com/federator/federator/internal/traffic"
 )
 
+// Problem ingress-rejected (error, warning): A Gateway or a ListenerSet (error), or a route or a policy of one, is [not
+// accepted](objects.md#conditions). The finding gives the reason.
+//
+// Problem ingress-listener-invalid (error): A listener is not served, or not as it was written, for example because its Secret is
+// missing.
+//
+// Problem ingress-not-ready (warning): A replica has not read the Gateways of its cluster and their Secrets yet, and so serves no
+// Gateway.
+//
+// Problem ingress-not-deployed (warning): A Gateway on Kubernetes has no pods or no address.
+//
+// Problem ingress-without-backend (error, warning): A backend of a Gateway's route cannot be used, or a rule has none. It is an error if
+// requests fail because of it.
+//
+// Problem ingress-requests-fail (error): Requests through a Gateway fail, because a rule, an edge policy or a certificate for backends is
+// invalid.
+//
+// Problem ingress-shadowed (warning): A part of a Gateway's route or policy has no effect.
+//
+// Problem ingress-unknown-gateway (warning): An Envoy is connected for a Gateway that does not exist, or is not accepted.
+//
+// Problem ingress-certificate-expiring (error, warning): A certificate of a gateway in any region has expired, or [expires within a
+// week](ingress.md#certificates-that-expire).
+//
+// Problem ingress-unprotected (warning): A route may be public by mistake: an edge policy that restricts access has no target, or a rule
+// without the policy [takes the requests of one with it](objects.md#overlaps-with-protected-rules).
+
 // Name is that of the examination.
 const Name = "ingress gateways"
 

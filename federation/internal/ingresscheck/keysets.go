@@ -9,6 +9,9 @@ import (
 	"github.com/federator/federator/internal/ingress/keysets"
 )
 
+// Problem ingress-key-set-unavailable (error, warning): The Envoys of a Gateway cannot fetch the [key set](objects.md#jwt) of a login
+// server. It is an error if one of them has no earlier keys, and so refuses every token.
+
 // KeySets returns the key sets that gateways cannot fetch. It is called only when it is examined.
 type KeySets func() []keysets.Failure
 

@@ -12,6 +12,14 @@ import (
 	"github.com/federator/federator/internal/ingress/publiczone"
 )
 
+// Problem lanes-missing (info, warning): Remote endpoints have no [lane](networks.md#how-it-works). That is normal for a few seconds
+// after an export, and a warning if this region cannot open lanes.
+//
+// Problem lanes-exhausted (warning): Remote endpoints have no lane, because the region is at the [limit](networks.md#limits).
+//
+// Problem service-not-tunnelled (info): Services in other networks are headless, or have UDP or SCTP ports, which [gateways cannot
+// carry](networks.md#limits).
+
 // openingGrace is how long a lane may be opening. It normally takes a second.
 const openingGrace = 10 * time.Second
 

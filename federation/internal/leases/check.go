@@ -14,6 +14,14 @@ import (
 	"github.com/federator/federator/internal/lease"
 )
 
+// Problem lease-not-renewed (warning): Registered endpoints have been [held and probed](consistency.md#leases-of-machines) for 30 s,
+// because their machines do not reach the replicas.
+//
+// Problem registration-not-published (error): What a machine has registered or withdrawn has not been written to Raft for 30 s.
+//
+// Problem registration-refused (warning): A machine registers an endpoint that its token does not allow, or that
+// [conflicts](consistency.md#several-sources-of-one-service) with the service.
+
 // reportAfter is how long a lease is held, or a change is unpublished, before check reports it. Machines need
 // a few seconds to find a new owner.
 const reportAfter = 30 * time.Second

@@ -126,7 +126,7 @@ func (t *table) rivalry(c *client, e *entry, now time.Time) rivalry {
 func (s *service) checkFit(e *entry) error {
 	if s.declared.exists && !setmerge.CanShare(s.seen.Source) {
 		return fmt.Errorf("the service belongs to source %q, which machines cannot add to; "+
-			"move it to the services file, or delete it with: federator services delete %s", s.seen.Source, s.name)
+			"move it to the services file, or delete it with: federator delete staticservice %s", s.seen.Source, s.name)
 	}
 	matched, err := setmerge.MatchPorts(s.ports, e.Ports)
 	if err != nil {

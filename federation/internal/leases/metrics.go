@@ -18,9 +18,10 @@ func (k *Keeper) Collector() prometheus.Collector {
 	return &collector{
 		keeper:    k,
 		machines:  prometheus.NewDesc("federator_lease_machines", "Machines that are connected to this replica.", nil, nil),
-		endpoints: prometheus.NewDesc("federator_lease_endpoints", "Registered endpoints whose leases this replica keeps.", []string{"state"}, nil),
-		ended:     prometheus.NewDesc("federator_lease_ended_total", "Leases that have ended.", []string{"reason"}, nil),
-		refused:   prometheus.NewDesc("federator_lease_refused_total", "Registrations that were refused.", nil, nil),
+		endpoints: prometheus.NewDesc("federator_lease_endpoints", "Registered endpoints: renewed by their machines, or held and probed.", []string{"state"}, nil),
+		ended: prometheus.NewDesc("federator_lease_ended_total",
+			"Leases that have ended: withdrawn, expired, abandoned after being held, revoked, or in conflict with another source.", []string{"reason"}, nil),
+		refused: prometheus.NewDesc("federator_lease_refused_total", "Registrations that were refused.", nil, nil),
 	}
 }
 

@@ -35,18 +35,19 @@ func newGoldenMetrics(r prometheus.Registerer, store *Store) *goldenMetrics {
 		return prometheus.NewDesc(name, help, append(labels, more...), nil)
 	}
 	m := &goldenMetrics{
-		requests:    traffic("federator_traffic_requests_total", "Finished requests that the Envoys of this replica counted.", "status_class"),
+		requests:    traffic("federator_traffic_requests_total", "Finished requests: 2xx, 3xx, 4xx, 5xx, or none without a response.", "status_class"),
 		errors:      traffic("federator_traffic_errors_total", "Requests that ended with 5xx, without a response, or with a gRPC failure."),
 		grpcErrors:  traffic("federator_traffic_grpc_errors_total", "Requests whose gRPC status is a failure of the server."),
-		duration:    traffic("federator_traffic_request_duration_seconds", "Duration of requests, as Envoy measured it."),
+		duration:    traffic("federator_traffic_request_duration_seconds", "Latency, in buckets from 1 ms to 10 s. One ends at 0.2 s."),
 		connections: traffic("federator_traffic_tcp_connections_total", "TCP connections, including the failed ones."),
 		failures:    traffic("federator_traffic_tcp_failures_total", "TCP connections that could not be established."),
 		bytes:       traffic("federator_traffic_tcp_bytes_total", "Bytes that the clients of TCP connections sent and received.", "direction"),
 		open:        traffic("federator_traffic_tcp_open_seconds_total", "Time for which TCP connections were open, summed over all of them."),
 		dropped: prometheus.NewDesc("federator_traffic_dropped_total",
-			"Requests and connections whose golden signals were dropped from memory at a limit.", []string{"reason"}, nil),
-		series: prometheus.NewDesc("federator_traffic_series", "Series of golden signals in memory.", nil, nil),
-		memory: prometheus.NewDesc("federator_traffic_stored_bytes", "Size of the counts of golden signals in memory.", nil, nil),
+			"Requests and connections that were dropped at a limit: in an envoy, refused by the replica, or evicted early. "+
+				"Each replica counts those of its whole region, so do not sum it.", []string{"reason"}, nil),
+		series: prometheus.NewDesc("federator_traffic_series", "Series in memory, of at most 30,000.", nil, nil),
+		memory: prometheus.NewDesc("federator_traffic_stored_bytes", "Size of their counts, of at most 96 MiB.", nil, nil),
 		ignored: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "federator_traffic_ignored_entries_total",
 			Help: "Entries of golden signals with an unknown destination or an impossible value.",

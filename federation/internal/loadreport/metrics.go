@@ -33,15 +33,18 @@ type metrics struct {
 
 func newMetrics(r prometheus.Registerer, store *Store) *metrics {
 	labels := []string{"caller", "client_kind", "destination_service", "destination_version", "destination_region", "destination_cluster"}
-	ignored := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_load_ignored_entries_total", Help: "Entries of load reports that were not counted."}, []string{"reason"})
+	ignored := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_load_ignored_entries_total",
+		Help: "Entries of reports that were invalid, or over a limit."}, []string{"reason"})
 	m := &metrics{
 		requests: prometheus.NewDesc("federator_load_requests_total", "Finished requests that the xDS clients of this replica reported.", labels, nil),
 		errors:   prometheus.NewDesc("federator_load_errors_total", "Failed requests that the xDS clients of this replica reported.", labels, nil),
-		latency:  prometheus.NewDesc("federator_load_latency_seconds", "Handling time of the requests whose server sent it through ORCA.", labels, nil),
-		invalid:  ignored.WithLabelValues("invalid"), overLimit: ignored.WithLabelValues("limit"),
+		latency: prometheus.NewDesc("federator_load_latency_seconds",
+			"Sum and count of the handling times that servers sent through ORCA.", labels, nil),
+		invalid: ignored.WithLabelValues("invalid"), overLimit: ignored.WithLabelValues("limit"),
 		totals: newLabelSets[Key, Counts](loadLabelLimits, loadLabels),
 	}
-	r.MustRegister(m, ignored, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "federator_load_series", Help: "Series of load reports in memory."}, func() float64 {
+	r.MustRegister(m, ignored, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "federator_load_series",
+		Help: "Series in memory, of at most 10,000."}, func() float64 {
 		store.mu.RLock()
 		defer store.mu.RUnlock()
 		return float64(store.size)

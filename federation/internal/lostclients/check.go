@@ -7,6 +7,9 @@ import (
 	"github.com/federator/federator/federation/internal/feature"
 )
 
+// Problem xds-client-lost (warning, and info after an hour): A client has not connected to another replica since its own [left the
+// region](operations.md#replace-a-replica). The report ends when it does, or after a day.
+
 const (
 	// reportAfter is how long a client may take to find another replica.
 	reportAfter = 15 * time.Second

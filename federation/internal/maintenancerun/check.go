@@ -8,6 +8,10 @@ import (
 	"github.com/federator/federator/internal/maintenance"
 )
 
+// Problem all-in-maintenance (error): Every endpoint of a service is in [maintenance](services.md#take-a-server-out-for-maintenance).
+//
+// Problem maintenance-unused (warning): A maintenance selects no endpoint. The machine is down for the work, or has been removed.
+
 // Snapshot has the entries of one moment.
 type Snapshot struct{ Entries []*maintenance.Entry }
 

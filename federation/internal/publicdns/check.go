@@ -11,6 +11,20 @@ import (
 	"github.com/federator/federator/internal/traffic"
 )
 
+// Problem public-dns-not-listening (error): The replica cannot open an address in `publicDNS.listen`. It keeps trying, and everything
+// else works.
+//
+// Problem public-name-refused (warning): A host name of a Gateway is in the public zone, but [is not
+// published](ingress.md#who-may-use-a-host-name).
+//
+// Problem public-dns-unknown-region (warning): `publicDNS.clients` lists a region that is not in the federation.
+//
+// Problem public-gateway-degraded (warning): An Envoy is ready, but its certificate for a public host name is missing, has expired or is
+// for other names. [Public DNS](ingress.md#the-health-of-a-gateway) leads to it only if no other gateway works.
+//
+// Problem public-address-shared (warning): Several regions publish the `addresses` of one Gateway, so public DNS [cannot choose a
+// region](ingress.md#public-addresses).
+
 // Snapshot is the state of public DNS in one replica.
 type Snapshot struct {
 	Config  publiczone.Config

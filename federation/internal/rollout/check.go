@@ -39,7 +39,7 @@ func (w World) Check(r *canary.Rollout) (problems []string) {
 	}
 	for _, name := range r.Spec.Gates {
 		if _, exists := w.Gates[name]; !exists {
-			add("gate %s does not exist; create it with \"federator drill gate create %s --operators NAME\"", name, name)
+			add("gate %s does not exist; write a DrillGate of that name, and run \"federator apply -f FILE\"", name)
 		}
 	}
 	if w.Service == nil || w.Next == nil {

@@ -94,7 +94,7 @@ func TestTheManualHasTheFiguresOfTheSimulation(t *testing.T) {
 	suite.Simulations.Require(t)
 	t.Parallel()
 	const runs = 200
-	manual, err := os.ReadFile("../../../docs/simulations.md")
+	manual, err := os.ReadFile("../../../test/SIMULATIONS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestTheManualHasTheFiguresOfTheSimulation(t *testing.T) {
 				result = fmt.Sprintf("%d | | %s | |", wrong, time.Duration(durations[runs/2])*time.Second)
 			}
 			if line := fmt.Sprintf("| %d | %g %% | %g %% | %s", perSecond, rates[0], rates[1], result); !strings.Contains(string(manual), line+"\n") {
-				t.Errorf("docs/simulations.md lacks the line\n%s", line)
+				t.Errorf("test/SIMULATIONS.md lacks the line\n%s", line)
 			}
 		}
 	}
@@ -140,7 +140,7 @@ func TestTheManualHasTheFiguresOfTheSimulationOfLatency(t *testing.T) {
 	suite.Simulations.Require(t)
 	t.Parallel()
 	const runs = 200
-	manual, err := os.ReadFile("../../../docs/simulations.md")
+	manual, err := os.ReadFile("../../../test/SIMULATIONS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestTheManualHasTheFiguresOfTheSimulationOfLatency(t *testing.T) {
 			median := time.Duration(durations[runs/2]) * time.Second
 			line := fmt.Sprintf("| %d | %g | %g %% | %g %% | %s | %s |", perSecond, c.sigma, c.stable, c.next, result, median)
 			if !strings.Contains(string(manual), line+"\n") {
-				t.Errorf("docs/simulations.md lacks the line\n%s", line)
+				t.Errorf("test/SIMULATIONS.md lacks the line\n%s", line)
 			}
 		}
 	}

@@ -10,6 +10,16 @@ import (
 	"github.com/federator/federator/internal/traffic/canary"
 )
 
+// Problem rollout-running (info): A [rollout](rollouts.md) is open.
+//
+// Problem rollout-stuck (warning): A region has held a rollout for 5 minutes longer than its interval, for example without enough
+// requests.
+//
+// Problem rollout-rolled-back (warning): The latest rollout of a service was rolled back or refused in the last hour.
+//
+// Problem active-backend-missing (warning): A service has fallen back to its own endpoints, because its [active
+// backend](rollouts.md#the-active-backend) is not exported.
+
 // stuckAfter is how long a region may hold a rollout, beyond one interval, before check reports it.
 const stuckAfter = 5 * time.Minute
 

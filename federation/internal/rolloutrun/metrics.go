@@ -10,13 +10,15 @@ import (
 
 // Register registers the metrics of rollouts. Call it before [Runner.Lead].
 func (r *Runner) Register(reg prometheus.Registerer) error {
-	r.steps = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_rollout_steps_total", Help: "Steps that this replica judged as leader, by verdict."}, []string{"verdict"})
+	r.steps = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_rollout_steps_total",
+		Help: "Steps that this replica judged as leader: passed, failed or promoted."}, []string{"verdict"})
 	for _, verdict := range []canary.Verdict{canary.Passed, canary.Failed, canary.Promoted} {
 		r.steps.WithLabelValues(string(verdict))
 	}
 	return errors.Join(reg.Register(r.steps), reg.Register(collector{r,
 		prometheus.NewDesc("federator_rollout_services", "Services by the state of their latest rollout.", []string{"state"}, nil),
-		prometheus.NewDesc("federator_rollout_holding", "1 while this replica's region holds the open rollout of a service.", []string{"destination_service", "reason"}, nil),
+		prometheus.NewDesc("federator_rollout_holding",
+			"1 while this region holds the open rollout of a service. The reasons interval, other-regions and paused are routine.", []string{"destination_service", "reason"}, nil),
 	}))
 }
 

@@ -21,22 +21,26 @@ type Policy struct {
 	APIKeys *APIKeys `json:"apiKeys,omitempty"`
 	// ClientAddresses allows or denies clients by their IP address.
 	ClientAddresses *ClientAddresses `json:"clientAddresses,omitempty"`
-	// MaxBodyBytes limits the body of a request. A larger one gets status 413.
+	// MaxBodyBytes limits the body of a request. A larger one gets status 413. The gateway does not buffer the body, so the
+	// backend may see its beginning. The limit covers a whole gRPC stream, and no WebSocket.
 	// +kubebuilder:validation:Minimum=1
 	MaxBodyBytes *uint32 `json:"maxBodyBytes,omitempty"`
 	// RateLimits limit the requests through all gateways of a region. A request must be within every limit.
 	// +kubebuilder:validation:MaxItems=8
 	RateLimits []RateLimit `json:"rateLimits,omitempty"`
 
-	// Compression compresses text, JSON, JavaScript, XML and SVG with Brotli or gzip, for the clients that accept it.
+	// Compression compresses text, JSON, JavaScript, XML and SVG with Brotli or gzip, for the clients that accept it. It
+	// leaves responses under 256 bytes alone.
 	Compression *Compression `json:"compression,omitempty"`
-	// RequestID gives each request an ID, which the backend and the client receive.
+	// RequestID gives each request a new UUID, which replaces one that the client has sent. The backend and the client both
+	// receive it.
 	RequestID *RequestID `json:"requestID,omitempty"`
 	// Cache keeps responses in the gateway's memory for as long as their Cache-Control header allows. It is
 	// experimental, and has no effect on a rule that authenticates its clients.
 	Cache *Cache `json:"cache,omitempty"`
 
-	// Exempt lists the sections of wider policies that do not apply to the targets. It requires routes as targets.
+	// Exempt lists the sections of wider policies that do not apply to the targets. It requires routes as targets. It also
+	// marks a rule as public on purpose, so that its overlaps are not reported.
 	// +kubebuilder:validation:MaxItems=8
 	Exempt []Section `json:"exempt,omitempty"`
 	// RoutesMay says what the policies of routes may do. It requires Gateways as targets.
@@ -143,10 +147,11 @@ type JWKS struct {
 	URL string `json:"url,omitempty"`
 	// MaxAge is the longest time until a change of the keys at the URL takes effect, from 3s to 24h. The default is 1m.
 	MaxAge *traffic.Duration `json:"maxAge,omitempty"`
-	// CACertificates, in PEM, verify the server of the URL. The default is the authorities of the operating system.
+	// CACertificates are the authorities, in PEM, that verify the server of the URL. The default is those of the operating
+	// system.
 	// +kubebuilder:validation:MaxLength=16384
 	CACertificates string `json:"caCertificates,omitempty"`
-	// Inline is the key set as JSON. It may have only public keys.
+	// Inline is the key set as JSON, of at most 32 KiB. It may have only public RSA, EC and Ed25519 keys.
 	// +kubebuilder:validation:MaxLength=32768
 	Inline string `json:"inline,omitempty"`
 }
@@ -203,12 +208,12 @@ type KeySource struct {
 // ClientAddresses allows or denies clients by their IP address. A denied request gets status 403. Entries are written
 // as 203.0.113.0/24 or 2001:db8::/32, or as a single address.
 type ClientAddresses struct {
-	// Allow, if set, denies all other addresses.
+	// Allow lists addresses or networks. All other clients get status 403.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=20000
 	// +kubebuilder:validation:items:MaxLength=49
 	Allow []string `json:"allow,omitzero"`
-	// Deny takes precedence over Allow.
+	// Deny lists addresses or networks whose clients get status 403, even if they are allowed.
 	// +kubebuilder:validation:MaxItems=20000
 	// +kubebuilder:validation:items:MaxLength=49
 	Deny []string `json:"deny,omitempty"`
@@ -222,15 +227,15 @@ type RateLimit struct {
 	// Unit is Second, Minute or Hour.
 	// +kubebuilder:validation:Enum=Second;Minute;Hour
 	Unit string `json:"unit"`
-	// Per gives each consumer, tier, client address, or value of a claim or header its own count. The requests
-	// without such a value share one count. Without Per, all requests share one count.
+	// Per gives each consumer, tier, client address, or value of a claim or header its own count. The requests without such a
+	// value share one count, and so do all requests by default. An IPv6 client is its /64 network.
 	Per Per `json:"per,omitempty"`
 	// Claim is the claim of a limit per Claim.
 	Claim Claim `json:"claim,omitempty"`
-	// Header is the header of a limit per Header.
+	// Header is the header of a limit per Header. One of jwt.forwardClaims or apiKeys counts by its verified value.
 	// +kubebuilder:validation:MaxLength=256
 	Header string `json:"header,omitempty"`
-	// Tiers replace Requests for the consumers of some tiers.
+	// Tiers set other numbers of requests for the consumers of some tiers, who are counted separately.
 	// +kubebuilder:validation:MaxItems=16
 	Tiers []TierLimit `json:"tiers,omitempty"`
 	// FailClosed refuses requests with status 503 while no replica answers. By default they pass.

@@ -25,11 +25,11 @@ const (
 type Options struct {
 	// Enabled makes the replica inject and serve sidecars. Default false.
 	Enabled bool `json:"enabled,omitempty"`
-	// Image is federator's image for the pods. Default: that of the replica's own pod.
+	// Image is the image of federator in the pods. Default: that of the replica's own pod.
 	Image string `json:"image,omitempty"`
-	// EnvoyImage is the image of the proxy. Default [DefaultEnvoyImage].
+	// EnvoyImage is the image of the proxy. Default: Envoy's official image of release 1.40.
 	EnvoyImage string `json:"envoyImage,omitempty"`
-	// Capture is [CaptureInit], the default, or [CaptureCNI].
+	// Capture is what installs the rules of a pod: init, the default, for the pod itself, or cni for the DaemonSet.
 	Capture string `json:"capture,omitempty"`
 	// Resources replace the default resources of the added containers.
 	Resources Resources `json:"resources,omitzero"`

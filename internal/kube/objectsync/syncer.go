@@ -294,7 +294,8 @@ func newMetrics() metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"kind", "result"})
 	}
 	return metrics{
-		records:  counter("federator_kube_object_writes_total", "Writes of the cluster's routes, grants, policies and rollouts to the federation, by kind and result."),
+		records: counter("federator_kube_object_writes_total",
+			"Writes of the cluster's routes, grants, policies and rollouts to the federation: ok or failed (will be retried)."),
 		statuses: counter("federator_kube_object_statuses_total", "Updates of the status of routes, policies and rollouts in the API server, by kind and result."),
 	}
 }

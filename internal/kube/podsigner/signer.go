@@ -89,7 +89,8 @@ func New(c Config) (*Signer, error) {
 	core, coreErr := kubernetes.NewForConfig(config)
 	objects, err := dynamic.NewForConfig(config)
 	results := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "federator_kube_pod_certificates_total", Help: "Attempts of this replica to answer a PodCertificateRequest.",
+		Name: "federator_kube_pod_certificates_total",
+		Help: "Attempts to answer a kubelet's certificate request: issued, denied or unanswered (will be retried).",
 	}, []string{"result"})
 	for _, result := range []string{"issued", "denied", "unanswered"} {
 		results.WithLabelValues(result)

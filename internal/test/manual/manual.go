@@ -2,6 +2,7 @@
 package manual
 
 import (
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -42,3 +43,20 @@ func FirstCells(text string, form *regexp.Regexp) []string {
 }
 
 var quotes = regexp.MustCompile("`([^`]+)`")
+
+// Section returns the text under a heading of a page, such as "## Routes", up to the next heading of that level or a higher one.
+func Section(t testing.TB, path, heading string) string {
+	t.Helper()
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, text, found := strings.Cut(string(page), "\n"+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no heading %q", path, heading)
+	}
+	for level, _, _ := strings.Cut(heading, " "); len(level) > 1; level = level[1:] {
+		text, _, _ = strings.Cut(text, "\n"+level+" ")
+	}
+	return text
+}

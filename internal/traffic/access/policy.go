@@ -100,7 +100,7 @@ type Rule struct {
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
 	ExceptCallers []Caller `json:"exceptCallers,omitzero"`
-	// Ports are port numbers of the service.
+	// Ports are port numbers of the service, not those of its endpoints.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
@@ -108,7 +108,7 @@ type Rule struct {
 	// +kubebuilder:validation:items:Minimum=1
 	// +kubebuilder:validation:items:Maximum=65535
 	Ports []uint32 `json:"ports,omitzero"`
-	// Methods are HTTP methods in upper case. Every gRPC call is a POST.
+	// Methods are HTTP methods in upper case. Every gRPC call is a POST. GET does not include HEAD.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1

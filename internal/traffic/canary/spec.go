@@ -148,16 +148,23 @@ func (*Percent) ExpectedNumber() string { return "a percentage from 0.01 to 100"
 
 // Alarm converts to and from catalog.Alarm, which documents and validates it.
 type Alarm struct {
-	Name       string   `json:"name"`
-	URL        string   `json:"url,omitempty"`
-	Prometheus string   `json:"prometheus,omitempty"`
-	Query      string   `json:"query,omitempty"`
-	Min        *float64 `json:"min,omitempty"`
-	Max        *float64 `json:"max,omitempty"`
+	// Name identifies the alarm in reports.
+	Name string `json:"name"`
+	// URL must answer a GET with a status from 200 to 299.
+	URL string `json:"url,omitempty"`
+	// Prometheus is the URL of the server for the query.
+	Prometheus string `json:"prometheus,omitempty"`
+	// Query is a PromQL expression with one value. It requires min, max or both.
+	Query string `json:"query,omitempty"`
+	// Min is the lowest value that passes.
+	Min *float64 `json:"min,omitempty"`
+	// Max is the highest value that passes.
+	Max *float64 `json:"max,omitempty"`
 }
 
 // LatencyQuery is a Prometheus query that returns the latency of one version in seconds.
 type LatencyQuery struct {
+	// Prometheus is the URL of the server for the query.
 	Prometheus string `json:"prometheus"`
 	// Query must contain $version. It may contain $namespace and $region.
 	Query string `json:"query"`

@@ -51,7 +51,7 @@ type Rule struct {
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:Pattern=`^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$`
 	ExternalServices []string `json:"externalServices,omitzero"`
-	// Networks are written as 203.0.113.0/24 or 2001:db8::/32, or as a single address.
+	// Networks are written as 203.0.113.0/24 or 2001:db8::/32, or as a single address. 0.0.0.0/0 does not include IPv6.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1

@@ -50,22 +50,21 @@ type DrillSpec struct {
 	// Service is the name of the service, in the namespace of the drill.
 	// +required
 	Service Label `json:"service"`
-	// Scope is where the service is taken away.
+	// Scope is the region, zone or cluster that the service leaves.
 	// +required
 	Scope DrillScope `json:"scope"`
-	// Shape is how the drill goes over time.
+	// Shape is the course of the drill over time.
 	// +required
 	Shape DrillShape `json:"shape"`
 	// Fault makes the xDS clients in the scope's region delay or fail requests to the
 	// service. No traffic is moved.
 	// +optional
 	Fault *DrillFault `json:"fault,omitempty"`
-	// Objective is how long after the end of the ramp answers may still name the
-	// scope; the verdict is by it.
+	// Objective is how long after the ramp an answer may still name the scope. It decides the verdict.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="duration(self) <= duration('24h')",message="expected 0s to 24h"
 	Objective *Duration `json:"objective,omitempty"`
-	// Reason is for the report.
+	// Reason is shown in the report.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	Reason string `json:"reason,omitempty"`
@@ -99,8 +98,10 @@ type DrillFault struct {
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.zone) || !has(self.cluster)",message="expected a zone or a cluster, found both"
 type DrillScope struct {
+	// Region is the region that the drill affects.
 	// +required
 	Region Label `json:"region"`
+	// Zone narrows the scope to one zone of the region.
 	// +optional
 	Zone Label `json:"zone,omitempty"`
 	// Cluster is the name of a cluster of the region, as the federation knows it.
@@ -115,11 +116,14 @@ type DrillScope struct {
 //
 // +kubebuilder:validation:XValidation:rule="duration(self.ramp) + duration(self.hold) + duration(self.__return__) >= duration('1s') && duration(self.ramp) + duration(self.hold) + duration(self.__return__) <= duration('24h')",message="expected ramp, hold and return to take 1s to 24h together"
 type DrillShape struct {
+	// Ramp is the time over which traffic moves away.
 	// +optional
 	// +kubebuilder:default="0s"
 	Ramp Duration `json:"ramp,omitempty"`
+	// Hold is how long it stays away.
 	// +required
 	Hold Duration `json:"hold"`
+	// Return is the time over which it moves back.
 	// +optional
 	// +kubebuilder:default="0s"
 	Return Duration `json:"return,omitempty"`

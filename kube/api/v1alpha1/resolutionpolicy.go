@@ -57,15 +57,14 @@ type Labels []Label
 // +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(/[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$`
 type Place string
 
-// ResolutionPolicySpec is what a ResolutionPolicy says; docs/policies.md explains
+// ResolutionPolicySpec is what a ResolutionPolicy says; docs/failover.md explains
 // the fields. What is left out is as federator has it built in: fields of the
 // federation's default policy are not added.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.failoverRegions) || self.failoverRegions.size() == 0 || !has(self.regionOrder) || self.regionOrder.all(r, r in self.failoverRegions)",message="regionOrder: expected only regions that failoverRegions lets serve"
 type ResolutionPolicySpec struct {
-	// Service is the name of the service, in the namespace of the policy. It stays:
-	// the oldest policy of a service counts, and an old policy must not become that of
-	// another service.
+	// Service is the name of the service, in the namespace of the policy. It cannot be changed, because the oldest policy of a
+	// service takes effect.
 	// +required
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="a policy stays with its service: delete it and create another"
 	Service Label `json:"service"`
@@ -83,30 +82,29 @@ type ResolutionPolicySpec struct {
 	// region is active for all clients and the others stand by.
 	// +optional
 	FixedOrder bool `json:"fixedOrder,omitempty"`
-	// Weights are relative weights of regions and zones, one above 0 at least.
+	// Weights are the relative weights of regions and zones. At least one must be above 0.
 	// +optional
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:XValidation:rule="self.size() == 0 || self.exists(w, w.weight > 0)",message="expected one weight above 0 at least"
 	// +listType=map
 	// +listMapKey=place
 	Weights []Weight `json:"weights,omitempty"`
-	// OverprovisioningPercent: a priority keeps all of its traffic while its healthy
-	// share times this covers it; 140 if it is left out.
+	// OverprovisioningPercent says how many endpoints may fail before traffic spills over to the next priority. The default is
+	// 140.
 	// +optional
 	// +kubebuilder:validation:Minimum=100
 	// +kubebuilder:validation:Maximum=1000
 	OverprovisioningPercent int32 `json:"overprovisioningPercent,omitempty"`
-	// PanicThresholdPercent: below this share of available endpoints health is
-	// ignored; 0 turns panic off, 50 if it is left out.
+	// PanicThresholdPercent is the share of available endpoints below which health is ignored. The default is 50, and 0 turns
+	// panic mode off.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=100
 	PanicThresholdPercent *int32 `json:"panicThresholdPercent,omitempty"`
-	// FailoverRegions are the only regions that may serve, ever; all if it is left out.
+	// FailoverRegions are the only regions that may ever get traffic. The default is all regions.
 	// +optional
 	FailoverRegions Labels `json:"failoverRegions,omitempty"`
-	// Ramp is over how long returning capacity takes its share back, "0s" to "10m";
-	// "10s" if it is left out.
+	// Ramp is how long recovered endpoints take to get their full share, from 0s to 10m. The default is 10s.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="duration(self) <= duration('10m')",message="expected 0s to 10m"
 	Ramp *Duration `json:"ramp,omitempty"`

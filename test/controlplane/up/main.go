@@ -78,6 +78,13 @@ func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig str
 			return controlplane.WriteImage(images[1], controlplane.Image{Names: []string{envoyImage}, Program: envoy, Dynamic: true})
 		})
 	}
+	sample := filepath.Join(dir, "sample.tar")
+	var noSample error // the clusters are useful without it
+	work.Go(func() error {
+		defer announce("building the image of the sample application")()
+		noSample = controlplane.WriteSampleImage(ctx, sample)
+		return nil
+	})
 	work.Go(func() error {
 		defer announce("building the federator image")()
 		return controlplane.BuildFederator(ctx, ".", "", images[0])
@@ -94,6 +101,9 @@ func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig str
 	if err != nil {
 		return err
 	}
+	if noSample == nil {
+		images = append(images, sample)
+	}
 	if err := load(ctx, world, images); err != nil {
 		return err
 	}
@@ -107,9 +117,9 @@ func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig str
 	if p := world.Program("kubectl"); p != "" {
 		fmt.Printf("  alias kubectl=%s\n", p)
 	}
-	fmt.Printf("these clusters cannot pull nginx; to create the Deployment of docs/kubernetes-services.md, use:\n"+
-		"  kubectl --context us-west -n shop create deployment checkout --image %s --port %d -- /program serve\n",
-		controlplane.WorkloadImage, controlplane.WorkloadPort)
+	if noSample != nil {
+		fmt.Printf("they lack the image of the sample application in docs/sidecars.md, which is made with Debian's apt: %v\n", noSample)
+	}
 	if envoy == "" {
 		fmt.Println("they have no image of Envoy, so gateways and sidecars will not start; see why make tools fails")
 	}

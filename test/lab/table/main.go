@@ -1,7 +1,7 @@
 // Command table writes what the failure lab has found into the table of
-// docs/reliability.md:
+// test/lab/README.md:
 //
-//	go run ./test/lab/table bin/lab docs/reliability.md
+//	go run ./test/lab/table bin/lab test/lab/README.md
 package main
 
 import (
@@ -15,7 +15,7 @@ func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
 	if len(args) != 2 {
-		fmt.Fprintln(os.Stderr, "expected a directory of results and a page, such as: go run ./test/lab/table bin/lab docs/reliability.md")
+		fmt.Fprintln(os.Stderr, "expected a directory of results and a page, such as: go run ./test/lab/table bin/lab test/lab/README.md")
 		return 2
 	}
 	if err := write(args[0], args[1]); err != nil {

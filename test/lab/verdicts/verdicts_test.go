@@ -136,7 +136,7 @@ func publish(t *testing.T, results []verdicts.Result) {
 	table := verdicts.Table(results)
 	fmt.Println(table)
 	fmt.Println(verdicts.Conditions(results))
-	if err := verdicts.WriteInto(filepath.Join(root, "docs", "reliability.md"), "# Reliability\n", table); err != nil {
+	if err := verdicts.WriteInto(filepath.Join(root, "docs", "performance.md"), "# Measurements\n", table); err != nil {
 		t.Error(err)
 	}
 }

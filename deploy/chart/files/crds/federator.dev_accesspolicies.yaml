@@ -107,7 +107,7 @@ spec:
                       x-kubernetes-list-type: atomic
                     methods:
                       description: Methods are HTTP methods in upper case. Every gRPC
-                        call is a POST.
+                        call is a POST. GET does not include HEAD.
                       items:
                         pattern: ^[A-Z][-A-Z]{0,31}$
                         type: string
@@ -133,7 +133,8 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     ports:
-                      description: Ports are port numbers of the service.
+                      description: Ports are port numbers of the service, not those
+                        of its endpoints.
                       items:
                         format: int32
                         maximum: 65535
@@ -204,7 +205,7 @@ spec:
                       x-kubernetes-list-type: atomic
                     methods:
                       description: Methods are HTTP methods in upper case. Every gRPC
-                        call is a POST.
+                        call is a POST. GET does not include HEAD.
                       items:
                         pattern: ^[A-Z][-A-Z]{0,31}$
                         type: string
@@ -230,7 +231,8 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     ports:
-                      description: Ports are port numbers of the service.
+                      description: Ports are port numbers of the service, not those
+                        of its endpoints.
                       items:
                         format: int32
                         maximum: 65535

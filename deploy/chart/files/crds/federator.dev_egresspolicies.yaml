@@ -78,7 +78,7 @@ spec:
                       x-kubernetes-list-type: atomic
                     networks:
                       description: Networks are written as 203.0.113.0/24 or 2001:db8::/32,
-                        or as a single address.
+                        or as a single address. 0.0.0.0/0 does not include IPv6.
                       items:
                         maxLength: 49
                         type: string

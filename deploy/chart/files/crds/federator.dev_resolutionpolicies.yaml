@@ -64,8 +64,8 @@ spec:
             description: Spec is what the policy says.
             properties:
               failoverRegions:
-                description: FailoverRegions are the only regions that may serve,
-                  ever; all if it is left out.
+                description: FailoverRegions are the only regions that may ever get
+                  traffic. The default is all regions.
                 items:
                   description: 'Label is a DNS label: the name of a region, a zone,
                     a gate or a service.'
@@ -86,24 +86,23 @@ spec:
                 type: boolean
               overprovisioningPercent:
                 description: |-
-                  OverprovisioningPercent: a priority keeps all of its traffic while its healthy
-                  share times this covers it; 140 if it is left out.
+                  OverprovisioningPercent says how many endpoints may fail before traffic spills over to the next priority. The default is
+                  140.
                 format: int32
                 maximum: 1000
                 minimum: 100
                 type: integer
               panicThresholdPercent:
                 description: |-
-                  PanicThresholdPercent: below this share of available endpoints health is
-                  ignored; 0 turns panic off, 50 if it is left out.
+                  PanicThresholdPercent is the share of available endpoints below which health is ignored. The default is 50, and 0 turns
+                  panic mode off.
                 format: int32
                 maximum: 100
                 minimum: 0
                 type: integer
               ramp:
-                description: |-
-                  Ramp is over how long returning capacity takes its share back, "0s" to "10m";
-                  "10s" if it is left out.
+                description: Ramp is how long recovered endpoints take to get their
+                  full share, from 0s to 10m. The default is 10s.
                 maxLength: 16
                 pattern: ^([0-9]{1,5}(h|m|s|ms))+$
                 type: string
@@ -199,9 +198,8 @@ spec:
                 type: object
               service:
                 description: |-
-                  Service is the name of the service, in the namespace of the policy. It stays:
-                  the oldest policy of a service counts, and an old policy must not become that of
-                  another service.
+                  Service is the name of the service, in the namespace of the policy. It cannot be changed, because the oldest policy of a
+                  service takes effect.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -211,8 +209,8 @@ spec:
                     another'
                   rule: self == oldSelf
               weights:
-                description: Weights are relative weights of regions and zones, one
-                  above 0 at least.
+                description: Weights are the relative weights of regions and zones.
+                  At least one must be above 0.
                 items:
                   description: Weight is the weight of a region or a zone.
                   properties:

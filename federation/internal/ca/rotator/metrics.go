@@ -10,9 +10,12 @@ import (
 
 // Metrics returns the collector of the rotation metrics.
 func (r *Rotator) Metrics() prometheus.Collector {
-	left := prometheus.NewDesc("federator_ca_seconds_left", "Time until each certificate in this replica's chain expires.", []string{"level"}, nil)
+	left := prometheus.NewDesc("federator_ca_seconds_left",
+		"Time until each certificate in this replica's chain expires: leaf, intermediate and root.", []string{"level"}, nil)
 	keys := prometheus.NewDesc("federator_ca_keys", "Keys of the federation's CAs in each phase.", []string{"level", "phase"}, nil)
-	waits := prometheus.NewDesc("federator_ca_waiting", "Number of replicas and clients that rotations wait for, by region and reason.", []string{"level", "region", "reason"}, nil)
+	waits := prometheus.NewDesc("federator_ca_waiting",
+		"What rotations are waiting for, by reason: silent, outdated, behind, files, old-client, caches, unsigned, "+
+			"paused, window or crowded.", []string{"level", "region", "reason"}, nil)
 	return collector{[]*prometheus.Desc{left, keys, waits}, func(out chan<- prometheus.Metric) {
 		chain, _ := identity.ParseCertificates(r.Certs.Source.Chain())
 		for i, c := range chain {

@@ -47,7 +47,7 @@ const sortOptions = [...sorts].map(([sort, title]) => [sort, title.replace('#', 
 
 export const exportHelp = () => [
   h('p', 'On Kubernetes:'), command('federator export SERVICE -n NAMESPACE --context CLUSTER'),
-  h('p', 'On machines:'), command('federator services apply -f services.yaml'),
+  h('p', 'On machines:'), command('federator apply -f services.yaml'),
 ];
 
 // searchBox changes the URL, and with it the agent's stream, when the user pauses typing.

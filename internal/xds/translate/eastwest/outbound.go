@@ -26,7 +26,7 @@ import (
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
-// This file builds the side of a gateway that opens tunnels. docs/xds-reference.md lists the values.
+// This file builds the side of a gateway that opens tunnels. internal/xds/DESIGN.md lists the values.
 const (
 	TunnelClusterPrefix = "tunnel_" // followed by a region
 	lanePrefix          = "lane/"   // followed by the first port

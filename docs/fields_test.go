@@ -1,0 +1,210 @@
+package docs_test
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"go/ast"
+	"maps"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/federation"
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/ingress/edge"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/maintenance"
+	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/traffic/egress"
+	"github.com/federator/federator/kube/api/v1alpha1"
+)
+
+var update = flag.Bool("update", false, "rewrite the generated parts of the manual")
+
+const module = "github.com/federator/federator/"
+
+// specs has the type of each of federator's own kinds, as users write it.
+var specs = map[string]reflect.Type{
+	"AccessPolicy":     reflect.TypeFor[access.Policy](),
+	"ActiveBackend":    reflect.TypeFor[kinds.ActiveBackend](),
+	"Drill":            reflect.TypeFor[v1alpha1.DrillSpec](),
+	"DrillGate":        reflect.TypeFor[kinds.Gate](),
+	"DrillSchedule":    reflect.TypeFor[catalog.Schedule](),
+	"EdgePolicy":       reflect.TypeFor[edge.Policy](),
+	"EgressPolicy":     reflect.TypeFor[egress.Policy](),
+	"ExportRule":       reflect.TypeFor[catalog.ExportRule](),
+	"ExternalService":  reflect.TypeFor[external.Spec](),
+	"Maintenance":      reflect.TypeFor[maintenance.Spec](),
+	"MTLSPolicy":       reflect.TypeFor[kinds.MTLS](),
+	"RegionTrust":      reflect.TypeFor[kinds.RegionTrust](),
+	"ResolutionPolicy": reflect.TypeFor[v1alpha1.ResolutionPolicySpec](),
+	"Rollout":          reflect.TypeFor[canary.Spec](),
+	"StaticService":    reflect.TypeFor[kinds.Service](),
+	"TelemetryPolicy":  reflect.TypeFor[traffic.Telemetry](),
+	"TrafficPolicy":    reflect.TypeFor[traffic.Policy](),
+	"TrustDomain":      reflect.TypeFor[kinds.TrustDomain](),
+}
+
+func TestTheReferenceOfObjectsIsCurrent(t *testing.T) {
+	table := manual.Header("kind", "on the command line", "namespaced", "role that may write it")
+	all := kinds.Builtin()
+	slices.SortFunc(all, func(a, b *kinds.Kind) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	for _, k := range all {
+		name := "`" + k.Name + "`"
+		if k.APIVersion == kinds.APIVersion {
+			name = "[" + name + "](#" + strings.ToLower(k.Name) + ")"
+			if specs[k.Name] == nil {
+				t.Errorf("add the type of a %s to specs", k.Name)
+			}
+		}
+		names := "`" + strings.Join(append([]string{k.Plural}, k.Aliases...), "`, `") + "`"
+		table += manual.Row(name, names, map[bool]string{true: "yes", false: "no"}[k.Namespaced], string(k.Role))
+	}
+	manual.Generated(t, "objects.md", "kinds", table, *update)
+	for _, name := range slices.Sorted(maps.Keys(specs)) {
+		manual.Generated(t, "objects.md", name, fieldTable(t, specs[name]), *update)
+	}
+}
+
+func TestTheReferenceOfTheConfigurationIsCurrent(t *testing.T) {
+	manual.Generated(t, "configuration.md", "fields", fieldTable(t, reflect.TypeFor[federation.Config]()), *update)
+}
+
+// fieldTable describes the fields of a struct by their comments and their markers for CRDs.
+func fieldTable(t *testing.T, of reflect.Type) string {
+	w := fieldWriter{t: t, described: map[reflect.Type]string{}}
+	w.walk(of, "")
+	return manual.Header("field", "meaning") + w.rows
+}
+
+type fieldWriter struct {
+	t    *testing.T
+	rows string
+	// described has the path at which each struct was first described.
+	described map[reflect.Type]string
+}
+
+func (w *fieldWriter) walk(of reflect.Type, prefix string) {
+	comments := fieldComments(w.t, of)
+	for f := range of.Fields() {
+		inner, isList := elementOf(f.Type)
+		if f.Anonymous {
+			w.walk(inner, prefix)
+			continue
+		}
+		if !f.IsExported() || jsonName(f) == "-" {
+			continue
+		}
+		path := prefix + jsonName(f)
+		text := meaning(f.Name, comments[f.Name], typeMarkers(w.t, inner))
+		nested := hasFields(inner)
+		if first, seen := w.described[inner]; seen && nested {
+			text += " It has the fields of `" + first + "`."
+			nested = false
+		}
+		switch {
+		case text != "":
+			w.rows += manual.Row("`"+path+"`", text)
+		case !nested:
+			w.t.Errorf("%s.%s needs a comment, which becomes its row in the manual", of, f.Name)
+		}
+		if nested && isList {
+			path += "[]"
+		}
+		if nested {
+			w.described[inner] = path
+			w.walk(inner, path+".")
+		}
+	}
+}
+
+// fieldComments returns the comments of a struct's fields, by their Go names.
+func fieldComments(t *testing.T, of reflect.Type) map[string]string {
+	comments := map[string]string{}
+	spec, _ := declarationOf(t, of)
+	for _, f := range spec.Type.(*ast.StructType).Fields.List {
+		if len(f.Names) > 0 {
+			comments[f.Names[0].Name] = cmp.Or(f.Doc.Text(), f.Comment.Text())
+		}
+	}
+	return comments
+}
+
+func word(w string) *regexp.Regexp { return regexp.MustCompile(`\b` + w + `\b`) }
+
+var marker = regexp.MustCompile(`(?m)^\+(?:kubebuilder:(?:validation:)?(?:items:)?)?(\w+)=?(.*)\n`)
+
+// meaning turns "Window is the time ..." into "The time ...", and adds the limits that the markers state.
+func meaning(name, comment, ofType string) string {
+	text := strings.Join(strings.Fields(marker.ReplaceAllString(comment, "")), " ")
+	text = regexp.MustCompile(`^`+name+`[:,]? (is |are )?`).ReplaceAllString(text, "")
+	markers := map[string]string{}
+	for _, m := range marker.FindAllStringSubmatch(ofType+comment, -1) {
+		markers[m[1]] = m[2]
+	}
+	values := strings.Split(markers["Enum"], ";")
+	if slices.ContainsFunc(values, func(v string) bool { return !strings.Contains(text, v) }) {
+		text += " One of `" + strings.Join(values, "`, `") + "`."
+	}
+	if most := markers["Maximum"]; most != "" && !strings.Contains(text, most) {
+		text += fmt.Sprintf(" From %s to %s.", cmp.Or(markers["Minimum"], "0"), most)
+	}
+	if most := markers["MaxItems"]; most != "" && !word(most).MatchString(text) {
+		text += " Up to " + most + " entries."
+	}
+	return manual.Sentence(strings.NewReplacer("*", `\*`, "<", `\<`).Replace(text))
+}
+
+// typeMarkers returns the comment of a named type that is not a struct.
+func typeMarkers(t *testing.T, of reflect.Type) string {
+	if of.Kind() == reflect.Struct || !strings.HasPrefix(of.PkgPath(), module) {
+		return ""
+	}
+	_, comment := declarationOf(t, of)
+	return comment
+}
+
+func declarationOf(t *testing.T, of reflect.Type) (spec *ast.TypeSpec, comment string) {
+	for _, file := range packages(t)["../"+strings.TrimPrefix(of.PkgPath(), module)] {
+		for _, d := range file.Decls {
+			types, _ := d.(*ast.GenDecl)
+			for i := 0; types != nil && i < len(types.Specs); i++ {
+				if s, is := types.Specs[i].(*ast.TypeSpec); is && s.Name.Name == of.Name() {
+					return s, types.Doc.Text()
+				}
+			}
+		}
+	}
+	t.Fatalf("found no declaration of %s", of)
+	return nil, ""
+}
+
+func elementOf(of reflect.Type) (element reflect.Type, isList bool) {
+	for of.Kind() == reflect.Pointer || of.Kind() == reflect.Slice {
+		isList = isList || of.Kind() == reflect.Slice
+		of = of.Elem()
+	}
+	return of, isList
+}
+
+// hasFields reports whether a type is one of our structs, and is written as a mapping.
+func hasFields(of reflect.Type) bool {
+	if of.Kind() != reflect.Struct || !strings.HasPrefix(of.PkgPath(), module) {
+		return false
+	}
+	_, isText := reflect.PointerTo(of).MethodByName("UnmarshalText")
+	isText = isText || of == reflect.TypeFor[catalog.ServiceName]() // files have NAMESPACE/NAME
+	return !isText && slices.ContainsFunc(reflect.VisibleFields(of), func(f reflect.StructField) bool { return jsonName(f) != "" })
+}
+
+func jsonName(f reflect.StructField) string {
+	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+	return name
+}
