@@ -46,7 +46,19 @@
 // and AAAA answers agree. The order of the addresses changes with every answer. A headless service
 // is answered with all of its endpoints, the nearest first.
 //
-// A locality that has no address of the queried family passes its share on to others; see forFamily.
+// A locality that has no address of the queried family passes its share to the first of these groups
+// that has one; see forFamily. AAAA answers use only the first two:
+//
+//  1. the localities of the same region and version that get traffic;
+//  2. the nearest standby localities of the same region and version;
+//  3. all localities that get traffic;
+//  4. the nearest standby localities.
+//
+// Regions that a policy or an evacuation excludes are never used. Pinned and active names follow the
+// same rule. SRV answers list the targets of both families.
+//
+// For a service that prefers the local cluster, the client's cluster is the one that announces its
+// network.
 //
 // A client inside the replica's own cluster, Config.Cluster, gets the service's clusterset IPs from
 // Config.VIPs instead, if there are any. For a new service it gets no records until they arrive; see vipPatience.
@@ -57,7 +69,25 @@
 // An SRV answer lists the endpoints that get traffic at priority 0, followed by each standby tier.
 // An active name lists priority 0 only, for load balancers that ignore priorities. These answers
 // are not random: they have up to 1000 records, or 100 for a recursive resolver, and every replica
-// chooses the same subset if there are more.
+// chooses the same subset if there are more. Within a priority the localities take turns, and their
+// weights are scaled so that each keeps its share. An endpoint that is added or removed replaces at
+// most one other endpoint of the subset, or two if their names differ in length. A health change can
+// replace more when it moves traffic to another locality.
+//
+// A TCP and a UDP port with the same number share one SRV record of the service's plain name. The
+// additional section has as many addresses of the targets as fit.
+//
+// # Errors
+//
+// Besides the extended errors (RFC 8914) for stale data, three come with REFUSED:
+//
+//	20  not authoritative  the name is outside the zone, or the class is not IN
+//	21  not supported      the query is AXFR or IXFR
+//	14  not ready          the catalog is not loaded; normally the port is not open yet
+//
+// An EDNS version above 0 gets BADVERS, and an opcode other than QUERY gets NOTIMP. Negative answers
+// have their TTL in the last field of the SOA record. Its serial counts the changes on one replica,
+// so it cannot be compared between replicas. Each process generates a new secret for DNS cookies.
 //
 // # Implementation
 //
