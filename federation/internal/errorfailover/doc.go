@@ -11,4 +11,16 @@
 //	open      -> half-open  the pause has ended
 //	half-open -> open       the trial share still fails, and the pause doubles
 //	any       -> closed     the locality has recovered, or the errors are the same everywhere
+//
+// There is one breaker for each zone, or for a region whose endpoints have no zone. Healthy clients
+// call only their own region, so the rate to compare with usually comes from other regions'
+// summaries. A version no longer counts once it has lost its weight or its requests have stopped.
+// A new leader continues from the stored decision.
+//
+// Clients prefer their own zone, so a zone may get its first reported requests only when another
+// zone's breaker opens. If those fail from the start, its breaker opens with the next report,
+// without the usual wait. A region that fails as a whole is thus left about a second after its
+// first zone. If all zones fail and no other region has load to compare with, the region gets one
+// breaker, which begins with probing. A zone that no reporting client prefers gets no trial after
+// the other zones have recovered, and its breaker closes one window after its pause.
 package errorfailover
