@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/kube/podtoken"
-	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 

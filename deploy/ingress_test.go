@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/kube/gatewayfeed"
+	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/internal/kube/ingresssetup"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 var withIngress = Values{Region: "us-west", Cluster: "west-1", Ingress: ingresssetup.Settings{Enabled: true}}
@@ -25,7 +25,7 @@ func TestOnlyTheIngressControllerReadsSecretsAndCreatesDeployments(t *testing.T)
 			t.Errorf("%s has the subjects %v", name, o["subjects"])
 		}
 	}
-	for _, k := range gatewayfeed.AllKinds() {
+	for _, k := range kubefeed.AllKinds() {
 		group, resource := k.Resource.Group, k.Resource.Resource
 		writesStatus := grants(replicas, need{group, resource + "/status", "update"})
 		if !grants(replicas, need{group, resource, "watch"}) || writesStatus == (k.Name == traffic.ReferenceGrant) {

@@ -12,7 +12,7 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 
-	"github.com/federator/federator/internal/kube/objectsync"
+	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
 )
 
@@ -105,7 +105,7 @@ func used(t *testing.T) map[need]string {
 			out[need{"certificates.k8s.io", resource, verb}] = "the dynamic client of internal/kube/podsigner"
 		}
 	}
-	const synced = "the dynamic client of internal/kube/objectsync"
+	const synced = "the dynamic client of internal/kinds/objectsync"
 	for _, r := range objectsync.Resources() {
 		out[need{r.Group, r.Resource, "list"}], out[need{r.Group, r.Resource, "watch"}] = synced, synced
 		if r.Resource != "referencegrants" {

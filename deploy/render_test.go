@@ -20,7 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation"
-	"github.com/federator/federator/internal/kube/objectsync"
+	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
 )
 

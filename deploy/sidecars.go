@@ -1,8 +1,8 @@
 package deploy
 
 import (
-	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // sidecarComponents returns the kustomize components of sidecars.

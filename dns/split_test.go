@@ -14,7 +14,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 var webV2 = catalog.ServiceName{Namespace: "shop", Name: "web-v2"}

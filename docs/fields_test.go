@@ -14,15 +14,15 @@ import (
 
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/external"
-	"github.com/federator/federator/internal/ingress/edge"
+	"github.com/federator/federator/internal/egress"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/maintenance"
+	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/test/manual"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
-	"github.com/federator/federator/internal/traffic/canary"
-	"github.com/federator/federator/internal/traffic/egress"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
@@ -37,7 +37,7 @@ var specs = map[string]reflect.Type{
 	"Drill":            reflect.TypeFor[v1alpha1.DrillSpec](),
 	"DrillGate":        reflect.TypeFor[kinds.Gate](),
 	"DrillSchedule":    reflect.TypeFor[catalog.Schedule](),
-	"EdgePolicy":       reflect.TypeFor[edge.Policy](),
+	"EdgePolicy":       reflect.TypeFor[edgepolicy.Policy](),
 	"EgressPolicy":     reflect.TypeFor[egress.Policy](),
 	"ExportRule":       reflect.TypeFor[catalog.ExportRule](),
 	"ExternalService":  reflect.TypeFor[external.Spec](),

@@ -3,7 +3,7 @@ package federation
 import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/datadir"
-	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/internal/region/membership"
 )
 
 // A replica can restart at another address. A pod does so at every start, which is why Raft identifies

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/internal/addresses"
-	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/internal/registry"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"

@@ -14,11 +14,11 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/addresses"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/internal/kube/ingresssetup"
-	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/region/membership"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/strictyaml"
 )
 

@@ -7,19 +7,19 @@ import (
 	"sync"
 
 	"github.com/federator/federator/federation/internal/ca/provenance"
-	"github.com/federator/federator/federation/internal/errorfailover"
 	"github.com/federator/federator/federation/internal/externalcheck"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/gateways"
-	"github.com/federator/federator/federation/internal/health"
-	"github.com/federator/federator/federation/internal/lanes"
-	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/federation/internal/lostclients"
-	"github.com/federator/federator/federation/internal/maintenancerun"
-	"github.com/federator/federator/federation/internal/rolloutrun"
-	"github.com/federator/federator/internal/external"
-	"github.com/federator/federator/internal/hostnames/lookup"
-	"github.com/federator/federator/internal/tunnel"
+	"github.com/federator/federator/internal/eastwest"
+	"github.com/federator/federator/internal/eastwest/lanes"
+	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/machine/lookup"
+	"github.com/federator/federator/internal/machine/maintenancerun"
+	"github.com/federator/federator/internal/rollout/errorfailover"
+	"github.com/federator/federator/internal/rollout/rolloutrun"
+	"github.com/federator/federator/internal/signals/loadreport"
 )
 
 // listFeatures connects the features to the replica. A new feature adds one entry here. Check and
@@ -28,7 +28,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 	region := r.info.Replica.Region
 	callers := provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance}
 	return []feature.Feature{
-		gateways.Feature(r.gatewayRegistrar(), &gateways.Leader{Monitor: r.gateways, Raft: r.region, Regions: r.members.Regions, Log: r.log}),
+		eastwest.Feature(r.gatewayRegistrar(), &eastwest.Leader{Monitor: r.gateways, Raft: r.region, Regions: r.members.Regions, Log: r.log}),
 		lanes.Feature(lanes.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Others: r.members.Others, Log: r.log}),
 		r.load.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
@@ -52,8 +52,8 @@ func (r *Replica) listFeatures() []feature.Feature {
 // openFeatures builds the parts of features that other components use, such as xDS and Kubernetes.
 func (r *Replica) openFeatures() error {
 	dialer := tunnel.Dialer{TLS: r.tls(), Guard: r.guard, Dial: r.addrs.MarkOffline(new(net.Dialer).DialContext)}
-	connect := func(address, spiffeID string) gateways.Client { return dialer.NewClient(address, spiffeID) }
-	r.gateways = gateways.NewMonitor(r.catalog, connect, r.log)
+	connect := func(address, spiffeID string) eastwest.Client { return dialer.NewClient(address, spiffeID) }
+	r.gateways = eastwest.NewMonitor(r.catalog, connect, r.log)
 	r.load = loadreport.NewExchange(loadreport.Config{
 		Store: loadreport.NewStore(), Region: r.info.Replica.Region, TrustDomain: r.info.TrustDomain,
 		Members: r.members, Dial: r.peers.Dial, IsLeader: r.region.IsLeader, Metrics: r.metrics, Names: serviceNames{r},

@@ -4,9 +4,9 @@ import (
 	"cmp"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/gateways"
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/reachability"
+	"github.com/federator/federator/internal/eastwest"
 )
 
 // tunnelTo is how the observer probes a region in another network.
@@ -19,8 +19,8 @@ func (r *Replica) tunnelTo(region string) (reachability.Tunnel, bool) {
 }
 
 // gatewayRegistrar returns what writes the objects of the gateways whose xDS streams this replica serves.
-func (r *Replica) gatewayRegistrar() *gateways.Registrar {
-	return &gateways.Registrar{
+func (r *Replica) gatewayRegistrar() *eastwest.Registrar {
+	return &eastwest.Registrar{
 		Region: r.info.Replica.Region, Monitor: r.gateways, Raft: r.region, Streams: r.xds.Gateways, Changed: r.xds.GatewaysChanged(), Log: r.log,
 		Supported: func() error { return r.members.RequireProtocol(catalog.NetworkProtocol) },
 		Balancer: func(cluster string) ([]string, bool) {

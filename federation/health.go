@@ -3,7 +3,7 @@ package federation
 import (
 	"context"
 
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 )
 
 // healthMonitor is the feature that runs the checks while somebody asks for the health.

@@ -20,12 +20,12 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/livepb"
-	"github.com/federator/federator/internal/golden"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/sidecar/plaintext"
+	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/xds/plaintext"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -142,14 +142,14 @@ func TestEveryViewShowsTheSameHealth(t *testing.T) {
 	v.agree("healthy")
 
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	row := golden.Row{
-		Key: golden.Key{
-			Service: checkout, Version: checkout, Kind: golden.Federated, Protocol: golden.HTTP, Encryption: golden.Plaintext,
+	row := signals.Row{
+		Key: signals.Key{
+			Service: checkout, Version: checkout, Kind: signals.Federated, Protocol: signals.HTTP, Encryption: signals.Plaintext,
 		},
-		Counts: golden.Counts{Status2xx: 90, Status5xx: 10, Errors: 10},
+		Counts: signals.Counts{Status2xx: 90, Status5xx: 10, Errors: 10},
 	}
 	await.Until(t, 2*patience, "failing calls in plaintext to be shown", func() error {
-		a.load.ReceiveGolden(golden.Report{Caller: "spiffe://test.example/ns/shop/sa/web", ClientRegion: "us-west", Rows: []golden.Row{row}})
+		a.load.ReceiveGolden(signals.Report{Caller: "spiffe://test.example/ns/shop/sa/web", ClientRegion: "us-west", Rows: []signals.Row{row}})
 		summary, calls := v.checkout().GetSummary(), look(v, v.WatchCoverage, &livepb.CoverageRequest{}).GetPlaintext()
 		found := fmt.Sprintf("%s %.1f", summary.GetHealth().GetLevel(), summary.GetTraffic().GetErrorRate())
 		if found != "degraded 0.1" || len(calls) != 1 || calls[0].GetCaller() != "shop/web" {

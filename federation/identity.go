@@ -15,11 +15,11 @@ import (
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/ca/rotator"
 	"github.com/federator/federator/federation/internal/ca/workloads"
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/internal/readiness"
 	"github.com/federator/federator/federation/internal/registry"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/port"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/ingresscheck"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/applied"
+	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/wait"
 )
 

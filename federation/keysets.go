@@ -3,9 +3,9 @@ package federation
 import (
 	"google.golang.org/grpc"
 
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/ingresscheck"
 	"github.com/federator/federator/internal/api/keysetspb"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/ingress/keysets"
 	"github.com/federator/federator/internal/xds"
 )

@@ -9,10 +9,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/federatedbundles"
 	"github.com/federator/federator/federation/internal/ca/rotator"
-	"github.com/federator/federator/federation/internal/drillrun"
 	"github.com/federator/federator/federation/internal/objects"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/wait"
 )
 

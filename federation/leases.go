@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/leases"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/machine/leases"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/source/probe"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/test/machines"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"

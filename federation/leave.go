@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/federator/federator/federation/internal/consensus"
+	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/internal/wait"
 )
 

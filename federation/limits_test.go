@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/limits"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/region/limits"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"

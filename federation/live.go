@@ -3,9 +3,9 @@ package federation
 import (
 	"context"
 
-	"github.com/federator/federator/federation/internal/live"
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/internal/api/livepb"
+	"github.com/federator/federator/internal/ui/live"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )

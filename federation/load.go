@@ -4,9 +4,9 @@ import (
 	"math"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/loadreport"
-	"github.com/federator/federator/internal/golden"
-	"github.com/federator/federator/internal/xds/lrs"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/loadreport"
+	"github.com/federator/federator/internal/signals/lrs"
 )
 
 // receiveLoad counts the report of one of this replica's xDS clients.
@@ -37,7 +37,7 @@ func (r *Replica) receiveLoad(report lrs.Report) {
 	r.load.ReceiveSignals(signalsOf(report))
 }
 
-func (r *Replica) receiveGolden(report golden.Report) { r.load.ReceiveGolden(report) }
+func (r *Replica) receiveGolden(report signals.Report) { r.load.ReceiveGolden(report) }
 
 // signalsOf returns what a report says about the requests that have had no answer.
 func signalsOf(report lrs.Report) (rows loadreport.Rows) {

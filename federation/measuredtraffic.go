@@ -4,11 +4,11 @@ import (
 	"math"
 	"time"
 
-	"github.com/federator/federator/federation/internal/health"
-	"github.com/federator/federator/federation/internal/loadreport"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/livepb"
-	"github.com/federator/federator/internal/golden"
+	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/loadreport"
 )
 
 // measuredTraffic returns the recent traffic to each destination. The calls to a service's cluster IP and to
@@ -16,7 +16,7 @@ import (
 func (r *Replica) measuredTraffic() map[health.Destination]health.Traffic {
 	merged := map[health.Destination]*loadreport.Rates{}
 	for to, rates := range r.load.Store.Totals() {
-		key := health.Destination{Name: to.Service, External: to.Kind == golden.External}
+		key := health.Destination{Name: to.Service, External: to.Kind == signals.External}
 		if other := merged[key]; other != nil {
 			sum := &loadreport.Rates{} // the totals are shared
 			sum.Add(other)
@@ -49,7 +49,7 @@ func (r *Replica) measuredTraffic() map[health.Destination]health.Traffic {
 // plaintextCalls returns the calls that Envoys have made in plaintext, and which reports are missing.
 func (r *Replica) plaintextCalls() (calls []*livepb.PlaintextCall, gaps []string) {
 	for edge, rates := range r.load.Store.Plaintext() {
-		if edge.Kind == golden.External { // calls to the outside never use mTLS
+		if edge.Kind == signals.External { // calls to the outside never use mTLS
 			continue
 		}
 		call := &livepb.PlaintextCall{

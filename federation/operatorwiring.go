@@ -9,8 +9,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
-	"github.com/federator/federator/federation/internal/ingresscheck"
 	"github.com/federator/federator/federation/operator"
+	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/locality"
 )
 

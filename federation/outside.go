@@ -1,9 +1,9 @@
 package federation
 
 import (
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/hostendpoints"
-	"github.com/federator/federator/internal/hostnames/lookup"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/machine/hostendpoints"
+	"github.com/federator/federator/internal/machine/lookup"
 )
 
 // hostEndpoints is the feature that resolves the endpoints which are written as host names.

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/internal/addresses"
-	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 )
 

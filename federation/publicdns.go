@@ -9,10 +9,10 @@ import (
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/addresses"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/publicdns"
 	"github.com/federator/federator/federation/internal/publisher"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/ingress/publicdns"
 	"github.com/federator/federator/internal/ingress/publiczone"
 )
 

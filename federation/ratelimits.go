@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/internal/ratelimit"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/ingress/ratelimit"
 	"github.com/federator/federator/internal/xds"
 )
 

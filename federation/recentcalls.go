@@ -6,7 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
-	"github.com/federator/federator/federation/internal/loadreport"
+	"github.com/federator/federator/internal/signals/loadreport"
 )
 
 // recentCalls says who has called which service, according to the region's load reports.

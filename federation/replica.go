@@ -25,30 +25,30 @@ import (
 	"github.com/federator/federator/federation/internal/ca/rotator"
 	"github.com/federator/federator/federation/internal/ca/workloads"
 	"github.com/federator/federator/federation/internal/clock"
-	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/federation/internal/diagnose"
-	"github.com/federator/federator/federation/internal/drillrun"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/gateways"
-	"github.com/federator/federator/federation/internal/health"
-	"github.com/federator/federator/federation/internal/hostendpoints"
 	"github.com/federator/federator/federation/internal/kubecluster"
-	"github.com/federator/federator/federation/internal/leases"
-	"github.com/federator/federator/federation/internal/live"
-	"github.com/federator/federator/federation/internal/loadreport"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
 	"github.com/federator/federator/federation/internal/readiness"
 	"github.com/federator/federator/federation/internal/registry"
-	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/federation/internal/xdsserver"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/drillrun"
+	"github.com/federator/federator/internal/eastwest"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/machine/hostendpoints"
+	"github.com/federator/federator/internal/machine/leases"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
+	"github.com/federator/federator/internal/rollout/rolloutrun"
+	"github.com/federator/federator/internal/signals/loadreport"
+	"github.com/federator/federator/internal/ui/live"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
@@ -124,7 +124,7 @@ type Replica struct {
 
 	// A feature has a field of its own only if other components use it; see features.go.
 	features []feature.Feature
-	gateways *gateways.Monitor
+	gateways *eastwest.Monitor
 	leases   *leases.Keeper
 	load     *loadreport.Exchange
 	rollouts *rolloutrun.Runner

@@ -12,9 +12,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/rotator"
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/egress/external"
 )
 
 // serviceNames tells "top" which services clients can call.

@@ -7,9 +7,9 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/internal/kube/inject"
-	"github.com/federator/federator/internal/kube/inject/webhook"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/sidecar/webhook"
 )
 
 // webhookName returns the name that the API server dials to reach any replica, or "" without sidecars.

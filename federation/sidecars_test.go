@@ -12,7 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/test/suite"
 )
 

@@ -11,12 +11,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/drillrun"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/host/fileaccess"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
 )

@@ -1,6 +1,6 @@
 package federation
 
-import "github.com/federator/federator/federation/internal/strictmtls"
+import "github.com/federator/federator/internal/sidecar/strictmtls"
 
 // plaintextSurveyor connects "federator mtls require" to the reports that sidecars send to the xDS port.
 func (r *Replica) plaintextSurveyor() *strictmtls.Surveyor {

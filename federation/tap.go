@@ -3,10 +3,10 @@ package federation
 import (
 	"context"
 
-	"github.com/federator/federator/federation/internal/apierror"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/taprelay"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/signals/taprelay"
 )
 
 // taps serves "federator tap". meta names the caller for the audit log.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // byCluster resolves splits that each divide the share of one cluster. The parent is resolved

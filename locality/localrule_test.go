@@ -3,7 +3,7 @@ package locality
 import (
 	"testing"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func TestARuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {

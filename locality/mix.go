@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // mixer merges several resolutions for one client into one, each scaled by its portion.

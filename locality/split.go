@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // resolveVersions resolves a service that may have a split, or the backends of a rule.

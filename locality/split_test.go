@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 var httpPort = catalog.Port{Name: "http", Protocol: catalog.TCP, Number: 80}

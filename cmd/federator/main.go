@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
-	"github.com/federator/federator/internal/kube/cni"
+	"github.com/federator/federator/internal/sidecar/cni"
 )
 
 func main() {

@@ -22,10 +22,10 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/machine"
 	"github.com/federator/federator/cmd/federator/internal/objects"
 	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/podagent"
 	"github.com/federator/federator/cmd/federator/internal/replica"
 	"github.com/federator/federator/cmd/federator/internal/rollout"
 	"github.com/federator/federator/cmd/federator/internal/service"
-	"github.com/federator/federator/cmd/federator/internal/sidecar"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
@@ -89,7 +89,7 @@ func (a *app) root() *cobra.Command {
 	flags.StringVarP(&a.Format, "output", "o", output.Text, "output format: text, json or yaml")
 	flags.DurationVar(&a.Timeout, "timeout", 30*time.Second, "how long to wait for an agent")
 	a.Connection.Register(flags, a.Env)
-	for _, commands := range []func(*cli.App) []*cobra.Command{replica.Commands, cluster.Commands, service.Commands, gateway.Commands, drill.Commands, rollout.Commands, identity.Commands, objects.Commands, sidecar.Commands, machine.Commands} {
+	for _, commands := range []func(*cli.App) []*cobra.Command{replica.Commands, cluster.Commands, service.Commands, gateway.Commands, drill.Commands, rollout.Commands, identity.Commands, objects.Commands, podagent.Commands, machine.Commands} {
 		root.AddCommand(commands(a.App)...)
 	}
 	root.AddCommand(completionCmd())

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // The kinds of access policies. Like [KindMTLS] they are accepted from every region: a region that

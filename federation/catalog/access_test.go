@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 const accessDomain = "acme.example"

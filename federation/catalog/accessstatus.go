@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // AccessStatuses returns what became of the access policies and of the clusters' mTLS policies,

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func errorFailoverRecord() Record {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
 )
 
 // requireMTLS adds a cluster's requirement to a service's policy. A port requires mTLS if any

@@ -3,7 +3,7 @@ package catalog
 import (
 	"strings"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // comesFromCluster reports whether the objects of a kind are read from Kubernetes clusters. Their

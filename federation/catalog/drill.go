@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // The kinds of object that make up drills. Drills, ballots and samples are written only by the

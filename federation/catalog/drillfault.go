@@ -3,7 +3,7 @@ package catalog
 import (
 	"errors"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // faultErrors checks the fault of a drill, which only a drill of kind [DrillFault] has.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func validFaultDrill() Drill {

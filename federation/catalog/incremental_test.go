@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
 )
 
 // randomWriter makes random changes to the catalog of region west, which is also the authority.

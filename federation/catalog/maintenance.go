@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/maintenance"
+	"github.com/federator/federator/internal/machine/maintenance"
 )
 
 // Withheld is an endpoint that is in maintenance.

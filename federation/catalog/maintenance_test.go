@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/maintenance"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func endpointIDs(s *Service) (ids []string) {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // dirty collects what a write touched, so that each is rebuilt once.

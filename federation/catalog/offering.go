@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // TCPPort returns the service's TCP port with a number. If there is none, the result has no name.

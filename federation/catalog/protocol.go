@@ -1,8 +1,8 @@
 package catalog
 
 import (
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // TrafficProtocol is the Raft protocol that came with routes, traffic policies and access policies.

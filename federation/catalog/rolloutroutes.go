@@ -3,8 +3,8 @@ package catalog
 import (
 	"slices"
 
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // This file takes the routes of other services through the steps of their backends' rollouts. Their

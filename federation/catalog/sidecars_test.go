@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // backendWithSidecars has one endpoint for each account. The health of every second one is unhealthy.

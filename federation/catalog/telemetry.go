@@ -1,6 +1,6 @@
 package catalog
 
-import "github.com/federator/federator/internal/traffic"
+import "github.com/federator/federator/internal/policy/traffic"
 
 // namespacePolicies indexes the telemetry policies that apply to whole namespaces.
 type namespacePolicies struct {

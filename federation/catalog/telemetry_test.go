@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func TestTheTelemetryPolicyOfANamespaceFollowsItsServicesAndItsCollector(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // This file derives the services that clients see from the published sets. It hides unexported

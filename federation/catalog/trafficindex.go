@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // objectIndex finds objects by a key.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Reach is the reachability of another region from this replica.

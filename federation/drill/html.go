@@ -2,7 +2,7 @@ package drill
 
 import (
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/reportpage"
+	"github.com/federator/federator/internal/ui/reportpage"
 
 	_ "embed" // for the page
 	"html/template"

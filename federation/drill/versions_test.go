@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func TestAPlanIncludesTheVersionsOfAService(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/gossip"
-	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/token"

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/internal/diagnose"
-	"github.com/federator/federator/federation/internal/health"
+	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/peering/pb"
 )
 

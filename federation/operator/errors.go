@@ -1,7 +1,7 @@
 package operator
 
 import (
-	"github.com/federator/federator/federation/internal/apierror"
+	"github.com/federator/federator/internal/feature/apierror"
 )
 
 // maxSuggested is how many names a message lists.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/api/routespb"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )

@@ -10,9 +10,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )

@@ -11,10 +11,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/tenancy"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
 )
 
 // receiver is an endpoint that a call can reach.

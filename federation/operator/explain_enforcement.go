@@ -9,9 +9,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/api/routespb"
-	"github.com/federator/federator/internal/tenancy"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // decideForOtherParents applies the policies of the other services that route to the same servers.

@@ -12,9 +12,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/routespb"
-	"github.com/federator/federator/internal/machinecatalog"
+	"github.com/federator/federator/internal/machine/machinecatalog"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/peering/rpc"
 )
 

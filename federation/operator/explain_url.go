@@ -16,8 +16,8 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -246,7 +246,7 @@ func (v *visit) chooseStream(g *ingress.Gateway, l *ingress.Listener) *ingress.R
 	}
 	rule := &ingress.Rule{Origin: stream.Origin, Action: traffic.Action{Backends: stream.Backends}}
 	if policies := g.Edge.Default; policies != nil {
-		rule.Edge, rule.Failure = &edge.Effective{Addresses: policies.Addresses}, policies.Failure
+		rule.Edge, rule.Failure = &edgepolicy.Effective{Addresses: policies.Addresses}, policies.Failure
 	}
 	return rule
 }
@@ -267,11 +267,11 @@ func (v *visit) addFilters(out *routespb.ExplainResponse, rule *ingress.Rule) {
 }
 
 // describeEdge says what the edge policies of a rule do to a request. e may be nil.
-func describeEdge(e *edge.Effective) (effects []string) {
+func describeEdge(e *edgepolicy.Effective) (effects []string) {
 	if e == nil {
 		return nil
 	}
-	add := func(policies []*edge.Resolved, effect string) {
+	add := func(policies []*edgepolicy.Resolved, effect string) {
 		for _, p := range policies {
 			effects = append(effects, p.Origin.String()+" "+effect)
 		}
@@ -280,12 +280,12 @@ func describeEdge(e *edge.Effective) (effects []string) {
 	add(e.Tokens, "requires a valid JWT")
 	for _, bound := range e.Claims {
 		if jwt := bound.Policy.Spec.JWT; len(jwt.Claims)+len(jwt.Scopes) > 0 {
-			add([]*edge.Resolved{bound.Policy}, "requires certain claims or scopes")
+			add([]*edgepolicy.Resolved{bound.Policy}, "requires certain claims or scopes")
 		}
 	}
 	add(e.Keys, "requires an API key")
 	for _, bound := range e.Limits {
-		add([]*edge.Resolved{bound.Policy}, "limits the rate of requests")
+		add([]*edgepolicy.Resolved{bound.Policy}, "limits the rate of requests")
 	}
 	if e.MaxBodyBytes > 0 {
 		effects = append(effects, fmt.Sprintf("the body may have %d bytes", e.MaxBodyBytes))

@@ -10,12 +10,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/federator/federator/federation/internal/ingresscheck"
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/applied"
+	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // withGateways gives the world a store that follows its catalog, with a cluster that has no objects yet.

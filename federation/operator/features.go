@@ -1,12 +1,12 @@
 package operator
 
 import (
-	"github.com/federator/federator/federation/internal/errorfailover"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/gateways"
-	"github.com/federator/federator/federation/internal/lanes"
-	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/internal/api/rolloutpb"
+	"github.com/federator/federator/internal/eastwest"
+	"github.com/federator/federator/internal/eastwest/lanes"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/rollout/errorfailover"
+	"github.com/federator/federator/internal/rollout/rolloutrun"
 )
 
 // featureSource is a [Diagnostics] that has the replica's list of features, as [diagnose.Diagnostics] does.
@@ -22,7 +22,7 @@ func (s *Server) snapshotFeatures() []feature.Snapshot {
 	// A server outside a replica covers the features that the released fields of Config describe.
 	// New features do not belong here.
 	return []feature.Snapshot{
-		gateways.NewSnapshot(s.Catalog.Conditions().Topology, s.GatewayProbe, s.PathProbe),
+		eastwest.NewSnapshot(s.Catalog.Conditions().Topology, s.GatewayProbe, s.PathProbe),
 		lanes.NewSnapshot(s.Catalog.LaneTable()),
 		errorfailover.Snapshot{},
 		&rolloutrun.Snapshot{Histories: s.Catalog.Rollouts()},

@@ -11,11 +11,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/hide"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/hide"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // importedRollout stands for the rollout of another federation that chose an active backend. It

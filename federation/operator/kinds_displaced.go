@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // displacements finds what the routes and policies of a request take from other objects. An operator's objects have

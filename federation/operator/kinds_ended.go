@@ -8,7 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // exceptEnded wraps the function that applies Rollout documents. An exported document whose rollout

@@ -3,7 +3,7 @@ package operator
 import (
 	"context"
 
-	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/kinds/kindspb"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // reasonExpired is the status of a traffic policy that has nothing but an expired fault.

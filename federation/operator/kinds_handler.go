@@ -8,7 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 )

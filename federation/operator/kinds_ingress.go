@@ -11,11 +11,11 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/ingress/edge"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/gatewayapi"
+	"github.com/federator/federator/internal/policy/gatewayapi"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // This file adds what the ingress gateways make of an object to "federator get" and "federator apply".
@@ -65,7 +65,7 @@ func (s *Server) lostTargetWarnings(batches []changeBatch) map[compile.Key][]str
 	warnings := map[compile.Key][]string{}
 	for _, report := range s.Ingress.Store.Reports(compile.EdgePolicy) {
 		o := report.Origin
-		spec, _ := report.Spec.(*traffic.Object).Spec.(*edge.Policy)
+		spec, _ := report.Spec.(*traffic.Object).Spec.(*edgepolicy.Policy)
 		if o.Cluster != "" || spec == nil || !spec.Restricts() || deleted[ingressKey(o.Kind, o.Namespace+"/"+o.Name)] {
 			continue
 		}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func routeNamed(name string) string {

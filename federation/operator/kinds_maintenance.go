@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/maintenancerun"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/maintenance"
+	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/machine/maintenancerun"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // reasonNoRecord is the status of a Rollout document whose rollout is no longer retained.

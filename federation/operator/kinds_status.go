@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/wait"
 )
 

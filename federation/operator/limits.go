@@ -3,8 +3,8 @@ package operator
 import (
 	"fmt"
 
-	"github.com/federator/federator/federation/internal/limits"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/region/limits"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/file"
 )

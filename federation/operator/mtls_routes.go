@@ -5,7 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
-	"github.com/federator/federator/internal/tenancy"
+	"github.com/federator/federator/internal/policy/tenancy"
 )
 
 // refuseBrokenRoutes refuses an mTLS policy that would make a backend of a route unusable. That

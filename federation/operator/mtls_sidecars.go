@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/strictmtls"
 	"github.com/federator/federator/internal/api/plaintextpb"
-	"github.com/federator/federator/internal/tenancy"
+	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"
 )
 

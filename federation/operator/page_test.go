@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/pages"
+	"github.com/federator/federator/internal/api/pages"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/apierror"
 	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
-	"github.com/federator/federator/internal/tenancy"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // This file finds the effects that a route has on its backends, and that their own objects do not show.

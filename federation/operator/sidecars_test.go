@@ -18,16 +18,16 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/membership"
-	"github.com/federator/federator/federation/internal/strictmtls"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/routespb"
-	"github.com/federator/federator/internal/localcatalog"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/internal/sidecar/plaintext"
+	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
-	"github.com/federator/federator/internal/xds/plaintext"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -3,7 +3,7 @@ package operator
 import (
 	"context"
 
-	"github.com/federator/federator/federation/internal/health"
+	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/peering/pb"
 )
 

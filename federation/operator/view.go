@@ -6,9 +6,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
-	"github.com/federator/federator/federation/internal/limits"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/limits"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
 )

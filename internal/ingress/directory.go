@@ -1,6 +1,6 @@
 package ingress
 
-import "github.com/federator/federator/internal/traffic"
+import "github.com/federator/federator/internal/policy/traffic"
 
 // Directory has the Gateways that a replica serves. It is safe for concurrent use, and its results are never changed.
 type Directory interface {

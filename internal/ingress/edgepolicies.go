@@ -1,9 +1,9 @@
 package ingress
 
-import "github.com/federator/federator/internal/ingress/edge"
+import "github.com/federator/federator/internal/ingress/edgepolicy"
 
 // EdgePolicies yields the edge policies in effect on each rule that has some. It may yield a value more than once.
-func (g *Gateway) EdgePolicies(yield func(*edge.Effective) bool) {
+func (g *Gateway) EdgePolicies(yield func(*edgepolicy.Effective) bool) {
 	for _, port := range g.Ports {
 		for _, listener := range port.Listeners {
 			for _, host := range listener.Hosts {

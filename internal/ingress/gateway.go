@@ -1,8 +1,8 @@
 package ingress
 
 import (
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Gateway is one Gateway with everything that is attached to it and accepted. It is never changed, and a part
@@ -23,7 +23,7 @@ type Gateway struct {
 	// ClientCertificate is presented to those backends. It may be nil.
 	ClientCertificate *Certificate
 	// Edge is the effect of the edge policies that target the Gateway.
-	Edge edge.Gateway
+	Edge edgepolicy.Gateway
 }
 
 // Account returns the service account of a Gateway's Envoys, in the Gateway's namespace. Only that identity gets
@@ -90,7 +90,7 @@ type Rule struct {
 	// The policy of each backend's service fills in the other sections.
 	Policy traffic.Effective
 	// Edge combines the edge policies of the Gateway, the route and the rule. It is nil without any.
-	Edge *edge.Effective
+	Edge *edgepolicy.Effective
 	// Failure, if set, says why every request that matches is answered with status 500.
 	Failure string
 }

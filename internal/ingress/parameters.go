@@ -3,7 +3,7 @@ package ingress
 import (
 	"strings"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Servlet containers ignore each segment of a path from its first semicolon on, and other servers do not. A gateway

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Backends read a request in more ways than Envoy does. Most decode every escape of the path, servlet containers drop

@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // fate returns what happens to a target on a host with a protected rule for some matches, and a public one for the rest.
 func fate(target string, matches ...traffic.Match) string {
-	protection := &edge.Effective{Keys: []*edge.Resolved{{}}}
+	protection := &edgepolicy.Effective{Keys: []*edgepolicy.Resolved{{}}}
 	var rules []*Rule
 	for _, written := range matches {
 		for _, m := range Spellings(written) {

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Before Envoy compares a path, it decodes the escapes of unreserved characters, such as %7E. It leaves all other

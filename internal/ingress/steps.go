@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Step is one comparison of a request to a host. Exactly one field is set.
@@ -71,7 +71,7 @@ func sameRestrictions(a, b *Rule) bool {
 	return a.Edge == b.Edge || a.Edge != nil && b.Edge != nil && samePolicies(a.Edge, b.Edge)
 }
 
-func samePolicies(a, b *edge.Effective) bool {
+func samePolicies(a, b *edgepolicy.Effective) bool {
 	return slices.Equal(a.Claims, b.Claims) && slices.Equal(a.Keys, b.Keys) && slices.Equal(a.Addresses, b.Addresses) &&
 		slices.Equal(a.Limits, b.Limits) && a.MaxBodyBytes == b.MaxBodyBytes
 }

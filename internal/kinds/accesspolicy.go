@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/strictyaml"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // codec is a declaration without its type parameter. Each spec is a pointer to a value of that type.

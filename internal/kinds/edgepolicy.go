@@ -8,16 +8,16 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/strictyaml"
 )
 
 func edgePolicy() *Kind {
-	return Declare(Declaration[edge.Policy]{
+	return Declare(Declaration[edgepolicy.Policy]{
 		Info: Info{
-			Name:        string(edge.Kind),
-			Plural:      edge.Plural,
+			Name:        string(edgepolicy.Kind),
+			Plural:      edgepolicy.Plural,
 			Aliases:     []string{"edgepol"},
 			Namespaced:  true,
 			DottedNames: true,
@@ -25,13 +25,13 @@ func edgePolicy() *Kind {
 			Protocol:    traffic.IngressProtocol,
 		},
 		Required: []string{"targetRefs"},
-		Validate: func(_ string, p edge.Policy) []error { return p.Validate() },
+		Validate: func(_ string, p edgepolicy.Policy) []error { return p.Validate() },
 		Read:     readEdgePolicy,
-		Columns:  []Column[edge.Policy]{{"TARGETS", edgeTargets}, {"SETTINGS", edgeSections}},
+		Columns:  []Column[edgepolicy.Policy]{{"TARGETS", edgeTargets}, {"SETTINGS", edgeSections}},
 	})
 }
 
-func edgeTargets(p edge.Policy) string {
+func edgeTargets(p edgepolicy.Policy) string {
 	var names []string
 	for _, t := range p.TargetRefs {
 		names = append(names, strings.TrimSuffix(strings.ToLower(t.Kind)+"/"+t.Name+"/"+t.SectionName, "/"))
@@ -39,7 +39,7 @@ func edgeTargets(p edge.Policy) string {
 	return commas(names, "")
 }
 
-func edgeSections(p edge.Policy) string {
+func edgeSections(p edgepolicy.Policy) string {
 	var names []string
 	for _, section := range p.Sections() {
 		names = append(names, string(section))
@@ -48,7 +48,7 @@ func edgeSections(p edge.Policy) string {
 }
 
 // readEdgePolicy replaces each file of API keys with their digests, so that no key leaves this machine.
-func readEdgePolicy(d *Document) (p edge.Policy) {
+func readEdgePolicy(d *Document) (p edgepolicy.Policy) {
 	d.decodeEdgePolicy(&p)
 	if !d.OK() || p.APIKeys == nil {
 		return p
@@ -63,7 +63,7 @@ func readEdgePolicy(d *Document) (p edge.Policy) {
 		}
 		data, err := d.readFile(source.File)
 		if err == nil {
-			source.Digests, err = edge.DigestsOfFile(data)
+			source.Digests, err = edgepolicy.DigestsOfFile(data)
 		}
 		if err != nil {
 			d.report(traffic.FieldErrorf(at+".file", "%v", err))
@@ -75,7 +75,7 @@ func readEdgePolicy(d *Document) (p edge.Policy) {
 }
 
 // decodeEdgePolicy hides key sets and certificates from the decoder, because they are longer than [strictyaml.MaxText].
-func (d *Document) decodeEdgePolicy(p *edge.Policy) {
+func (d *Document) decodeEdgePolicy(p *edgepolicy.Policy) {
 	texts := map[*yaml.Node]string{}
 	jwksField := func(provider int, name string) *yaml.Node {
 		return locate(d.Spec, []string{"jwt", "providers", strconv.Itoa(provider), "jwks", name})

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/ingress/edge"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/test/issuer"
 )
 
@@ -52,7 +52,7 @@ func TestAKeySetMayBeLongerThanOtherText(t *testing.T) {
 	if len(l.Objects) != 1 {
 		t.Fatal(l.Mistakes)
 	}
-	var p edge.Policy
+	var p edgepolicy.Policy
 	if err := json.Unmarshal(l.Objects[0].Spec, &p); err != nil {
 		t.Fatal(err)
 	}

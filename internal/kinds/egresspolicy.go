@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic/egress"
+	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/strictyaml"
 )
 

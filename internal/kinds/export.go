@@ -6,8 +6,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/strictyaml"
 )
 

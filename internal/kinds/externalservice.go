@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/strictyaml"
 )
 

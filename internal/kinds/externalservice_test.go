@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/egress/external"
 )
 
 func TestExternalServicesAreReadFromFiles(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // APIVersion is the group and version of federator's own kinds, and of its CRDs.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/maintenance"
+	"github.com/federator/federator/internal/machine/maintenance"
 )
 
 // KindMaintenance is the name of the kind that takes endpoints out of service.

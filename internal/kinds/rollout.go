@@ -2,7 +2,7 @@ package kinds
 
 import (
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // KindRollout is the name of the kind whose documents start rollouts.

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/gatewayapi"
+	"github.com/federator/federator/internal/policy/gatewayapi"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // trafficKinds returns the routes and policies that package traffic declares.

@@ -3,7 +3,7 @@ package kinds
 import (
 	"time"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // readTrafficPolicy warns of valid settings that may have no effect.

@@ -16,11 +16,11 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/internal/xds/translate/grpc"
 )
@@ -43,10 +43,10 @@ type client struct {
 	translate.Client
 	translator       translate.Translator // nil before its first request
 	traits           translate.Traits
-	gateway          *eastwest.Node  // nil unless it is an east-west gateway
-	sidecar          *sidecar.Node   // nil unless it is a sidecar
-	ingress          *ingressRole    // nil unless it is an ingress gateway
-	destinations     map[string]bool // the names of the addresses that a sidecar has
+	gateway          *eastwestxds.Node // nil unless it is an east-west gateway
+	sidecar          *sidecar.Node     // nil unless it is a sidecar
+	ingress          *ingressRole      // nil unless it is an ingress gateway
+	destinations     map[string]bool   // the names of the addresses that a sidecar has
 	node, userAgent  string
 	declaredLocality catalog.Locality    // in its bootstrap
 	locatedWith      *catalog.Conditions // nil before its first request
@@ -161,8 +161,8 @@ func (c *client) readNode(node *corev3.Node) (err error) {
 func (c *client) chooseTranslator(node *corev3.Node) (translate.Translator, error) {
 	metadata := node.GetMetadata().GetFields()
 	switch {
-	case metadata[eastwest.MetadataKey] != nil:
-		return c.becomeGateway(metadata[eastwest.MetadataKey])
+	case metadata[eastwestxds.MetadataKey] != nil:
+		return c.becomeGateway(metadata[eastwestxds.MetadataKey])
 	case metadata[ingress.MetadataKey] != nil:
 		return c.becomeIngress(metadata[ingress.MetadataKey])
 	case metadata[sidecar.MetadataKey] != nil:

@@ -12,8 +12,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 )
 
 // becomeGateway gives a stream the role of a gateway, if its identity has that right.
@@ -26,16 +26,16 @@ func (c *client) becomeGateway(metadata *structpb.Value) (translate.Translator, 
 		return nil, status.Errorf(codes.PermissionDenied, "a gateway must have the identity %s, but this Envoy has %s; issue its certificate with \"federator svid issue %s/%s\"",
 			want, c.Identity, s.GatewayNamespace, catalog.GatewayAccount)
 	}
-	g, err := eastwest.ParseNode(metadata)
+	g, err := eastwestxds.ParseNode(metadata)
 	if err != nil {
-		return nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator gateway bootstrap --ip IP\" writes it", eastwest.MetadataKey, err)
+		return nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator gateway bootstrap --ip IP\" writes it", eastwestxds.MetadataKey, err)
 	}
 	g.Cluster = cmp.Or(g.Cluster, s.Self.Cluster)
 	if region := s.Catalog.Conditions().ClusterRegion[g.Cluster]; g.Cluster != s.Self.Cluster && region != s.Self.Region {
 		return nil, status.Errorf(codes.FailedPrecondition, "the gateway's cluster %s is not in region %s; connect it to the replicas of its own region", g.Cluster, s.Self.Region)
 	}
 	c.gateway = g
-	return eastwest.New(g), nil
+	return eastwestxds.New(g), nil
 }
 
 // Gateways returns the gateways that have an open stream to this replica and have accepted their

@@ -13,18 +13,18 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 )
 
-func testGateway() eastwest.Gateway {
-	return eastwest.Gateway{Name: "g", Address: netip.MustParseAddr("192.0.2.9"), Advertise: []string{"gateway.example.com:7445"}}
+func testGateway() eastwestxds.Gateway {
+	return eastwestxds.Gateway{Name: "g", Address: netip.MustParseAddr("192.0.2.9"), Advertise: []string{"gateway.example.com:7445"}}
 }
 
 // nodeOfGateway returns the node in the bootstrap of a gateway.
-func nodeOfGateway(t testing.TB, g eastwest.Gateway) *corev3.Node {
+func nodeOfGateway(t testing.TB, g eastwestxds.Gateway) *corev3.Node {
 	node := &corev3.Node{}
 	bootstrap := (&bootstrap.Config{TrustDomain: trustDomain}).Gateway(g, "/s", netip.MustParseAddrPort("127.0.0.1:7448"))
 	if err := protojson.Unmarshal([]byte(ir.AsJSON(bootstrap["node"])), node); err != nil {
@@ -60,7 +60,7 @@ func TestAGatewayIsListedWhenItHasAcceptedItsConfiguration(t *testing.T) {
 	c := r.connect(catalog.GatewayAccount, true)
 	r.expect(c, "CDS 0.n.c.export:80 1.n.c.export:80 tunnel_far tunnel_far/gateways tunnel_far/probes tunnel_far/relay; EDS 0.n.c.export:80 1.n.c.export:80; LDS probe tunnel; RDS probe tunnel",
 		request{node: nodeOfGateway(t, testGateway()), url: translate.CDS.URL()}, request{url: translate.EDS.URL(), names: []string{firstExport, secondExport}},
-		ask(translate.LDS), request{url: translate.RDS.URL(), names: []string{eastwest.ProbeName, eastwest.TunnelName}})
+		ask(translate.LDS), request{url: translate.RDS.URL(), names: []string{eastwestxds.ProbeName, eastwestxds.TunnelName}})
 	if r.expect(c, "", acknowledge(translate.CDS, 1), acknowledge(translate.EDS, 1), acknowledge(translate.LDS, 1)); len(r.Gateways()) > 0 {
 		t.Errorf("expected no gateway before it has its routes, found %v", r.Gateways())
 	}
@@ -95,20 +95,20 @@ func TestAGatewayIsListedWhenItHasAcceptedItsConfiguration(t *testing.T) {
 
 func TestInvalidGatewaysAreRefused(t *testing.T) {
 	r := newGatewayReplica(t)
-	refused := func(account string, g eastwest.Gateway, want string) {
+	refused := func(account string, g eastwestxds.Gateway, want string) {
 		t.Helper()
 		if _, err := r.connect(account, true).handle(request{node: nodeOfGateway(t, g), url: translate.CDS.URL()}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("expected an error with %q, found %v", want, err)
 		}
 	}
 	refused("frontend", testGateway(), "federator svid issue shop/federator-gateway")
-	for want, change := range map[string]func(*eastwest.Gateway){
-		"gateway name":        func(g *eastwest.Gateway) { g.Name = "a/b" },
-		"gateway address":     func(g *eastwest.Gateway) { g.Address = netip.IPv4Unspecified() },
-		"expected HOST:PORT":  func(g *eastwest.Gateway) { g.Advertise = []string{"gateway.example.com"} },
-		`address "0.0.0.0:1"`: func(g *eastwest.Gateway) { g.Advertise = []string{"0.0.0.0:1"} },
-		"at most 8":           func(g *eastwest.Gateway) { g.Advertise = slices.Repeat(g.Advertise, 9) },
-		"is not in region r":  func(g *eastwest.Gateway) { g.Cluster = "elsewhere" },
+	for want, change := range map[string]func(*eastwestxds.Gateway){
+		"gateway name":        func(g *eastwestxds.Gateway) { g.Name = "a/b" },
+		"gateway address":     func(g *eastwestxds.Gateway) { g.Address = netip.IPv4Unspecified() },
+		"expected HOST:PORT":  func(g *eastwestxds.Gateway) { g.Advertise = []string{"gateway.example.com"} },
+		`address "0.0.0.0:1"`: func(g *eastwestxds.Gateway) { g.Advertise = []string{"0.0.0.0:1"} },
+		"at most 8":           func(g *eastwestxds.Gateway) { g.Advertise = slices.Repeat(g.Advertise, 9) },
+		"is not in region r":  func(g *eastwestxds.Gateway) { g.Cluster = "elsewhere" },
 	} {
 		g := testGateway()
 		change(&g)
@@ -120,7 +120,7 @@ func TestInvalidGatewaysAreRefused(t *testing.T) {
 
 func TestReplicasWithoutGatewaysRefuseTheirBootstrap(t *testing.T) {
 	node := nodeOfGateway(t, testGateway())
-	delete(node.GetMetadata().GetFields(), eastwest.MetadataKey) // which they do not read
+	delete(node.GetMetadata().GetFields(), eastwestxds.MetadataKey) // which they do not read
 	if _, err := newReplica(t, 1, 1).connect(catalog.GatewayAccount, true).handle(request{node: node, url: translate.CDS.URL()}); err == nil || !strings.Contains(err.Error(), "too old") {
 		t.Errorf("expected the stream to end with an explanation, found %v", err)
 	}
@@ -146,17 +146,17 @@ func FuzzAnyGatewayGetsValidResources(f *testing.F) {
 		if value.UnmarshalJSON([]byte(metadata)) != nil {
 			return
 		}
-		g, err := eastwest.ParseNode(value)
+		g, err := eastwestxds.ParseNode(value)
 		if err != nil {
 			return
 		}
-		a := eastwest.New(g)
-		names := map[translate.Kind][]string{translate.CDS: {ir.Wildcard}, translate.EDS: {firstExport, "unknown"}, translate.LDS: {ir.Wildcard}, translate.RDS: {eastwest.ProbeName, eastwest.TunnelName}}
+		a := eastwestxds.New(g)
+		names := map[translate.Kind][]string{translate.CDS: {ir.Wildcard}, translate.EDS: {firstExport, "unknown"}, translate.LDS: {ir.Wildcard}, translate.RDS: {eastwestxds.ProbeName, eastwestxds.TunnelName}}
 		for k := range names {
 			for _, name := range names[k] {
 				valid(t, response{kind: k, resources: a.Builder(translate.Client{Configured: true}, k, name).Build(r.view, &translate.Memo{})})
 			}
 		}
-		valid(t, response{kind: translate.CDS, resources: eastwest.RegionClusters(a.Host, "far", ir.RemotePool{Addresses: g.Advertise}, trustDomain)})
+		valid(t, response{kind: translate.CDS, resources: eastwestxds.RegionClusters(a.Host, "far", ir.RemotePool{Addresses: g.Advertise}, trustDomain)})
 	})
 }

@@ -11,10 +11,10 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/ingressxds"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 )
 
 // All resources of an ingress gateway, except its endpoints, are parts of one plan. A cache entry of its own builds
@@ -30,7 +30,7 @@ const firstResendPause, longestResendPause = time.Second, 30 * time.Second
 // ingressRole is the state of a stream of an ingress gateway.
 type ingressRole struct {
 	Ingress
-	*edgeproxy.Translator
+	*ingressxds.Translator
 	plan *entry
 	// unloaded are the secrets that it has not accepted on an earlier stream.
 	unloaded    []string
@@ -42,7 +42,7 @@ type ingressRole struct {
 // becomeIngress gives a stream the role of a Gateway's Envoy, if its identity is that of the Gateway.
 func (c *client) becomeIngress(metadata *structpb.Value) (translate.Translator, error) {
 	s := c.server
-	node, err := edgeproxy.ParseNode(metadata)
+	node, err := ingressxds.ParseNode(metadata)
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument,
 			"node.metadata.%s: %.300s; \"federator ingress bootstrap NAMESPACE/GATEWAY --ip IP\" writes it", ingress.MetadataKey, err)
@@ -67,7 +67,7 @@ func (c *client) becomeIngress(metadata *structpb.Value) (translate.Translator, 
 	}
 	c.ingress = &ingressRole{
 		Ingress:    Ingress{Gateway: name, Identity: c.Identity, Node: *node, Zone: c.declaredLocality.Zone},
-		Translator: edgeproxy.New(s.gateways, name, node),
+		Translator: ingressxds.New(s.gateways, name, node),
 	}
 	return c.ingress.Translator, nil
 }

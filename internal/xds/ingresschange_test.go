@@ -12,10 +12,10 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/ingress/ingressxds"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 )
 
 // oneGateway is a directory, and its own watcher.
@@ -44,7 +44,7 @@ func tcpGateway(service string, closed bool) *ingress.Gateway {
 		Ports: []*ingress.Port{{Number: 9000, Listeners: []*ingress.Listener{listener}}},
 	}
 	if closed {
-		g.Edge.Default = &edge.Effective{Failure: "closed"}
+		g.Edge.Default = &edgepolicy.Effective{Failure: "closed"}
 	}
 	return g
 }
@@ -71,7 +71,7 @@ func newGatewayRig(t *testing.T, g *ingress.Gateway) *gatewayRig {
 	}})
 	r.say(request{node: &corev3.Node{Metadata: node}, url: translate.CDS.URL()})
 	r.say(request{url: translate.LDS.URL()})
-	r.say(request{url: translate.ECDS.URL(), names: []string{tcpFilter, edgeproxy.AddressListsFilter()}})
+	r.say(request{url: translate.ECDS.URL(), names: []string{tcpFilter, ingressxds.AddressListsFilter()}})
 	r.rounds()
 	return r
 }
@@ -109,7 +109,7 @@ func TestAnAddressListWaitsForTheRouteThatChangesWithIt(t *testing.T) {
 	r := newGatewayRig(t, tcpGateway("s00000", true))
 	r.directory.gateway = tcpGateway("s00001", false)
 	r.follower.update(true)
-	if found, want := r.rounds(), []string{edgeproxy.AddressListsFilter() + " " + tcpFilter}; !slices.Equal(found, want) {
+	if found, want := r.rounds(), []string{ingressxds.AddressListsFilter() + " " + tcpFilter}; !slices.Equal(found, want) {
 		t.Errorf("expected the filters in the responses %q, found %q", want, found)
 	}
 }

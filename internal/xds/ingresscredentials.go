@@ -3,8 +3,8 @@ package xds
 import (
 	"maps"
 
+	"github.com/federator/federator/internal/ingress/ingressxds"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 )
 
 // The token providers, API keys and long address lists of a gateway, here called its credentials, are in its filters.
@@ -22,9 +22,9 @@ import (
 // credentialSwitch is the state of those steps on one stream.
 type credentialSwitch struct {
 	// plain are the credentials under the plain names, and latest those of the plan.
-	plain, latest edgeproxy.Credentials
+	plain, latest ingressxds.Credentials
 	// labeled are those that are also offered under their labels, by label.
-	labeled map[string]edgeproxy.Credentials
+	labeled map[string]ingressxds.Credentials
 	// filters has the resources with all of them, by name. It is nil while there are only the latest plain ones.
 	filters map[string]*translate.Resource
 	// tables has the labeled versions of tables that were made for the latest credentials, by their originals.
@@ -55,7 +55,7 @@ func (q *sequencer) switchCredentials() {
 	if plain.Label == "" || plain.Label == latest.Label || !q.holdsOutdatedCredentials() {
 		plain = latest
 	}
-	labeled := map[string]edgeproxy.Credentials{}
+	labeled := map[string]ingressxds.Credentials{}
 	if plain.Label != latest.Label {
 		labeled[latest.Label] = latest
 	}
@@ -69,7 +69,7 @@ func (q *sequencer) switchCredentials() {
 		labeled[s.labelOf(held)] = s.labeled[s.labelOf(held)]
 		q.noteWatched(translate.RDS, name)
 	}
-	sameLabel := func(a, b edgeproxy.Credentials) bool { return a.Label == b.Label }
+	sameLabel := func(a, b ingressxds.Credentials) bool { return a.Label == b.Label }
 	if plain.Label == s.plain.Label && maps.EqualFunc(labeled, s.labeled, sameLabel) {
 		return
 	}
@@ -100,7 +100,7 @@ func (q *sequencer) holdsOutdatedCredentials() bool {
 		}
 		latest := q.ingress.Plan().Resource(translate.RDS, name)
 		outdated := latest == nil && q.mayLeadTo(name) || latest != nil && latest.Version != held.resource.Version
-		if outdated && q.ingress.credentials.labelOf(held.resource) == "" && edgeproxy.MayUseCredentials(held.resource) {
+		if outdated && q.ingress.credentials.labelOf(held.resource) == "" && ingressxds.MayUseCredentials(held.resource) {
 			return true
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/federator/federator/internal/ingress/ingressxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 )
 
 // An ingress gateway gets a listener, a route table or a filter when it has replied to the clusters and the tables
@@ -38,7 +38,7 @@ func (q *sequencer) stageIngress(k translate.Kind, name string, latest *translat
 		return current, ackTimeout
 	case held.version == latest.Version:
 	case slices.ContainsFunc(latest.Clusters, q.lacksCluster) || slices.ContainsFunc(latest.Tables, q.lacksTable),
-		k == translate.ECDS && edgeproxy.IsStreamFilter(name) && q.streamsWait():
+		k == translate.ECDS && ingressxds.IsStreamFilter(name) && q.streamsWait():
 		if !q.Configured {
 			return current, firstAckTimeout
 		}
@@ -52,7 +52,7 @@ func (q *sequencer) stageIngress(k translate.Kind, name string, latest *translat
 func (q *sequencer) streamsWait() bool {
 	filters := &q.subscriptions[translate.ECDS]
 	plan := q.ingress.Plan()
-	lists := plan.Resource(translate.ECDS, edgeproxy.AddressListsFilter())
+	lists := plan.Resource(translate.ECDS, ingressxds.AddressListsFilter())
 	if lists == nil || filters.held[lists.Name].resource == nil || filters.held[lists.Name].version == lists.Version {
 		return false
 	}

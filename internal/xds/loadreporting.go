@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/federator/federator/internal/xds/lrs"
+	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/xds/translate"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/meshpb"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/transparent"
 )
 
 // becomeMachine gives a stream the role of the sidecar of a program on a machine. Its namespace is that of its identity.
@@ -29,7 +29,7 @@ func (c *client) becomeMachine(node *sidecar.Node) translate.Translator {
 		cluster = s.Self.Cluster
 	}
 	c.sidecar, c.destinations = node, map[string]bool{}
-	return transparent.NewMachine(node, namespace, cluster, s.machines.Machine(node.Machine, namespace, account))
+	return sidecarxds.NewMachine(node, namespace, cluster, s.machines.Machine(node.Machine, namespace, account))
 }
 
 // resolveRate limits the names that all machines together resolve in a second, because each one scans all services.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/internal/xds/translate/grpc"
 )
@@ -222,8 +222,8 @@ func (q *sequencer) usable(cluster string) bool {
 	if clusters.kept[cluster] {
 		return true
 	}
-	if eastwest.IsTunnelCluster(cluster) { // there is none for an unknown region
-		return clusters.repliedTo(cluster) || cluster == eastwest.TunnelClusterPrefix
+	if eastwestxds.IsTunnelCluster(cluster) { // there is none for an unknown region
+		return clusters.repliedTo(cluster) || cluster == eastwestxds.TunnelClusterPrefix
 	}
 	if ir.IsExternal(cluster) { // it has no endpoints to wait for
 		return clusters.repliedTo(cluster) && q.hasListenerOf(clusters.held[cluster].resource)
@@ -265,7 +265,7 @@ func (q *sequencer) presumedRoutes(latest *translate.Resource) *translate.Resour
 // resume takes over what the first listener request of a stream says about an earlier stream.
 func (c *client) resume(r request) {
 	// A gateway that has its status listener was configured on an earlier stream, and must stay ready.
-	if c.gateway != nil && r.versions[eastwest.StatusName] != "" {
+	if c.gateway != nil && r.versions[eastwestxds.StatusName] != "" {
 		c.Configured = true
 		c.server.gatewayEvents.wake()
 	}

@@ -30,18 +30,18 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/meshpb"
-	"github.com/federator/federator/internal/external"
-	"github.com/federator/federator/internal/golden"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/machinecatalog"
+	"github.com/federator/federator/internal/machine/machinecatalog"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/envoystats"
+	"github.com/federator/federator/internal/signals/lrs"
+	"github.com/federator/federator/internal/signals/tap"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
-	"github.com/federator/federator/internal/xds/lrs"
 	"github.com/federator/federator/internal/xds/plaintext/accesslog"
-	"github.com/federator/federator/internal/xds/signals"
-	"github.com/federator/federator/internal/xds/tap"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/throttle"
@@ -73,7 +73,7 @@ type Config struct {
 	// Reported is called for each load report that has entries. It may be nil, and must not block.
 	Reported func(lrs.Report)
 	// Signals is the same for the golden signals of Envoys.
-	Signals func(golden.Report)
+	Signals func(signals.Report)
 }
 
 // Server serves xDS.
@@ -97,7 +97,7 @@ type Server struct {
 	fallbackWarning sync.Once
 
 	loads         *lrs.Server
-	signals       *signals.Reader
+	signals       *envoystats.Reader
 	gatewayEvents *inbox
 	ingressEvents *inbox
 	facts         atomic.Pointer[RegionFacts]
@@ -126,7 +126,7 @@ func New(c Config) *Server {
 	s.Plaintext = accesslog.New(c.Local, s.machines)
 	s.Taps = tap.NewHub(tap.Config{View: v, Region: c.Self.Region, Changed: s.tapsChanged, Envoys: s.countTappable})
 	s.loads = lrs.New(v, c.Zone, s.report)
-	s.signals = signals.NewReader(v)
+	s.signals = envoystats.NewReader(v)
 	return s
 }
 

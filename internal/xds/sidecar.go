@@ -11,9 +11,9 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/transparent"
 )
 
 // A sidecar requests the cluster dst/ADDRESS:PORT when its program first dials that address, and holds the
@@ -24,7 +24,7 @@ import (
 // becomeSidecar gives a stream the role of the sidecar of a pod.
 func (c *client) becomeSidecar(metadata *structpb.Value) (translate.Translator, error) {
 	s := c.server
-	node, err := transparent.ParseNode(metadata)
+	node, err := sidecarxds.ParseNode(metadata)
 	switch {
 	case err != nil:
 		return nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; restart the pod to get a new bootstrap", sidecar.MetadataKey, err)
@@ -44,7 +44,7 @@ func (c *client) becomeSidecar(metadata *structpb.Value) (translate.Translator, 
 		return nil, status.Errorf(codes.PermissionDenied, "the sidecar of pod %s/%s must have the identity %s, but has %s", namespace, node.Pod, want, c.Identity)
 	}
 	c.sidecar, c.destinations = node, map[string]bool{}
-	return transparent.New(node, namespace, s.Self.Cluster), nil
+	return sidecarxds.New(node, namespace, s.Self.Cluster), nil
 }
 
 // noteDestinations takes over the addresses in a request, and returns the added names without those beyond the limit.

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/golden"
+	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -72,7 +72,7 @@ func (s *Server) receiveSignals(ctx context.Context, encoded []byte) error {
 	p, _ := peer.FromContext(ctx)
 	sender := p.AuthInfo.(authInfo)
 	id, _ := sender.conn.Peer()
-	var report golden.Report
+	var report signals.Report
 	var err error
 	switch now := time.Now(); {
 	case len(encoded) > maxSignalsBytes:
@@ -86,7 +86,7 @@ func (s *Server) receiveSignals(ctx context.Context, encoded []byte) error {
 		}
 	}
 	if err != nil {
-		report = golden.Report{Caller: id.String(), Ignored: 1}
+		report = signals.Report{Caller: id.String(), Ignored: 1}
 	}
 	if s.Signals != nil && (len(report.Rows)+report.Ignored > 0 || report.Dropped > 0) {
 		s.Signals(report)

@@ -11,11 +11,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/ingress/ingressxds"
+	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 	"github.com/federator/federator/internal/xds/translate/envoy"
-	"github.com/federator/federator/internal/xds/translate/transparent"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -115,7 +115,7 @@ func (c *client) describeTargets(out *pb.XDSClient) {
 	}
 	if c.traits.Wildcards {
 		for name, have := range c.subscriptions[translate.CDS].held {
-			if envoy.IsObserved(name) || name == ir.ReadyCluster || c.sidecar != nil && !transparent.LeadsToServer(name, have.resource) { // a hop inside Envoy
+			if envoy.IsObserved(name) || name == ir.ReadyCluster || c.sidecar != nil && !sidecarxds.LeadsToServer(name, have.resource) { // a hop inside Envoy
 				continue
 			}
 			add(name, "client", have.resource)
@@ -181,7 +181,7 @@ func (s *Server) Configs(who, text string) iter.Seq[*pb.XDSConfig] {
 			config := &pb.XDSConfig{Id: c.id()}
 			for _, r := range resources {
 				if strings.Contains(r.Name, text) {
-					config.Resources = append(config.Resources, string(translate.EnvoyJSON(edgeproxy.WithoutSecrets(r))))
+					config.Resources = append(config.Resources, string(translate.EnvoyJSON(ingressxds.WithoutSecrets(r))))
 				}
 			}
 			if !yield(config) {

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/summary"
 	"github.com/federator/federator/internal/xds/translate"

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // split sends a percentage of the traffic of port 80 to a canary whose endpoints listen on port

@@ -2,7 +2,7 @@ package intents
 
 import (
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 

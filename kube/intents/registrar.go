@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/ratelimit"
+	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
@@ -106,9 +106,9 @@ type Registrar struct {
 	policies *mutationCache[*v1alpha1.ResolutionPolicy]
 	drills   *mutationCache[*v1alpha1.Drill]
 	limit    *rate.Limiter
-	changes  *ratelimit.Limiter // used only by Run
-	starts   *ratelimit.Limiter // used only by Run
-	turn     int                // used only by Run; see roundRobin
+	changes  *writelimit.Limiter // used only by Run
+	starts   *writelimit.Limiter // used only by Run
+	turn     int                 // used only by Run; see roundRobin
 	wake     chan struct{}
 	metrics  *registrarMetrics
 	stuck    map[catalog.PolicyOrigin]string // used only by Run
@@ -124,7 +124,7 @@ type Registrar struct {
 func New(cfg Config) (*Registrar, error) {
 	r := &Registrar{
 		cfg: cfg, limit: rate.NewLimiter(statusesPerSecond, statusBurst), wake: make(chan struct{}, 1),
-		changes: ratelimit.New(changesEvery, MaxPolicies, changeEvery, changeBurst), starts: ratelimit.New(startsEvery, startsBurst, startEvery, startBurst),
+		changes: writelimit.New(changesEvery, MaxPolicies, changeEvery, changeBurst), starts: writelimit.New(startsEvery, startsBurst, startEvery, startBurst),
 		stuck: map[catalog.PolicyOrigin]string{}, lacking: map[string]string{}, unwritten: map[string]string{},
 	}
 	r.policies = newMutationCache[*v1alpha1.ResolutionPolicy](cfg.Kube.FederatorInformers.ResolutionPolicies())

@@ -15,8 +15,8 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/kube/gatewayfeed"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -84,7 +84,7 @@ func (i *ingressFacts) lookAtKinds(ctx context.Context, c *laptop.Cluster) {
 	if !i.enabled {
 		return
 	}
-	for _, k := range gatewayfeed.AllKinds() {
+	for _, k := range kubefeed.AllKinds() {
 		r := k.Resource
 		if !slices.Contains(served(ctx, c, r.Group, r.Version, r.Resource)[r.Resource], r.Version) {
 			i.missingKinds = append(i.missingKinds, r.Resource)
@@ -155,7 +155,7 @@ func (f *Facts) examineIngress(l *problemList) {
 }
 
 func (f *Facts) examineIngressKinds(l *problemList) {
-	missing := slices.DeleteFunc(slices.Clone(f.ingress.missingKinds), func(resource string) bool { return resource == edge.Plural })
+	missing := slices.DeleteFunc(slices.Clone(f.ingress.missingKinds), func(resource string) bool { return resource == edgepolicy.Plural })
 	if len(missing) < len(f.ingress.missingKinds) {
 		l.note(severe, "ingress-crds", "the CustomResourceDefinition of EdgePolicy", "none, so a replica that starts serves no Gateway",
 			f.viaChart("crds.federator=true", "run "+f.federator("install", "")))

@@ -13,9 +13,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // Problem sidecar: A sidecar of `federator mesh` cannot pull its image, crashes, or does not listen. Or an injected sidecar is not ready,

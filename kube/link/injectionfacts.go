@@ -18,8 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/pager"
 
-	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 )
 

@@ -20,8 +20,8 @@ import (
 	"k8s.io/client-go/rest"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/installed"
-	"github.com/federator/federator/internal/kube/objectsync"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"

@@ -14,10 +14,10 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/kube/gatewayfeed"
+	"github.com/federator/federator/internal/ingress/kubefeed"
+	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/ingresssetup"
-	"github.com/federator/federator/internal/kube/objectsync"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/kube/exports"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -44,7 +44,7 @@ func gatewayResource(name string) schema.GroupVersionResource {
 // the kinds that are not installed, or that the user may not list.
 func routingStatuses(ctx context.Context, c *laptop.Cluster) (found []writtenStatus) {
 	resources := objectsync.RoutesAndPolicies()
-	for _, k := range gatewayfeed.AllKinds() {
+	for _, k := range kubefeed.AllKinds() {
 		if k.Name != traffic.ReferenceGrant && !slices.Contains(resources, k.Resource) {
 			resources = append(resources, k.Resource)
 		}

@@ -13,7 +13,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/kube/gatewayfeed"
+	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -42,7 +42,7 @@ func clusterWithRoutes(t *testing.T) (*laptop.Cluster, *dynamicfake.FakeDynamicC
 	for _, resource := range append(ownKinds(), "egresspolicies", "externalservices") {
 		lists[v1alpha1.GroupVersion().WithResource(resource)] = resource + "List"
 	}
-	for _, k := range gatewayfeed.AllKinds() {
+	for _, k := range kubefeed.AllKinds() {
 		lists[k.Resource] = string(k.Name) + "List"
 	}
 	client := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), lists, objects...)

@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 )
 

@@ -14,9 +14,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/federator/federator/internal/api/pages"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/kube/podsigner"
-	"github.com/federator/federator/internal/pages"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/peering/pb"

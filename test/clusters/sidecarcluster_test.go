@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/test/controlplane"
 )
 

@@ -18,11 +18,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/kube/cni"
-	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/cni"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/test/controlplane"
 )
 

@@ -12,7 +12,7 @@ const module = "github.com/federator/federator/"
 // ground is what every package may import. These import each other in this order only.
 var ground = strings.Fields(`
 	internal/specsize internal/wait internal/host/fileaccess internal/host/interfaces internal/host/cpuwait internal/host/child internal/brief internal/yamlinput
-	identity internal/traffic internal/traffic/access internal/traffic/canary internal/maintenance federation/catalog internal/tenancy internal/sidecar peering/pb peering/throttle strictyaml
+	identity internal/policy/traffic internal/policy/access internal/rollout/canary internal/machine/maintenance federation/catalog internal/policy/tenancy internal/sidecar peering/pb peering/throttle strictyaml
 `)
 
 // plan is what else of ours a package imports: all of it, and nothing more. Those above the
@@ -22,8 +22,8 @@ locality: internal/ingress/publiczone
 locality/policyfile: locality
 dns: internal/follow locality internal/ingress/publiczone
 source:
-source/file: source internal/hostnames
-source/probe: internal/hostnames
+source/file: source internal/machine/hostnames
+source/probe: internal/machine/hostnames
 peering/port:
 peering/rpc: internal/api/keysetspb internal/api/plaintextpb internal/api/livepb internal/api/routespb internal/api/supportpb internal/api/loadpb internal/kinds/kindspb peering/port internal/api/rolloutpb internal/api/ratelimitpb internal/api/publicdnspb internal/api/tappb
 peering/token: internal/pemfile
@@ -37,68 +37,68 @@ kube/attest: internal/kube/podtoken
 kube/corefile:
 kube/exports: kube source internal/kube/kubenames
 kube/imports: internal/follow kube locality
-kube/intents: internal/kube/ratelimit kube kube/api/v1alpha1 locality
+kube/intents: internal/kube/writelimit kube kube/api/v1alpha1 locality
 kube/laptop: kube/pod internal/kube/kubenames
-kube/link: internal/kube/connectiontest internal/pages internal/kube/objectsync internal/kube/podsigner kube/api/v1alpha1 kube/corefile kube/exports kube/imports kube/laptop kube/pod peering/enroll internal/kube/inject internal/kube/sidecarsetup internal/ingress internal/ingress/edge internal/kube/gatewayfeed internal/kube/ingresssetup internal/kube/installed
+kube/link: internal/kube/connectiontest internal/api/pages internal/kinds/objectsync internal/kube/podsigner kube/api/v1alpha1 kube/corefile kube/exports kube/imports kube/laptop kube/pod peering/enroll internal/sidecar/inject internal/kube/sidecarsetup internal/ingress internal/ingress/edgepolicy internal/ingress/kubefeed internal/kube/ingresssetup internal/kube/installed
 kube/pod:
 federation/catalog/rulefile:
 federation/gossip: federation/gossip/verdict
 federation/gossip/verdict:
-federation/state: internal/hostnames
+federation/state: internal/machine/hostnames
 federation/internal/ca/rotation: internal/spiffe/bundle internal/spiffe/jwtsvid
-federation/drill: locality internal/reportpage
+federation/drill: locality internal/ui/reportpage
 federation/drill/schedulefile:
-federation/internal/hide: internal/api/routespb internal/kinds/kindspb peering/rpc
-federation/operator: federation/internal/hide internal/machinecatalog federation/internal/lostclients federation/internal/strictmtls internal/api/plaintextpb federation/internal/limits internal/api/routespb internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb federation/internal/rolloutrun federation/internal/apierror federation/internal/errorfailover federation/internal/feature federation/internal/gateways federation/internal/lanes federation/internal/ingresscheck internal/ingress internal/ingress/applied internal/ingress/compile internal/ingress/edge internal/traffic/gatewayapi internal/hostnames internal/hostnames/lookup internal/spiffe/machinetoken federation/internal/maintenancerun internal/external federation/internal/health
-federation/internal/live: federation/internal/hide internal/api/livepb locality federation/internal/diagnose federation/internal/feature federation/internal/health federation/internal/ingresscheck federation/internal/maintenancerun internal/api/plaintextpb internal/external internal/ingress internal/ingress/publiczone internal/localcatalog
-federation/internal/strictmtls: federation/internal/feature federation/internal/membership internal/api/plaintextpb internal/xds/plaintext
+internal/api/hide: internal/api/routespb internal/kinds/kindspb peering/rpc
+federation/operator: internal/api/hide internal/machine/machinecatalog federation/internal/lostclients internal/sidecar/strictmtls internal/api/plaintextpb internal/region/limits internal/api/routespb internal/kinds internal/kinds/kindspb dns federation/drill federation/gossip federation/internal/diagnose internal/region/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/pemfile locality peering/enroll peering/replication peering/rpc peering/token source source/file internal/version internal/api/rolloutpb internal/rollout/rolloutrun internal/feature/apierror internal/rollout/errorfailover internal/feature internal/eastwest internal/eastwest/lanes internal/ingress/ingresscheck internal/ingress internal/ingress/applied internal/ingress/compile internal/ingress/edgepolicy internal/policy/gatewayapi internal/machine/hostnames internal/machine/lookup internal/spiffe/machinetoken internal/machine/maintenancerun internal/egress/external internal/feature/health
+internal/ui/live: internal/api/hide internal/api/livepb locality federation/internal/diagnose internal/feature internal/feature/health internal/ingress/ingresscheck internal/machine/maintenancerun internal/api/plaintextpb internal/egress/external internal/ingress internal/ingress/publiczone internal/sidecar/localcatalog
+internal/sidecar/strictmtls: internal/feature internal/region/membership internal/api/plaintextpb internal/sidecar/plaintext
 federation/internal/support: internal/api/supportpb
-federation/internal/feature: federation/state
-federation/internal/reconcile: federation/state
-federation/internal/apierror: federation/state peering/rpc
+internal/feature: federation/state
+internal/feature/reconcile: federation/state
+internal/feature/apierror: federation/state peering/rpc
 federation/internal/clock:
-federation/internal/limits: federation/state
+internal/region/limits: federation/state
 federation/internal/simulation:
 federation/internal/ca/keystore: federation/gossip federation/state internal/spiffe/jwtsvid
 federation/internal/datadir: federation/gossip federation/internal/ca/keystore federation/state
-federation/internal/membership: peering/enroll peering/port peering/rpc
-federation/internal/addresses: federation/gossip federation/internal/datadir federation/internal/membership peering/enroll peering/port
-federation/internal/consensus: federation/internal/limits federation/internal/membership federation/state peering/enroll peering/port
-federation/internal/readiness: dns federation/internal/consensus federation/internal/addresses
-federation/internal/publisher: federation/internal/limits federation/state source source/probe federation/internal/setmerge internal/hostnames
-federation/internal/diagnose: federation/internal/limits federation/drill federation/gossip federation/internal/ca/provenance federation/internal/ca/rotation federation/internal/membership federation/internal/publisher federation/state internal/spiffe/bundle locality peering/replication peering/rpc source/file federation/internal/feature internal/ingress/publiczone peering/token federation/internal/health internal/ingress
-federation/internal/loadreport: internal/api/loadpb peering/rpc federation/internal/feature federation/internal/apierror internal/golden
-federation/internal/errorfailover: federation/internal/loadreport federation/state locality federation/internal/feature federation/internal/reconcile
-federation/internal/lanes: federation/state federation/internal/feature federation/internal/reconcile internal/ingress/publiczone
+internal/region/membership: peering/enroll peering/port peering/rpc
+federation/internal/addresses: federation/gossip federation/internal/datadir internal/region/membership peering/enroll peering/port
+internal/region/consensus: internal/region/limits internal/region/membership federation/state peering/enroll peering/port
+federation/internal/readiness: dns internal/region/consensus federation/internal/addresses
+federation/internal/publisher: internal/region/limits federation/state source source/probe internal/machine/setmerge internal/machine/hostnames
+federation/internal/diagnose: internal/region/limits federation/drill federation/gossip federation/internal/ca/provenance federation/internal/ca/rotation internal/region/membership federation/internal/publisher federation/state internal/spiffe/bundle locality peering/replication peering/rpc source/file internal/feature internal/ingress/publiczone peering/token internal/feature/health internal/ingress
+internal/signals/loadreport: internal/api/loadpb peering/rpc internal/feature internal/feature/apierror internal/signals
+internal/rollout/errorfailover: internal/signals/loadreport federation/state locality internal/feature internal/feature/reconcile
+internal/eastwest/lanes: federation/state internal/feature internal/feature/reconcile internal/ingress/publiczone
 federation/internal/reachability: source/probe
-federation/internal/gateways: federation/state internal/tunnel federation/internal/feature federation/internal/reconcile
-federation/internal/objects: federation/internal/consensus federation/internal/membership federation/internal/reachability federation/state federation/internal/reconcile
-federation/internal/ca/issuer: federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/ca/keystore federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle peering/enroll
-federation/internal/registry: federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/rotation federation/state peering/enroll peering/replication peering/rpc peering/port
-federation/internal/ca/rotator: federation/internal/registry federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/jwtsvid internal/spiffe/upstreamca peering/enroll peering/rpc
-federation/internal/ca/provenance: federation/internal/consensus federation/internal/membership federation/internal/ca/rotation federation/state peering/rpc
-federation/internal/admission: federation/internal/limits federation/gossip federation/internal/registry federation/internal/ca/issuer federation/internal/consensus federation/internal/ca/keystore federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state kube/attest peering/enroll peering/rpc peering/token internal/kube/inject internal/ingress internal/kube/ingresssetup
-federation/internal/ca/workloads: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/spiffe/jwtsvid peering/enroll peering/token internal/spiffe/machinetoken
-federation/internal/ca/federatedbundles: federation/internal/ca/issuer federation/internal/consensus federation/internal/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle federation/internal/reconcile
-federation/internal/drillrun: internal/host/files dns federation/drill federation/internal/loadreport federation/internal/consensus federation/internal/membership federation/state peering/port source/probe federation/internal/reconcile
-federation/internal/rollout: federation/internal/loadreport internal/golden
-federation/internal/rolloutrun: federation/internal/consensus federation/internal/drillrun federation/internal/loadreport federation/internal/membership federation/internal/rollout federation/state federation/internal/apierror federation/internal/feature federation/internal/reconcile internal/api/rolloutpb internal/golden
-federation/internal/kubecluster: federation/internal/rolloutrun internal/kube/objectsync federation/drill federation/internal/consensus federation/internal/drillrun federation/internal/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents kube/pod internal/kube/localsource internal/localcatalog internal/ingress/compile internal/kube/gatewaysync internal/kube/ingressreport internal/kube/ingresssetup federation/internal/setmerge internal/external internal/kube/kubenames
-federation/internal/lostclients: federation/internal/feature federation/internal/reconcile federation/state
-federation/internal/xdsserver: federation/internal/membership federation/internal/addresses internal/xds peering/port peering/rpc
-federation: internal/api/keysetspb internal/ingress/keysets federation/internal/hide federation/internal/lostclients federation/internal/strictmtls federation/internal/gateways federation/internal/lanes internal/tunnel federation/internal/live internal/api/livepb internal/api/routespb federation/internal/errorfailover federation/internal/support internal/api/supportpb federation/internal/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock federation/internal/consensus federation/internal/datadir federation/internal/diagnose federation/internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster federation/internal/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness federation/internal/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe federation/internal/feature internal/xds/lrs internal/kube/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup federation/internal/publicdns internal/ratelimit federation/internal/ingresscheck federation/internal/hostendpoints internal/hostnames/lookup federation/internal/leases federation/internal/externalcheck internal/external federation/internal/maintenancerun federation/internal/apierror federation/internal/health federation/internal/taprelay internal/golden internal/kube/inject/webhook
-federation/inpod: federation/internal/datadir federation federation/gossip federation/internal/membership kube kube/pod peering/enroll peering/token
+internal/eastwest: federation/state internal/eastwest/tunnel internal/feature internal/feature/reconcile
+federation/internal/objects: internal/region/consensus internal/region/membership federation/internal/reachability federation/state internal/feature/reconcile
+federation/internal/ca/issuer: federation/internal/clock internal/region/consensus federation/internal/datadir federation/internal/ca/keystore internal/region/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle peering/enroll
+federation/internal/registry: federation/internal/ca/issuer internal/region/consensus federation/internal/ca/keystore internal/region/membership federation/internal/ca/rotation federation/state peering/enroll peering/replication peering/rpc peering/port
+federation/internal/ca/rotator: federation/internal/registry federation/internal/ca/issuer internal/region/consensus federation/internal/ca/keystore internal/region/membership federation/internal/ca/rotation federation/state internal/spiffe/jwtsvid internal/spiffe/upstreamca peering/enroll peering/rpc
+federation/internal/ca/provenance: internal/region/consensus internal/region/membership federation/internal/ca/rotation federation/state peering/rpc
+federation/internal/admission: internal/region/limits federation/gossip federation/internal/registry federation/internal/ca/issuer internal/region/consensus federation/internal/ca/keystore internal/region/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state kube/attest peering/enroll peering/rpc peering/token internal/sidecar/inject internal/ingress internal/kube/ingresssetup
+federation/internal/ca/workloads: federation/internal/ca/issuer internal/region/consensus internal/region/membership federation/internal/ca/provenance federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/spiffe/jwtsvid peering/enroll peering/token internal/spiffe/machinetoken
+federation/internal/ca/federatedbundles: federation/internal/ca/issuer internal/region/consensus internal/region/membership federation/internal/ca/rotation federation/state internal/spiffe/bundle internal/feature/reconcile
+internal/drillrun: internal/host/files dns federation/drill internal/signals/loadreport internal/region/consensus internal/region/membership federation/state peering/port source/probe internal/feature/reconcile
+internal/rollout: internal/signals/loadreport internal/signals
+internal/rollout/rolloutrun: internal/region/consensus internal/drillrun internal/signals/loadreport internal/region/membership internal/rollout federation/state internal/feature/apierror internal/feature internal/feature/reconcile internal/api/rolloutpb internal/signals
+federation/internal/kubecluster: internal/rollout/rolloutrun internal/kinds/objectsync federation/drill internal/region/consensus internal/drillrun internal/region/membership federation/state internal/kube/podsigner kube kube/api/v1alpha1 kube/exports kube/imports kube/intents kube/pod internal/sidecar/localsource internal/sidecar/localcatalog internal/ingress/compile internal/ingress/kubesync internal/ingress/secretreport internal/kube/ingresssetup internal/machine/setmerge internal/egress/external internal/kube/kubenames
+federation/internal/lostclients: internal/feature internal/feature/reconcile federation/state
+federation/internal/xdsserver: internal/region/membership federation/internal/addresses internal/xds peering/port peering/rpc
+federation: internal/api/keysetspb internal/ingress/keysets internal/api/hide federation/internal/lostclients internal/sidecar/strictmtls internal/eastwest internal/eastwest/lanes internal/eastwest/tunnel internal/ui/live internal/api/livepb internal/api/routespb internal/rollout/errorfailover federation/internal/support internal/api/supportpb internal/signals/loadreport internal/kinds internal/kinds/kindspb dns federation/gossip federation/internal/admission federation/internal/registry federation/internal/ca/issuer federation/internal/clock internal/region/consensus federation/internal/datadir federation/internal/diagnose internal/drillrun federation/internal/ca/keystore federation/internal/kubecluster internal/region/membership federation/internal/objects federation/internal/ca/federatedbundles federation/internal/ca/provenance federation/internal/publisher federation/internal/reachability federation/internal/readiness internal/rollout/rolloutrun federation/internal/ca/rotation federation/internal/ca/rotator federation/internal/addresses federation/internal/ca/workloads federation/internal/xdsserver federation/operator federation/state internal/xds kube kube/exports locality peering/enroll peering/port peering/replication peering/rpc peering/token source/file source/probe internal/feature internal/signals/lrs internal/sidecar/inject internal/ingress/applied internal/ingress/compile internal/ingress/publiczone internal/kube/ingresssetup internal/ingress/publicdns internal/ingress/ratelimit internal/ingress/ingresscheck internal/machine/hostendpoints internal/machine/lookup internal/machine/leases federation/internal/externalcheck internal/egress/external internal/machine/maintenancerun internal/feature/apierror internal/feature/health internal/signals/taprelay internal/signals internal/sidecar/webhook
+federation/inpod: federation/internal/datadir federation federation/gossip internal/region/membership kube kube/pod peering/enroll peering/token
 internal/api/loadpb:
 internal/api/plaintextpb:
-internal/convert: source/file internal/hostnames internal/machine/definition
+internal/convert: source/file internal/machine/hostnames internal/machine/definition
 internal/follow: locality
-internal/localcatalog: locality
-internal/tunnel:
-internal/capture:
-internal/kube/mesh: internal/kube/podsigner kube/laptop internal/kube/inject internal/kube/kubenames internal/xds/envoyprocess
-internal/traffic/gatewayapi:
-internal/traffic/kindtest:
-internal/kinds: internal/traffic/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file internal/ingress internal/ingress/edge internal/hostnames internal/external internal/traffic/egress
+internal/sidecar/localcatalog: locality
+internal/eastwest/tunnel:
+internal/sidecar/capture:
+internal/xds/podpatch: internal/kube/podsigner kube/laptop internal/sidecar/inject internal/kube/kubenames internal/xds/envoyprocess
+internal/policy/gatewayapi:
+internal/kinds/kindtest:
+internal/kinds: internal/policy/gatewayapi internal/pemfile internal/spiffe/bundle locality source/file internal/ingress internal/ingress/edgepolicy internal/machine/hostnames internal/egress/external internal/egress
 internal/api/livepb:
 internal/ui: internal/api/livepb internal/api/loadpb internal/api/rolloutpb
 internal/api/routespb:
@@ -106,14 +106,14 @@ internal/kinds/kindspb:
 internal/api/supportpb:
 internal/redact:
 internal/api/rolloutpb:
-internal/reportpage:
-internal/pages:
+internal/ui/reportpage:
+internal/api/pages:
 internal/version:
 internal/kube/podsigner: peering/svid
-internal/kube/ratelimit:
+internal/kube/writelimit:
 internal/kube/connectiontest: peering/enroll
-internal/kube/api/v1alpha1: internal/traffic/egress internal/ingress/edge internal/external
-internal/kube/objectsync: internal/kube/api/v1alpha1 internal/kube/ratelimit internal/traffic/gatewayapi kube kube/api/v1alpha1 internal/localcatalog internal/traffic/egress internal/external
+internal/kinds/v1alpha1: internal/egress internal/ingress/edgepolicy internal/egress/external
+internal/kinds/objectsync: internal/kinds/v1alpha1 internal/kube/writelimit internal/policy/gatewayapi kube kube/api/v1alpha1 internal/sidecar/localcatalog internal/egress internal/egress/external
 internal/host/accounts:
 internal/pemfile:
 internal/spiffe/bundle: internal/pemfile
@@ -126,77 +126,77 @@ internal/spiffe/workloadapi: internal/host/accounts internal/spiffe/bundle inter
 internal/host/logqueue:
 internal/spiffe/reload:
 internal/host/systemd:
-internal/xds: internal/xds/ir internal/xds/lrs internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc locality internal/xds/translate/transparent internal/ingress internal/xds/translate/edgeproxy internal/api/meshpb internal/machinecatalog internal/external internal/golden internal/xds/signals internal/xds/tap internal/xds/plaintext/accesslog
-internal/xds/bootstrap: internal/xds/ir internal/xds/translate internal/xds/translate/eastwest internal/xds/translate/envoy internal/xds/translate/grpc peering/svid internal/ingress
+internal/xds: internal/xds/ir internal/signals/lrs internal/xds/translate internal/eastwest/eastwestxds internal/xds/translate/envoy internal/xds/translate/grpc locality internal/sidecar/sidecarxds internal/ingress internal/ingress/ingressxds internal/api/meshpb internal/machine/machinecatalog internal/egress/external internal/signals internal/signals/envoystats internal/signals/tap internal/xds/plaintext/accesslog
+internal/xds/bootstrap: internal/xds/ir internal/xds/translate internal/eastwest/eastwestxds internal/xds/translate/envoy internal/xds/translate/grpc peering/svid internal/ingress
 internal/xds/inprocess: internal/xds/translate/grpc
-internal/xds/ir: internal/follow internal/tunnel locality internal/external internal/golden
-internal/xds/lrs: internal/xds/ir internal/xds/translate internal/external
-internal/xds/plaintext:
+internal/xds/ir: internal/follow internal/eastwest/tunnel locality internal/egress/external internal/signals
+internal/signals/lrs: internal/xds/ir internal/xds/translate internal/egress/external
+internal/sidecar/plaintext:
 internal/xds/relay: peering/svid peering/rpc internal/xds/translate/grpc
 internal/xds/summary: internal/xds/ir internal/xds/translate internal/xds/translate/envoy
 internal/xds/translate: internal/xds/ir
-internal/xds/translate/eastwest: internal/tunnel internal/xds/ir internal/xds/translate internal/xds/translate/envoy
-internal/xds/translate/envoy: internal/xds/ir internal/xds/translate internal/ratelimit/descriptor internal/external internal/xds/envoyprocess
+internal/eastwest/eastwestxds: internal/eastwest/tunnel internal/xds/ir internal/xds/translate internal/xds/translate/envoy
+internal/xds/translate/envoy: internal/xds/ir internal/xds/translate internal/ratelimit/descriptor internal/egress/external internal/xds/envoyprocess
 internal/xds/translate/grpc: internal/xds/ir internal/xds/translate
-internal/kube/inject: internal/capture internal/kube/podtoken internal/xds/envoyprocess
-internal/kube/localsource: internal/kube/inject internal/localcatalog kube kube/imports
-internal/kube/sidecarsetup: internal/kube/inject
-internal/traffic/egress:
-internal/xds/translate/transparent: internal/xds/ir internal/xds/translate internal/xds/translate/envoy internal/external
-internal/kube/cni: internal/capture internal/kube/inject
-internal/ingress: internal/ingress/edge
+internal/sidecar/inject: internal/sidecar/capture internal/kube/podtoken internal/xds/envoyprocess
+internal/sidecar/localsource: internal/sidecar/inject internal/sidecar/localcatalog kube kube/imports
+internal/kube/sidecarsetup: internal/sidecar/inject
+internal/egress:
+internal/sidecar/sidecarxds: internal/xds/ir internal/xds/translate internal/xds/translate/envoy internal/egress/external
+internal/sidecar/cni: internal/sidecar/capture internal/sidecar/inject
+internal/ingress: internal/ingress/edgepolicy
 internal/api/ratelimitpb:
 internal/api/keysetspb:
 internal/ingress/keysets: internal/api/keysetspb internal/ingress
-internal/ingress/applied: internal/ingress/compile internal/ingress/edge internal/traffic/gatewayapi
-internal/ingress/compile: internal/ingress internal/ingress/edge internal/traffic/gatewayapi
-internal/ingress/edge:
+internal/ingress/applied: internal/ingress/compile internal/ingress/edgepolicy internal/policy/gatewayapi
+internal/ingress/compile: internal/ingress internal/ingress/edgepolicy internal/policy/gatewayapi
+internal/ingress/edgepolicy:
 internal/ingress/envoyadmin:
-internal/ratelimit: internal/api/ratelimitpb internal/ingress internal/ingress/edge internal/ratelimit/descriptor
+internal/ingress/ratelimit: internal/api/ratelimitpb internal/ingress internal/ingress/edgepolicy internal/ratelimit/descriptor
 internal/ratelimit/descriptor:
-internal/xds/translate/edgefilters: internal/api/keysetspb internal/ingress internal/ingress/edge internal/ratelimit/descriptor internal/xds/translate internal/xds/translate/envoy internal/xds/ir
-federation/internal/publicdns: federation/internal/feature internal/api/publicdnspb internal/ingress internal/ingress/publiczone source
+internal/ingress/edgefilters: internal/api/keysetspb internal/ingress internal/ingress/edgepolicy internal/ratelimit/descriptor internal/xds/translate internal/xds/translate/envoy internal/xds/ir
+internal/ingress/publicdns: internal/feature internal/api/publicdnspb internal/ingress internal/ingress/publiczone source
 internal/api/publicdnspb:
 internal/ingress/publiczone:
-internal/kube/gatewayfeed: internal/ingress/compile internal/ingress/edge kube
-internal/kube/gatewaysync: internal/ingress internal/ingress/compile internal/ingress/edge internal/kube/gatewayfeed internal/kube/ingressreport internal/kube/ingresssetup internal/kube/objectsync internal/kube/ratelimit internal/localcatalog
-internal/kube/ingresscontroller: internal/ingress internal/ingress/compile internal/kube/gatewayfeed internal/kube/ingressreport internal/kube/ingresssetup internal/kube/inject internal/kube/podtoken internal/xds/envoyprocess
-internal/kube/ingressreport: internal/host/files internal/ingress/compile peering/svid
+internal/ingress/kubefeed: internal/ingress/compile internal/ingress/edgepolicy kube
+internal/ingress/kubesync: internal/ingress internal/ingress/compile internal/ingress/edgepolicy internal/ingress/kubefeed internal/ingress/secretreport internal/kube/ingresssetup internal/kinds/objectsync internal/kube/writelimit internal/sidecar/localcatalog
+internal/ingress/provisioner: internal/ingress internal/ingress/compile internal/ingress/kubefeed internal/ingress/secretreport internal/kube/ingresssetup internal/sidecar/inject internal/kube/podtoken internal/xds/envoyprocess
+internal/ingress/secretreport: internal/host/files internal/ingress/compile peering/svid
 internal/kube/ingresssetup:
-internal/kube/installed: internal/kube/ingresssetup internal/kube/inject internal/kube/sidecarsetup
-internal/xds/translate/edgeproxy: internal/ingress internal/xds/ir internal/xds/translate internal/xds/translate/edgefilters internal/xds/translate/envoy
-federation/internal/ingresscheck: internal/ingress/keysets federation/internal/feature federation/internal/reconcile federation/state internal/ingress/applied internal/ingress/compile internal/ingress
+internal/kube/installed: internal/kube/ingresssetup internal/sidecar/inject internal/kube/sidecarsetup
+internal/ingress/ingressxds: internal/ingress internal/xds/ir internal/xds/translate internal/ingress/edgefilters internal/xds/translate/envoy
+internal/ingress/ingresscheck: internal/ingress/keysets internal/feature internal/feature/reconcile federation/state internal/ingress/applied internal/ingress/compile internal/ingress
 internal/spiffe/machinetoken: peering/enroll peering/token
-federation/internal/hostendpoints: federation/internal/feature federation/state internal/hostnames internal/hostnames/lookup source
-internal/hostnames:
-internal/hostnames/lookup: internal/hostnames
-internal/lease: internal/spiffe/machinetoken peering/enroll peering/token
+internal/machine/hostendpoints: internal/feature federation/state internal/machine/hostnames internal/machine/lookup source
+internal/machine/hostnames:
+internal/machine/lookup: internal/machine/hostnames
+internal/machine/lease: internal/spiffe/machinetoken peering/enroll peering/token
 internal/machine/check: internal/host/files internal/machine/definition internal/pemfile source/probe
-internal/machine/definition: internal/host/files internal/lease internal/pemfile source/file
+internal/machine/definition: internal/host/files internal/machine/lease internal/pemfile source/file
 internal/machine/program: internal/host/accounts
-internal/machine/registrar: internal/host/files internal/lease internal/machine/check internal/machine/definition internal/spiffe/machinekey internal/spiffe/machinetoken peering/enroll peering/token
-federation/internal/leases: federation/internal/feature federation/internal/limits federation/internal/setmerge internal/lease internal/spiffe/machinetoken peering/enroll peering/port peering/token source source/probe
-federation/internal/setmerge:
-federation/internal/externalcheck: federation/internal/feature internal/external
+internal/machine/registrar: internal/host/files internal/machine/lease internal/machine/check internal/machine/definition internal/spiffe/machinekey internal/spiffe/machinetoken peering/enroll peering/token
+internal/machine/leases: internal/feature internal/region/limits internal/machine/setmerge internal/machine/lease internal/spiffe/machinetoken peering/enroll peering/port peering/token source source/probe
+internal/machine/setmerge:
+federation/internal/externalcheck: internal/feature internal/egress/external
 internal/api/meshpb:
-internal/external: internal/hostnames internal/hostnames/lookup internal/traffic/egress
-internal/flush: internal/host/sockets
+internal/egress/external: internal/machine/hostnames internal/machine/lookup internal/egress
+internal/sidecar/flush: internal/host/sockets
 internal/host/sockets:
-internal/machine/mesh: internal/flush internal/host/sockets internal/api/meshpb internal/capture internal/host/files internal/machine/mesh/resolver internal/retry internal/spiffe/machinekey internal/version internal/xds/bootstrap internal/xds/relay peering/enroll peering/rpc peering/svid internal/xds/envoyprocess
+internal/machine/mesh: internal/sidecar/flush internal/host/sockets internal/api/meshpb internal/sidecar/capture internal/host/files internal/machine/mesh/resolver internal/retry internal/spiffe/machinekey internal/version internal/xds/bootstrap internal/xds/relay peering/enroll peering/rpc peering/svid internal/xds/envoyprocess
 internal/machine/mesh/resolver: internal/api/meshpb
-internal/machinecatalog: internal/traffic/egress
-federation/internal/maintenancerun: federation/internal/feature federation/internal/reconcile federation/state
-federation/internal/health: federation/internal/feature
-federation/internal/taprelay: federation/internal/apierror federation/internal/feature internal/api/tappb internal/xds/tap peering/rpc
+internal/machine/machinecatalog: internal/egress
+internal/machine/maintenancerun: internal/feature internal/feature/reconcile federation/state
+internal/feature/health: internal/feature
+internal/signals/taprelay: internal/feature/apierror internal/feature internal/api/tappb internal/signals/tap peering/rpc
 internal/api/tappb:
-internal/golden:
-internal/xds/signals: internal/external internal/golden internal/xds/ir
-internal/xds/tap: internal/api/tappb internal/external internal/xds/ir
+internal/signals:
+internal/signals/envoystats: internal/egress/external internal/signals internal/xds/ir
+internal/signals/tap: internal/api/tappb internal/egress/external internal/xds/ir
 internal/kube/kubenames:
 internal/kube/podtoken:
 internal/xds/envoyprocess:
-internal/xds/plaintext/accesslog: internal/machinecatalog internal/xds/plaintext internal/xds/translate/transparent
-internal/kube/inject/webhook: internal/kube/inject
+internal/xds/plaintext/accesslog: internal/machine/machinecatalog internal/sidecar/plaintext internal/sidecar/sidecarxds
+internal/sidecar/webhook: internal/sidecar/inject
 `
 
 func TestPackagesImportWhatThePlanSays(t *testing.T) {

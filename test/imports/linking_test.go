@@ -12,18 +12,18 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 	// Every typed client imports the scheme, and with it all API groups.
 	{"the Kubernetes clientset", "k8s.io/client-go/kubernetes/scheme", `
 		cmd/federator cmd/federator/internal/cluster cmd/federator/internal/replica cmd/federator/internal/service deploy docs
-		federation federation/inpod federation/internal/admission federation/internal/kubecluster internal/kube/cni
-		internal/kube/gatewaysync internal/kube/ingresscontroller internal/kube/localsource internal/kube/mesh
-		internal/kube/objectsync internal/kube/podsigner kube kube/attest kube/exports kube/imports kube/intents kube/laptop
+		federation federation/inpod federation/internal/admission federation/internal/kubecluster internal/sidecar/cni
+		internal/ingress/kubesync internal/ingress/provisioner internal/sidecar/localsource internal/xds/podpatch
+		internal/kinds/objectsync internal/kube/podsigner kube kube/attest kube/exports kube/imports kube/intents kube/laptop
 		kube/link kube/pod
 	`},
 	{"Envoy's API", "github.com/envoyproxy/go-control-plane/envoy/config/core/v3", `
 		cmd/federator cmd/federator/internal/cluster cmd/federator/internal/demo cmd/federator/internal/identity
-		cmd/federator/internal/replica cmd/federator/internal/service cmd/federator/internal/sidecar deploy docs federation
-		federation/inpod federation/internal/taprelay federation/internal/xdsserver internal/machine/mesh internal/ratelimit
-		internal/spiffe/workloadapi internal/xds internal/xds/bootstrap internal/xds/ir internal/xds/lrs
-		internal/xds/plaintext/accesslog internal/xds/relay internal/xds/signals internal/xds/tap internal/xds/translate
-		internal/xds/translate/eastwest internal/xds/translate/edgefilters internal/xds/translate/edgeproxy
+		cmd/federator/internal/replica cmd/federator/internal/service cmd/federator/internal/podagent deploy docs federation
+		federation/inpod internal/signals/taprelay federation/internal/xdsserver internal/machine/mesh internal/ingress/ratelimit
+		internal/spiffe/workloadapi internal/xds internal/xds/bootstrap internal/xds/ir internal/signals/lrs
+		internal/xds/plaintext/accesslog internal/xds/relay internal/signals/envoystats internal/signals/tap internal/xds/translate
+		internal/eastwest/eastwestxds internal/ingress/edgefilters internal/ingress/ingressxds
 		internal/xds/translate/grpc test/internal/transparency
 	`},
 }

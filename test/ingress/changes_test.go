@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/traffic"
 )
 
 // underLoad sends requests until the function that it returns is called. Each must be answered by a backend.

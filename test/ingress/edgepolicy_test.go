@@ -17,12 +17,12 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/ratelimit"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/ingress/ratelimit"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/xds"
 )
 
@@ -64,12 +64,12 @@ func (g *guarded) start(t *testing.T) {
 // protect gives the cluster a policy, which may be invalid, for the Gateway edge or for a route.
 func (g *guarded) protect(t *testing.T, target, settings string) {
 	t.Helper()
-	spec := &edge.Policy{TargetRefs: []edge.TargetRef{{Kind: "HTTPRoute", Name: target}}}
+	spec := &edgepolicy.Policy{TargetRefs: []edgepolicy.TargetRef{{Kind: "HTTPRoute", Name: target}}}
 	if target == "edge" {
 		spec.TargetRefs[0].Kind = "Gateway"
 	}
 	ok(t, yaml.UnmarshalStrict([]byte(settings), spec))
-	origin := traffic.Origin{Kind: edge.Kind, Cluster: "west-1", Namespace: "shop", Name: target}
+	origin := traffic.Origin{Kind: edgepolicy.Kind, Cluster: "west-1", Namespace: "shop", Name: target}
 	g.replica.Store.Cluster().SetPolicy(&traffic.Object{Origin: origin, Spec: spec})
 }
 
@@ -140,8 +140,8 @@ func (g *guarded) apiKeys(t *testing.T) {
 	g.http.expect(t, "401", "http://keys/")
 	g.setKey(second)
 	g.http.awaitWith(t, "401", "http://keys/", "X-Api-Key: "+first)
-	equal(t, "the consumer", g.http.must(t, "http://keys/", "X-Api-Key: "+second).received.Header.Get(edge.ConsumerHeader), "acme")
-	equal(t, "a forged consumer", g.http.must(t, "http://public/", edge.ConsumerHeader+": acme").received.Header.Get(edge.ConsumerHeader), "")
+	equal(t, "the consumer", g.http.must(t, "http://keys/", "X-Api-Key: "+second).received.Header.Get(edgepolicy.ConsumerHeader), "acme")
+	equal(t, "a forged consumer", g.http.must(t, "http://public/", edgepolicy.ConsumerHeader+": acme").received.Header.Get(edgepolicy.ConsumerHeader), "")
 
 	var shown string
 	for config := range g.replica.Configs("shop/edge-gateway", "") {

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/kube/mesh"
+	"github.com/federator/federator/internal/xds/podpatch"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -82,8 +82,8 @@ func meshPointsServicesAtEnvoy(s *site) {
 	s.kubectl("-n", "shop", "delete", "-f", manifest)
 }
 
-func (m meshedAPI) workload() *mesh.Workload {
-	w, err := mesh.Named("shop", "api")
+func (m meshedAPI) workload() *podpatch.Workload {
+	w, err := podpatch.Named("shop", "api")
 	must(m.t, err)
 	must(m.t, w.Read(m.t.Context(), m.cluster))
 	return w
@@ -93,7 +93,7 @@ func (m meshedAPI) workload() *mesh.Workload {
 func (m meshedAPI) apply(memory string, waiting func()) error {
 	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
 	defer cancel()
-	w, a := m.workload(), &mesh.Addition{Image: "envoy", Serve: map[netip.AddrPort]netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:8443"): netip.MustParseAddrPort("127.0.0.1:8080")}}
+	w, a := m.workload(), &podpatch.Addition{Image: "envoy", Serve: map[netip.AddrPort]netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:8443"): netip.MustParseAddrPort("127.0.0.1:8080")}}
 	if memory != "" {
 		a.Resources = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(memory)}
 	}

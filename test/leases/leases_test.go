@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/machines"
 	"github.com/federator/federator/internal/test/suite"

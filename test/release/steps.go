@@ -114,8 +114,8 @@ func steps() []step {
 		withSidecars = "^Test(SidecarCluster|Programs)"
 		conformance  = "^Test(IngressCluster|IPv4Federation)"
 		ownClusters  = "^Test(Expose|Helm|Networks)"
-		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./federation/internal/rollout"
-		fullPackages = "./cmd/federator ./federation/drill ./federation/internal/errorfailover ./internal/spiffe/upstreamca"
+		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./internal/rollout"
+		fullPackages = "./cmd/federator ./federation/drill ./internal/rollout/errorfailover ./internal/spiffe/upstreamca"
 	)
 	return []step{
 		// CI runs the package tests under the race detector, which leaves some out and shortens others.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/traffic/canary"
 	"github.com/federator/federator/test/internal/network"
 )
 

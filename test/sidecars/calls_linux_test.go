@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/localcatalog"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
 )
 
 func (p *pod) port(number uint16) netip.AddrPort { return netip.AddrPortFrom(p.IP(), number) }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/localcatalog"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
 )
 
 func TestChangesFailNoRequest(t *testing.T) {

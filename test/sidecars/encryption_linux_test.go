@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/localcatalog"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/test/internal/load"
 )
 

@@ -27,12 +27,12 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/external"
-	"github.com/federator/federator/internal/localcatalog"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/lrs"
 )
 
 // internet has the real server of some names, and a bystander that no name leads to.

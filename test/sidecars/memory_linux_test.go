@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/test/internal/transparency"
 )
 

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/localcatalog"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/internal/xds/bootstrap"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 	"github.com/federator/federator/test/internal/network/wan"
 )
 
@@ -30,7 +30,7 @@ func (w *site) startGateway() catalog.Gateway {
 	p.limits.Memory = gatewayMemory
 	w.gateway = p
 	p.spec.Account = catalog.GatewayAccount
-	gateway := eastwest.Gateway{Name: "g", Address: p.IP(), Advertise: []string{p.port(catalog.GatewayTunnelPort).String()}}
+	gateway := eastwestxds.Gateway{Name: "g", Address: p.IP(), Advertise: []string{p.port(catalog.GatewayTunnelPort).String()}}
 	p.relayToReplica()
 	config := p.writeIdentity().Gateway(gateway, p.dir, netip.MustParseAddrPort(gatewayAdmin))
 	p.startEnvoy(bootstrap.LimitMemory(config, fmt.Sprint(gatewayMemory)))

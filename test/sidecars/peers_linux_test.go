@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/localcatalog"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 

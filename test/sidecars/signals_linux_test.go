@@ -14,8 +14,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/tappb"
-	"github.com/federator/federator/internal/traffic/access"
-	"github.com/federator/federator/internal/xds/tap"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/signals/tap"
 )
 
 func TestASidecarReportsEachRequestAndConnectionOnce(t *testing.T) {

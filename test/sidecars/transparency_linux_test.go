@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/traffic/access"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/transparency"
 )

@@ -15,9 +15,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/traffic/canary"
 )
 
 // rolloutScenario has the services shop and shop-v2 in every region. A grpc-go client in every

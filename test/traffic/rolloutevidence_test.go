@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/traffic/canary"
 )
 
 // startBlueGreen switches a grpc-go client in west to v2, in a step that cannot pass. It returns the new version.

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/summary"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )

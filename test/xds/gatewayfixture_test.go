@@ -18,12 +18,12 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/test/await"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/envoyprocess"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 )
 
 const gatewayAccount = "federator-system/" + catalog.GatewayAccount
@@ -94,7 +94,7 @@ func (n *networks) publishLanes() {
 
 // gateway is a running Envoy.
 type gateway struct {
-	eastwest.Gateway
+	eastwestxds.Gateway
 	*testenvoy.Process
 	server *xdsserver.Server
 	svid   string
@@ -105,7 +105,7 @@ func (g *gateway) port(number uint16) netip.AddrPort { return netip.AddrPortFrom
 
 // newGateway returns a gateway that advertises its own tunnel port, and is not started yet.
 func newGateway(t testing.TB, s *xdsserver.Server, name string) *gateway {
-	g := &gateway{Gateway: eastwest.Gateway{Name: name, Address: freeAddress(t).Addr()}, server: s, svid: s.SVID(gatewayAccount, time.Now())}
+	g := &gateway{Gateway: eastwestxds.Gateway{Name: name, Address: freeAddress(t).Addr()}, server: s, svid: s.SVID(gatewayAccount, time.Now())}
 	g.admin, g.Advertise = g.port(7448), []string{g.port(catalog.GatewayTunnelPort).String()}
 	return g
 }

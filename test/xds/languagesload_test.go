@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/lrs"
 )
 
 // Java and Node report through the relay.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/traffic"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 

@@ -18,10 +18,10 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/testcatalog"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/traffic"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 

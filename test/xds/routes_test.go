@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/wait"
 )
 

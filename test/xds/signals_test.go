@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/traffic"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/peering/pb"
 )

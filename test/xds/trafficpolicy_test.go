@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/traffic"
 )
 
 // setTrafficPolicy replaces the TrafficPolicy of shop/checkout with settings in JSON.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/test/internal/transparency"
 )

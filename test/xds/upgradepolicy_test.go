@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/traffic/access"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 const (

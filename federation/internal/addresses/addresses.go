@@ -17,9 +17,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/internal/datadir"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 )

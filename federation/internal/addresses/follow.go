@@ -10,8 +10,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/datadir"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 )
 

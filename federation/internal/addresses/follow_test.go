@@ -12,8 +12,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/datadir"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/region/membership"
 )
 
 // phase is what a machine has for a while, and where its only replica must be at the end.

@@ -13,9 +13,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/internal/ca/issuer"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )

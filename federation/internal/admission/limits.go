@@ -3,8 +3,8 @@ package admission
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/limits"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/limits"
 )
 
 // withinLimits refuses a join that would grow the federation beyond a supported limit. The replica's region

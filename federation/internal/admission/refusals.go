@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/region/consensus"
 )
 
 // Unauthenticated callers can cause refusals, so these must not displace other entries of the audit trail. At

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/peering/pb"
 )
 

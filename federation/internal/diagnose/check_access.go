@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/internal/tenancy"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem address-overlap (warning): Two Kubernetes clusters of one network have overlapping pod CIDRs or node addresses. Clients may

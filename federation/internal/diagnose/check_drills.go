@@ -10,8 +10,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/drill"
-	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem drill-running (info): A [drill](drills.md) is running.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/source/file"
 )

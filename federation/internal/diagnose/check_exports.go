@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem export-refused (warning): No [export rule](services.md#restrict-who-may-export-a-service) allows a cluster's export, so it gets

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/gateways"
-	"github.com/federator/federator/federation/internal/lanes"
+	"github.com/federator/federator/internal/eastwest"
+	"github.com/federator/federator/internal/eastwest/lanes"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -54,15 +54,15 @@ func setLane(v *View, state catalog.LaneState, age time.Duration) {
 func loseGateway(ago time.Duration) func(*View, *catalog.Topology) {
 	return func(v *View, t *catalog.Topology) {
 		t.Health["a"] = catalog.GatewayHealth{State: catalog.GatewayUnreachable}
-		snapshotOf[*gateways.Snapshot](v).Gateways = map[string]gateways.Probe{"a": {Since: noon.Add(-ago), Error: "connection refused"}}
+		snapshotOf[*eastwest.Snapshot](v).Gateways = map[string]eastwest.Probe{"a": {Since: noon.Add(-ago), Error: "connection refused"}}
 	}
 }
 
-func cutPath(probe gateways.Probe) func(*View, *catalog.Topology) {
+func cutPath(probe eastwest.Probe) func(*View, *catalog.Topology) {
 	return func(v *View, t *catalog.Topology) {
 		clear(t.Health["a"].Reaches)
 		clear(t.Health["b"].Reaches)
-		snapshotOf[*gateways.Snapshot](v).Paths = map[string]gateways.Probe{"eu-central": probe}
+		snapshotOf[*eastwest.Snapshot](v).Paths = map[string]eastwest.Probe{"eu-central": probe}
 	}
 }
 
@@ -90,10 +90,10 @@ func gatewayCases() []problemCase {
 		{"the gateways have not been probed yet", withNetworks(func(_ *View, t *catalog.Topology) { t.Health = nil }), "", ""},
 		{"there is one gateway", withNetworks(func(_ *View, t *catalog.Topology) { t.Pools["us-west"].Gateways = t.Pools["us-west"].Gateways[:1] }),
 			"info single-gateway gateways of region us-west", "only a"},
-		{"a path is down", withNetworks(cutPath(gateways.Probe{Since: noon, Error: "gateway a: status 503"})), "error path-down path to region eu-central", "status 503"},
+		{"a path is down", withNetworks(cutPath(eastwest.Probe{Since: noon, Error: "gateway a: status 503"})), "error path-down path to region eu-central", "status 503"},
 		{"a silent region cannot be probed", withNetworks(func(v *View, t *catalog.Topology) { t.Health, v.region("eu-central").Reach = nil, catalog.Silent }),
 			"warning region-silent region eu-central", "cannot be probed"},
-		{"a path has not been probed yet", withNetworks(cutPath(gateways.Probe{Since: noon})), "", ""},
+		{"a path has not been probed yet", withNetworks(cutPath(eastwest.Probe{Since: noon})), "", ""},
 		{"a gateway need not report load", func(v *View) {
 			withErrorFailover(v)
 			v.XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Identity: "spiffe://acme.example/ns/federator-system/sa/federator-gateway", LoadReports: "no"}}}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/peering/pb"
 )
 

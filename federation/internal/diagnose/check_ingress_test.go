@@ -3,10 +3,10 @@ package diagnose
 import (
 	"time"
 
-	"github.com/federator/federator/federation/internal/ingresscheck"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/ingresscheck"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // ingressVerdicts is an [ingresscheck.Source]. The tests of package compile show which objects lead to each finding.

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/federator/federator/federation/internal/ingresscheck"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/ingresscheck"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func withExpiryElsewhere(envoy netip.Addr, in time.Duration) func(*View) {

@@ -3,10 +3,10 @@ package diagnose
 import (
 	"net/netip"
 
-	"github.com/federator/federator/federation/internal/ingresscheck"
 	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/ingress/keysets"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func withKeySetFailure(status int, hasKeys bool) func(*View) {

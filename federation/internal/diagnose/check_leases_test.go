@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/leases"
-	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/lease"
+	"github.com/federator/federator/internal/machine/leases"
 )
 
 func withLeases(change func(s *leases.Snapshot, now time.Time)) func(*View) {

@@ -1,6 +1,6 @@
 package diagnose
 
-import "github.com/federator/federator/federation/internal/limits"
+import "github.com/federator/federator/internal/region/limits"
 
 var _ = provoke(
 	problemCase{"the federation has the measured size", func(v *View) {

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem mtls-not-enforced (error, warning): A port that requires mTLS answers in plaintext or asks for no client certificate (error),

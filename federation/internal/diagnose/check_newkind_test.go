@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/kindtest"
+	"github.com/federator/federator/internal/kinds/kindtest"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func TestANewPolicyKindIsCheckedAsAPolicy(t *testing.T) {

@@ -5,11 +5,11 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/externalcheck"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/hostendpoints"
-	"github.com/federator/federator/internal/external"
-	"github.com/federator/federator/internal/hostnames/lookup"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/machine/hostendpoints"
+	"github.com/federator/federator/internal/machine/lookup"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 var failedLookup = lookup.Status{Known: true, Answer: lookup.Answer{Err: errors.New("no such host")}}

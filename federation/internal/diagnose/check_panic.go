@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem service-in-panic (warning): Clients of a service are [sent to failing endpoints](failover.md#panic), although some endpoints

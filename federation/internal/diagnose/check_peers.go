@@ -8,9 +8,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/gossip"
-	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem replica-dead (warning): [A replica died](operations.md#a-replica-died).

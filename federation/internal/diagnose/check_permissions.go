@@ -3,7 +3,7 @@ package diagnose
 import (
 	"time"
 
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem kubernetes-rights (error): The API server denies a replica a [permission](operations.md#missing-crds-or-permissions) that it

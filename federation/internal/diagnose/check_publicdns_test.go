@@ -3,9 +3,9 @@ package diagnose
 import (
 	"net/netip"
 
-	"github.com/federator/federator/federation/internal/publicdns"
+	"github.com/federator/federator/internal/ingress/publicdns"
 	"github.com/federator/federator/internal/ingress/publiczone"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func withPublicDNS(change func(*publicdns.Snapshot)) func(*View) {

@@ -1,6 +1,6 @@
 package diagnose
 
-import "github.com/federator/federator/federation/internal/feature"
+import "github.com/federator/federator/internal/feature"
 
 // Problem rate-limit-without-mtls (warning): A TrafficPolicy has [limits by caller or for the region](routes.md#rate-limits), but the
 // service does not require mTLS, so its servers do not enforce them.

@@ -1,6 +1,6 @@
 package diagnose
 
-import "github.com/federator/federator/internal/traffic"
+import "github.com/federator/federator/internal/policy/traffic"
 
 var _ = provoke(problemCase{"a service without mTLS limits its callers", func(v *View) {
 	v.Services[0].Traffic = &traffic.Config{Policy: traffic.Effective{

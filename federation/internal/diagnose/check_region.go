@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem not-ready (warning): The replica is still starting, or another server is using its DNS or HTTP port.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problems trust-wider, trust-removed (warning): The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/health"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )

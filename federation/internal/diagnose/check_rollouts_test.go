@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/rolloutrun"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/rollout/rolloutrun"
 )
 
 func withRollout(b canary.Ballot) func(*View) {

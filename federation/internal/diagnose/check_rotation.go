@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/internal/ca/rotation"
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/peering/pb"
 )
 

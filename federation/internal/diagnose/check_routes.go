@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/token"
 )
 

@@ -2,8 +2,8 @@ package diagnose
 
 import (
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // withStatus adds the status of an object named shop/canary, which is accepted until edit changes that.

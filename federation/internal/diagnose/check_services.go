@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem dns-off (info): A replica does not serve DNS.

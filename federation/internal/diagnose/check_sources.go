@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/source/file"
 )
 

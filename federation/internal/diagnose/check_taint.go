@@ -6,7 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/ca/rotation"
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -3,8 +3,8 @@ package diagnose
 import (
 	"fmt"
 
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/health"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/health"
 )
 
 // Problems requests-failing, connections-failing (warning): Clients report that [more than 1 % of the requests, or of the TCP

@@ -1,6 +1,6 @@
 package diagnose
 
-import "github.com/federator/federator/federation/internal/health"
+import "github.com/federator/federator/internal/feature/health"
 
 func withTraffic(external bool, t health.Traffic) func(*View) {
 	return func(v *View) {

@@ -1,8 +1,8 @@
 package diagnose
 
 import (
-	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/spiffe/bundle"
 )
 

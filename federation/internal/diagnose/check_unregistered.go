@@ -3,7 +3,7 @@ package diagnose
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem region-unregistered (error): The authority region was [restored](operations.md#restore-a-region) from a backup that is older

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/federation/internal/feature"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -22,9 +22,9 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/internal/publisher"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )

@@ -1,7 +1,7 @@
 package diagnose
 
 import (
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/peering/pb"
 )
 

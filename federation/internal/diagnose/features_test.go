@@ -5,16 +5,16 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/errorfailover"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/gateways"
-	"github.com/federator/federator/federation/internal/lanes"
-	"github.com/federator/federator/federation/internal/rolloutrun"
+	"github.com/federator/federator/internal/eastwest"
+	"github.com/federator/federator/internal/eastwest/lanes"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/rollout/errorfailover"
+	"github.com/federator/federator/internal/rollout/rolloutrun"
 )
 
 // healthyFeatures has a snapshot of every feature that has checks, in the order of federation/features.go.
 func healthyFeatures() []feature.Snapshot {
-	return []feature.Snapshot{&gateways.Snapshot{}, &lanes.Snapshot{}, errorfailover.Snapshot{}, &rolloutrun.Snapshot{}}
+	return []feature.Snapshot{&eastwest.Snapshot{}, &lanes.Snapshot{}, errorfailover.Snapshot{}, &rolloutrun.Snapshot{}}
 }
 
 // snapshotOf returns the snapshot of one feature, for a test case to change.

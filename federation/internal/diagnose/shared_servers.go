@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/tenancy"
+	"github.com/federator/federator/internal/policy/tenancy"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/internal/external"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Problem external-service-rejected (warning): An ExternalService is [invalid, or conflicts with another](access.md#scope-and-conflicts).

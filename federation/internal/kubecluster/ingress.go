@@ -12,10 +12,10 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/kube/gatewaysync"
-	"github.com/federator/federator/internal/kube/ingressreport"
+	"github.com/federator/federator/internal/ingress/kubesync"
+	"github.com/federator/federator/internal/ingress/secretreport"
+	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/ingresssetup"
-	"github.com/federator/federator/internal/kube/objectsync"
 )
 
 func (c Config) hasIngress() bool { return c.Ingress != nil && c.Ingress.Cluster() != nil }
@@ -23,16 +23,16 @@ func (c Config) hasIngress() bool { return c.Ingress != nil && c.Ingress.Cluster
 // openIngress prepares the reading of the cluster's Gateways, and of the ingress controller's report.
 func (k *Cluster) openIngress(client dynamic.Interface) (err error) {
 	log := k.Log.WithGroup("kube")
-	k.report = &ingressreport.Client{
+	k.report = &secretreport.Client{
 		Address:    k.controllerAddress,
 		TLS:        k.TLS,
 		Controller: identity.WorkloadID(k.Members.TrustDomain, cmp.Or(k.Namespace, DefaultNamespace), ingresssetup.Name),
 		Region:     k.self.Region,
 		TokenFile:  ingresssetup.TokenFile,
-		Receive:    func(r ingressreport.Report) { k.gateways.Receive(r) },
+		Receive:    func(r secretreport.Report) { k.gateways.Receive(r) },
 		Log:        log,
 	}
-	k.gateways, err = gatewaysync.New(gatewaysync.Config{
+	k.gateways, err = kubesync.New(kubesync.Config{
 		API: k.API, Dynamic: client, Core: k.API.CoreInformers, Cluster: k.self.Cluster, Store: k.Ingress,
 		Leading: k.Writer.Leading, ControllerFault: k.report.Fault, Log: log,
 	})
@@ -52,7 +52,7 @@ func (k *Cluster) controllerAddress() (string, error) {
 // memory, and might miss the new list that follows an outage, which [kube.Cluster] tracks for each resource.
 type sharedInformers struct {
 	objectsync.API
-	gateways *gatewaysync.Syncer
+	gateways *kubesync.Syncer
 }
 
 func (s sharedInformers) NewInformer(resource schema.GroupVersionResource) cache.SharedIndexInformer {

@@ -20,22 +20,22 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/drillrun"
-	"github.com/federator/federator/federation/internal/membership"
-	"github.com/federator/federator/federation/internal/rolloutrun"
-	"github.com/federator/federator/federation/internal/setmerge"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/drillrun"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/kube/gatewaysync"
-	"github.com/federator/federator/internal/kube/ingressreport"
+	"github.com/federator/federator/internal/ingress/kubesync"
+	"github.com/federator/federator/internal/ingress/secretreport"
+	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/kubenames"
-	"github.com/federator/federator/internal/kube/localsource"
-	"github.com/federator/federator/internal/kube/objectsync"
 	"github.com/federator/federator/internal/kube/podsigner"
-	"github.com/federator/federator/internal/localcatalog"
+	"github.com/federator/federator/internal/machine/setmerge"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
+	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/internal/sidecar/localsource"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
 	kubeexports "github.com/federator/federator/kube/exports"
@@ -58,8 +58,8 @@ type Cluster struct {
 	// Local has all Services and pods of the cluster. It is nil unless sidecars or ingress are enabled.
 	Local *localsource.Source
 	// gateways and report are nil without ingress.
-	gateways *gatewaysync.Syncer
-	report   *ingressreport.Client
+	gateways *kubesync.Syncer
+	report   *secretreport.Client
 	notices  chan kubeimports.Notice
 	zones    atomic.Pointer[map[string]int]
 	// ownPermissions tracks the permissions, if this Cluster has to run the tracker. It is nil if the caller runs

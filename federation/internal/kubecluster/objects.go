@@ -9,11 +9,11 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/membership"
-	"github.com/federator/federator/federation/internal/rolloutrun"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/kube/objectsync"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/kinds/objectsync"
+	"github.com/federator/federator/internal/region/membership"
+	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/wait"
 )
 

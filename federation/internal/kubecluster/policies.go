@@ -9,10 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/drillrun"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/drillrun"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube/intents"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/federator/federator/federation/internal/feature"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem xds-client-lost (warning, and info after an hour): A client has not connected to another replica since its own [left the

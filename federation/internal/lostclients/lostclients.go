@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/feature"
-	"github.com/federator/federator/federation/internal/reconcile"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/reconcile"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/reachability"
-	"github.com/federator/federator/federation/internal/reconcile"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/feature/reconcile"
 )
 
 // DistancesEvery is how often the leader checks whether to publish its latencies.

@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/membership"
-	"github.com/federator/federator/federation/internal/reconcile"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 )
 
 // Reconciler has the leader's tasks for replicated objects.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/reconcile"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/feature/reconcile"
 )
 
 // SignEvery is the longest delay before a write is signed. It affects only regions that receive the write

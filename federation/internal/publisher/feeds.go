@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/setmerge"
+	"github.com/federator/federator/internal/machine/setmerge"
 	"github.com/federator/federator/source"
 )
 

@@ -2,7 +2,7 @@ package publisher
 
 import (
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/limits"
+	"github.com/federator/federator/internal/region/limits"
 	"github.com/federator/federator/source"
 )
 

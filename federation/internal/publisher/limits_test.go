@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/limits"
+	"github.com/federator/federator/internal/region/limits"
 )
 
 // importEndpoints sets the number of endpoints of another region. Its sets share one slice.

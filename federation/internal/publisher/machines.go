@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/federator/federator/federation/internal/setmerge"
+	"github.com/federator/federator/internal/machine/setmerge"
 	"github.com/federator/federator/source"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/setmerge"
+	"github.com/federator/federator/internal/machine/setmerge"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/probe"

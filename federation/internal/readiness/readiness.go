@@ -11,8 +11,8 @@ import (
 
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/internal/addresses"
-	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/region/consensus"
 )
 
 // Readiness collects what a replica waits for. Set its fields before the replica runs.

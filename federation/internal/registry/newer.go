@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"

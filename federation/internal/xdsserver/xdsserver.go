@@ -16,9 +16,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/addresses"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/peering/port"

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/test/leaks"
 	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/peering/pb"

@@ -16,9 +16,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/gatewayapi"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/gatewayapi"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Follower keeps a store up to date with a catalog.
@@ -179,7 +179,7 @@ func decodeTraffic(o *catalog.Object) *traffic.Object {
 
 // edgePolicy makes a policy invalid if it has a field of a later release, which may restrict something.
 func edgePolicy(key compile.Key, o *catalog.Object) *traffic.Object {
-	spec := &edge.Policy{}
+	spec := &edgepolicy.Policy{}
 	policy := &traffic.Object{
 		Origin:    traffic.Origin{Kind: key.Kind, Namespace: key.Namespace, Name: key.Name.Name},
 		Region:    o.Version.Region,
@@ -190,7 +190,7 @@ func edgePolicy(key compile.Key, o *catalog.Object) *traffic.Object {
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(spec); err != nil {
 		policy.Invalid = "it cannot be decoded: " + err.Error()
-		var known struct{ TargetRefs []edge.TargetRef }
+		var known struct{ TargetRefs []edgepolicy.TargetRef }
 		_ = json.Unmarshal(o.Spec, &known) // without targets, it protects nothing that could fail
 		spec.TargetRefs = known.TargetRefs
 	}

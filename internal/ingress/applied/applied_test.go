@@ -6,7 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/ingress/edge"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 )
 
 func object(kind catalog.ObjectKind, name, spec string) *catalog.Object {
@@ -28,7 +28,7 @@ func TestAnEdgePolicyOfALaterReleaseIsInvalidAndKeepsItsTargets(t *testing.T) {
 	var batch compile.Batch
 	o := object("edgepolicy", "shop/a", `{"later":{},"targetRefs":[{"kind":"Gateway","name":"public"}]}`)
 	add(&batch, o.ObjectKey, o)
-	if p := batch.Policies[0]; p.Invalid == "" || len(p.Spec.(*edge.Policy).TargetRefs) != 1 {
+	if p := batch.Policies[0]; p.Invalid == "" || len(p.Spec.(*edgepolicy.Policy).TargetRefs) != 1 {
 		t.Errorf("found %+v", p)
 	}
 }

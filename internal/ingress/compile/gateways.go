@@ -9,9 +9,9 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/gatewayapi"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/gatewayapi"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // frame is a Gateway of this controller with its ListenerSets, before routes attach.
@@ -24,7 +24,7 @@ type frame struct {
 	claims int
 
 	clientCertificate *ingress.Certificate
-	edge              edge.Gateway
+	edge              edgepolicy.Gateway
 	// refusal says why the Gateway is not accepted, and unresolved why its client certificate is not used.
 	refusal, unresolved problem
 }
@@ -116,7 +116,7 @@ func (r reader) newFrame(key Key) *frame {
 			f.clientCertificate = &certificate
 		}
 	}
-	f.edge = edge.MergeGateway(r.edgePoliciesOf(key))
+	f.edge = edgepolicy.MergeGateway(r.edgePoliciesOf(key))
 	return f
 }
 
@@ -229,7 +229,7 @@ func (r reader) assemble(name traffic.Name, f *frame, old *ingress.Gateway) *ing
 		Addresses:         r.addresses(name, f),
 		BackendTLS:        r.backendTLS[name],
 		ClientCertificate: reuse(before.ClientCertificate, f.clientCertificate),
-		Edge:              edge.Gateway{LoadBalancer: f.edge.LoadBalancer, Default: reuse(before.Edge.Default, f.edge.Default)},
+		Edge:              edgepolicy.Gateway{LoadBalancer: f.edge.LoadBalancer, Default: reuse(before.Edge.Default, f.edge.Default)},
 	}
 	for number := range f.ports {
 		g.PortNumbers = append(g.PortNumbers, number)

@@ -20,8 +20,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 const testCluster = "west-1"
@@ -97,7 +97,7 @@ func put(s *Source, age int, written string) {
 	case BackendTLSPolicy:
 		s.Set(&gateway.BackendTLSPolicy{ObjectMeta: meta, Spec: specOf[gateway.BackendTLSPolicySpec](spec)})
 	case EdgePolicy:
-		policy.Spec = new(specOf[edge.Policy](spec))
+		policy.Spec = new(specOf[edgepolicy.Policy](spec))
 		s.SetPolicy(policy)
 	case traffic.TrafficPolicy:
 		policy.Policy = new(specOf[traffic.Policy](spec))

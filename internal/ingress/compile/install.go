@@ -3,7 +3,7 @@ package compile
 import (
 	"slices"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // budget keeps the routes of a namespace within [MaxNamespaceMatches].

@@ -6,8 +6,8 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/gatewayapi"
+	"github.com/federator/federator/internal/policy/gatewayapi"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // listenerID identifies a listener of a Gateway or a ListenerSet.

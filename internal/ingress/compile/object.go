@@ -10,9 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/gatewayapi"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/gatewayapi"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // The kinds of the other inputs.
@@ -99,7 +99,7 @@ func (s *Source) newObject(from metav1.Object) *object {
 
 func newPolicy(kind traffic.Kind, policy *traffic.Object) *object {
 	o := &object{key: keyOf(kind, policy.Namespace, policy.Name), created: policy.CreatedAt, value: policy}
-	if spec, ok := policy.Spec.(*edge.Policy); ok && spec != nil {
+	if spec, ok := policy.Spec.(*edgepolicy.Policy); ok && spec != nil {
 		for _, ref := range spec.TargetRefs {
 			o.targets = append(o.targets, keyOf(traffic.Kind(ref.Kind), policy.Namespace, ref.Name))
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // This file compares matches for the analysis of overlaps.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // A rule with an edge policy claims the requests that it was written for. An overlap is a rule without that policy which
@@ -33,7 +33,7 @@ const (
 // overlap says that a rule gets requests that another rule's policy was written for.
 type overlap struct {
 	taker, guarded *ingress.Rule
-	lost           *edge.Resolved
+	lost           *edgepolicy.Resolved
 	// example describes such a request.
 	example string
 }
@@ -102,36 +102,36 @@ func (r reporter) reportOverlapsWithOthers(reports []Report) {
 func keyOfOrigin(o traffic.Origin) Key { return keyOf(o.Kind, o.Namespace, o.Name) }
 
 // policiesOfRoute returns the edge policies that target a route, in order of their names.
-func (s *Source) policiesOfRoute(route Key) (all []*edge.Resolved) {
+func (s *Source) policiesOfRoute(route Key) (all []*edgepolicy.Resolved) {
 	for o := range s.attachments[route] {
 		if policy := s.edgePolicies[o.key]; policy != nil {
 			all = append(all, policy)
 		}
 	}
-	slices.SortFunc(all, func(a, b *edge.Resolved) int { return a.Origin.Compare(b.Origin) })
+	slices.SortFunc(all, func(a, b *edgepolicy.Resolved) int { return a.Origin.Compare(b.Origin) })
 	return all
 }
 
 // guard is a section of a policy that decides who may call.
 type guard struct {
-	policy  *edge.Resolved
-	section edge.Section
+	policy  *edgepolicy.Resolved
+	section edgepolicy.Section
 }
 
-func guardsOf(e *edge.Effective) (all []guard) {
+func guardsOf(e *edgepolicy.Effective) (all []guard) {
 	if e == nil {
 		return nil
 	}
 	for _, b := range e.Claims {
 		if jwt := b.Policy.Spec.JWT; len(jwt.Providers)+len(jwt.Claims)+len(jwt.Scopes) > 0 {
-			all = append(all, guard{b.Policy, edge.SectionJWT})
+			all = append(all, guard{b.Policy, edgepolicy.SectionJWT})
 		}
 	}
 	for _, p := range e.Keys {
-		all = append(all, guard{p, edge.SectionAPIKeys})
+		all = append(all, guard{p, edgepolicy.SectionAPIKeys})
 	}
 	for _, p := range e.Addresses {
-		all = append(all, guard{p, edge.SectionClientAddresses})
+		all = append(all, guard{p, edgepolicy.SectionClientAddresses})
 	}
 	return all
 }
@@ -142,9 +142,9 @@ func (g guard) equals(other guard) bool {
 	switch {
 	case g.section != other.section || a == b:
 		return g.section == other.section
-	case g.section == edge.SectionJWT:
+	case g.section == edgepolicy.SectionJWT:
 		return reflect.DeepEqual(a.Spec.JWT, b.Spec.JWT)
-	case g.section == edge.SectionAPIKeys:
+	case g.section == edgepolicy.SectionAPIKeys:
 		return slices.Equal(a.Keys, b.Keys)
 	}
 	return reflect.DeepEqual(a.Spec.ClientAddresses, b.Spec.ClientAddresses)
@@ -360,16 +360,16 @@ func (a *analysis) examineRewrite(taker *ingress.Rule, c claim) {
 
 // lostGuard returns a policy of a claim that a rule should have and does not, or nil. A rule need not have it if it
 // forwards nothing, or if a policy in the same namespace says that it is exempt.
-func (a *analysis) lostGuard(c claim, taker *ingress.Rule) *edge.Resolved {
+func (a *analysis) lostGuard(c claim, taker *ingress.Rule) *edgepolicy.Resolved {
 	a.budget -= comparisonCost
 	if taker.Failure != "" || len(taker.Backends) == 0 {
 		return nil
 	}
 	own := guardsOf(taker.Edge)
 	for _, g := range c.guards {
-		exempts := func(p *edge.Resolved) bool {
+		exempts := func(p *edgepolicy.Resolved) bool {
 			return p.Namespace == g.policy.Namespace && slices.Contains(p.Spec.Exempt, g.section) &&
-				p.Covers(edge.Rule{Route: taker.Origin, Name: taker.Name})
+				p.Covers(edgepolicy.Rule{Route: taker.Origin, Name: taker.Name})
 		}
 		if !slices.ContainsFunc(own, g.equals) && !slices.ContainsFunc(a.source.policiesOfRoute(keyOfOrigin(taker.Origin)), exempts) {
 			return g.policy

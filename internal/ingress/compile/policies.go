@@ -5,20 +5,20 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // resolveEdgePolicy validates an EdgePolicy, and reads its API keys.
 func (r reader) resolveEdgePolicy(key Key) {
 	old := r.edgePolicies[key]
-	var next *edge.Resolved
+	var next *edgepolicy.Resolved
 	if policy := valueOf[traffic.Object](r.objects[key]); policy != nil {
 		lookup := func(name string) (map[string][]byte, bool) {
 			found := read[secret](r, keyOf(traffic.Secret, key.Namespace, name))
 			return valueOr(found, secret{}).data, found != nil
 		}
-		next = reuse(old, edge.Resolve(policy, lookup))
+		next = reuse(old, edgepolicy.Resolve(policy, lookup))
 		for _, name := range next.Spec.Secrets() { // Resolve stops at the first one that is missing
 			lookup(name)
 		}
@@ -34,7 +34,7 @@ func (r reader) resolveEdgePolicy(key Key) {
 	r.mark(writeStatus, key)
 }
 
-func (r reader) edgePoliciesOf(target Key) (all []*edge.Resolved) {
+func (r reader) edgePoliciesOf(target Key) (all []*edgepolicy.Resolved) {
 	for _, o := range r.attachedTo(target, EdgePolicy) {
 		r.dependOn(result, o.key)
 		all = append(all, r.edgePolicies[o.key])
@@ -43,9 +43,9 @@ func (r reader) edgePoliciesOf(target Key) (all []*edge.Resolved) {
 }
 
 // mergeEdgePolicies returns what protects each rule of a route on a Gateway.
-func (r reader) mergeEdgePolicies(p *plan, gateway traffic.Name) (all []*edge.Effective) {
+func (r reader) mergeEdgePolicies(p *plan, gateway traffic.Name) (all []*edgepolicy.Effective) {
 	ofGateway, ofRoute := r.edgePoliciesOf(Key{Gateway, gateway}), r.edgePoliciesOf(p.key)
-	rule := edge.Rule{Route: r.origin(p.key)}
+	rule := edgepolicy.Rule{Route: r.origin(p.key)}
 	for _, written := range p.converted.Rules {
 		rule.Names = append(rule.Names, written.Name)
 		if written.LacksMatches {
@@ -54,7 +54,7 @@ func (r reader) mergeEdgePolicies(p *plan, gateway traffic.Name) (all []*edge.Ef
 	}
 	rule.ClientCertificates = slices.ContainsFunc(p.placements, func(at placement) bool { return at.gateway == gateway && at.asksClients })
 	for _, rule.Name = range rule.Names {
-		merged := edge.Merge(ofGateway, ofRoute, rule)
+		merged := edgepolicy.Merge(ofGateway, ofRoute, rule)
 		all = append(all, merged)
 		if merged == nil {
 			continue
@@ -79,7 +79,7 @@ func (r reader) weighEdgePolicies(p *plan) {
 	}
 	for _, policy := range r.edgePoliciesOf(p.key) {
 		for i, written := range p.converted.Rules {
-			if policy.Covers(edge.Rule{Route: r.origin(p.key), Name: written.Name}) {
+			if policy.Covers(edgepolicy.Rule{Route: r.origin(p.key), Name: written.Name}) {
 				p.policyBytes[i] += policy.BytesPerMatch
 			}
 		}
@@ -93,7 +93,7 @@ func (r reader) weighEdgePolicies(p *plan) {
 }
 
 // policyFailure returns the problem of the condition [PolicyFailed]. merged may be nil.
-func policyFailure(merged *edge.Effective) problem {
+func policyFailure(merged *edgepolicy.Effective) problem {
 	if merged == nil || merged.Failure == "" {
 		return problem{}
 	}

@@ -7,9 +7,9 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/gatewayapi"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/gatewayapi"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // route is a route with a parent of this controller.
@@ -40,7 +40,7 @@ type plan struct {
 
 	// What became of its policies.
 	policies  []traffic.Status
-	edgeNotes []edge.Note
+	edgeNotes []edgepolicy.Note
 	failures  map[traffic.Name]problem
 }
 

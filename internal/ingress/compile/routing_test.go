@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func TestRequestsMeetTheRuleThatTheSpecificationPrescribes(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Source has the objects of one origin. The caller of a setter must not change the values afterwards.
@@ -31,7 +31,7 @@ type Source struct {
 	wantedSecrets, staleSecrets set[traffic.Name]
 
 	// The results of the steps, in their order.
-	edgePolicies map[Key]*edge.Resolved
+	edgePolicies map[Key]*edgepolicy.Resolved
 	frames       map[traffic.Name]*frame
 	parents      map[Key]*parent
 	routes       map[Key]*route
@@ -56,7 +56,7 @@ func newSource(store *Store, cluster string) *Source {
 		attachments:  index[Key, *object]{},
 		readers:      index[topic, task]{},
 		reads:        map[task][]topic{},
-		edgePolicies: map[Key]*edge.Resolved{},
+		edgePolicies: map[Key]*edgepolicy.Resolved{},
 		frames:       map[traffic.Name]*frame{},
 		parents:      map[Key]*parent{},
 		routes:       map[Key]*route{},

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Config says which sources a [Store] has.

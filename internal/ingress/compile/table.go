@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // entry is one match of a route, or its stream.

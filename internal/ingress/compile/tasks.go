@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // This file makes the compiler incremental. The work is divided into tasks. A task records each topic that it reads,

@@ -6,7 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // The kinds that a [Source] reads, beside HTTPRoute, GRPCRoute, ReferenceGrant and TrafficPolicy.

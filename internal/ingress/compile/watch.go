@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // signal wakes one reader, and never blocks.

@@ -22,7 +22,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/keysetspb"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 const (

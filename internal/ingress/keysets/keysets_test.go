@@ -12,15 +12,15 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/keysetspb"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edge"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func TestOnlyCurrentReportsOfAGatewayAboutItsOwnKeySetsCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		used, unused := edge.JWKS{URL: "https://a.example/keys"}, edge.JWKS{URL: "https://b.example/keys"}
-		policy := &edge.Resolved{Spec: &edge.Policy{JWT: &edge.JWT{Providers: []edge.Provider{{JWKS: used}}}}}
-		hosts := []*ingress.Host{{Rules: []*ingress.Rule{{Edge: &edge.Effective{Tokens: []*edge.Resolved{policy}}}}}}
+		used, unused := edgepolicy.JWKS{URL: "https://a.example/keys"}, edgepolicy.JWKS{URL: "https://b.example/keys"}
+		policy := &edgepolicy.Resolved{Spec: &edgepolicy.Policy{JWT: &edgepolicy.JWT{Providers: []edgepolicy.Provider{{JWKS: used}}}}}
+		hosts := []*ingress.Host{{Rules: []*ingress.Rule{{Edge: &edgepolicy.Effective{Tokens: []*edgepolicy.Resolved{policy}}}}}}
 		gateways := map[string]*ingress.Gateway{
 			"shop/public": {Ports: []*ingress.Port{{Listeners: []*ingress.Listener{{Hosts: hosts}}}}},
 			"shop/other":  {},
@@ -43,7 +43,7 @@ func TestOnlyCurrentReportsOfAGatewayAboutItsOwnKeySetsCount(t *testing.T) {
 		}
 		for _, step := range []struct {
 			what, account string
-			keySet        edge.JWKS
+			keySet        edgepolicy.JWKS
 			envoy, status string
 			hasKeys       bool
 			want          string

@@ -9,8 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // Sidecars returns the settings of the installation in a namespace. Without one, they are the zero value.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // The environment variables that pass the settings to the replicas.

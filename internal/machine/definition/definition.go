@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/lease"
 )
 
 // Service is one endpoint of a service on this machine.

@@ -9,7 +9,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/lease"
 )
 
 // describe returns the parts of a service that tests compare.

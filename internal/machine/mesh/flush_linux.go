@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/flush"
 	"github.com/federator/federator/internal/host/sockets"
+	"github.com/federator/federator/internal/sidecar/flush"
 )
 
 // Flush kills what is left of the program, and waits until Envoy has delivered what the program has sent. If no data moves

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/internal/capture"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/capture"
 )
 
 // Preflight reports what the machine lacks for a sidecar. It changes nothing, and contacts no replica.

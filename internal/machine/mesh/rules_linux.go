@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/capture"
 	"github.com/federator/federator/internal/machine/mesh/resolver"
 	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/capture"
 	"github.com/federator/federator/internal/wait"
 )
 

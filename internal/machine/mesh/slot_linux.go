@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/internal/capture"
+	"github.com/federator/federator/internal/sidecar/capture"
 )
 
 const (

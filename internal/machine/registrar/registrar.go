@@ -17,9 +17,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/interfaces"
-	"github.com/federator/federator/internal/lease"
 	"github.com/federator/federator/internal/machine/check"
 	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 )
 

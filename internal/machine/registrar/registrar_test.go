@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/interfaces"
-	"github.com/federator/federator/internal/lease"
 	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 )
 

@@ -29,14 +29,14 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/kube/gatewayfeed"
+	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/kube"
 )
 
 // Namespace has the objects that name no other.
 const Namespace = "shop"
 
-// Cluster implements [gatewayfeed.API].
+// Cluster implements [kubefeed.API].
 type Cluster struct {
 	*testing.T
 	Core    *fake.Clientset
@@ -51,7 +51,7 @@ type Cluster struct {
 // New returns a cluster with a namespace, and with all CRDs except the missing ones.
 func New(t *testing.T, missing ...string) *Cluster {
 	lists := map[schema.GroupVersionResource]string{}
-	for _, k := range gatewayfeed.AllKinds() {
+	for _, k := range kubefeed.AllKinds() {
 		lists[k.Resource] = string(k.Name) + "List"
 	}
 	c := &Cluster{
@@ -78,7 +78,7 @@ func (c *Cluster) SetMissing(resources ...string) {
 	}
 }
 
-// Lacking implements [gatewayfeed.API].
+// Lacking implements [kubefeed.API].
 func (c *Cluster) Lacking(resource string) (time.Time, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,14 +95,14 @@ func (c *Cluster) SetOutage(err error) {
 	c.outage = err
 }
 
-// State implements [gatewayfeed.API].
+// State implements [kubefeed.API].
 func (c *Cluster) State() (time.Time, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.started, c.outage
 }
 
-// NewInformer implements [gatewayfeed.API].
+// NewInformer implements [kubefeed.API].
 func (c *Cluster) NewInformer(resource schema.GroupVersionResource) cache.SharedIndexInformer {
 	informer := dynamicinformer.NewFilteredDynamicInformer(c.Dynamic, resource, "", 0, cache.Indexers{}, nil).Informer()
 	c.Must(informer.SetWatchErrorHandler(func(*cache.Reflector, error) {}))
@@ -136,7 +136,7 @@ func (c *Cluster) Pass(d time.Duration) {
 
 // Resource returns the client of a kind in a namespace.
 func (c *Cluster) Resource(kind, namespace string) dynamic.ResourceInterface {
-	for _, k := range gatewayfeed.AllKinds() {
+	for _, k := range kubefeed.AllKinds() {
 		if string(k.Name) == kind {
 			return c.Dynamic.Resource(k.Resource).Namespace(namespace)
 		}

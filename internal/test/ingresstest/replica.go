@@ -19,10 +19,10 @@ import (
 	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/localcatalog"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/xds"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"

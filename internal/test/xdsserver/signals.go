@@ -7,28 +7,28 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/federator/federator/internal/golden"
+	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/test/await"
 )
 
 // Signals adds up the golden signals that a server has received.
 type Signals struct {
 	mu      sync.Mutex
-	sums    map[golden.Key]*golden.Counts
+	sums    map[signals.Key]*signals.Counts
 	ignored int
 }
 
 // Receive adds a report.
-func (s *Signals) Receive(r golden.Report) {
+func (s *Signals) Receive(r signals.Report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sums == nil {
-		s.sums = map[golden.Key]*golden.Counts{}
+		s.sums = map[signals.Key]*signals.Counts{}
 	}
 	s.ignored += r.Ignored
 	for _, row := range r.Rows {
 		if s.sums[row.Key] == nil {
-			s.sums[row.Key] = &golden.Counts{}
+			s.sums[row.Key] = &signals.Counts{}
 		}
 		s.sums[row.Key].Add(row.Counts)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/localcatalog"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/peering/pb"

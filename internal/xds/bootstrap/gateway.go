@@ -7,20 +7,20 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 )
 
 // Gateway returns the bootstrap of an east-west gateway. secrets is the absolute path of the directory
 // with the files of [Config.EnvoySecrets]. admin must be on loopback.
-func (b *Config) Gateway(g eastwest.Gateway, secrets string, admin netip.AddrPort) Document {
+func (b *Config) Gateway(g eastwestxds.Gateway, secrets string, admin netip.AddrPort) Document {
 	replicas := b.replicasCluster(secrets)
 	// Envoy would otherwise start without its configuration after 15 seconds.
 	source := &corev3.ConfigSource{ResourceApiVersion: corev3.ApiVersion_V3, ConfigSourceSpecifier: translate.OverADS().GetConfigSourceSpecifier(), InitialFetchTimeout: durationpb.New(0)}
 	return Document{
 		"node": Document{"id": g.Name, "cluster": b.TrustDomain, "metadata": Document{
-			eastwest.MetadataKey: eastwest.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port()},
+			eastwestxds.MetadataKey: eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port()},
 			// Older replicas read only this key. They quote the invalid path and end the stream, so the
 			// gateway keeps its configuration and tries another replica.
 			ir.MetadataKey: Document{"secrets": "this replica is too old to serve a gateway"},
@@ -29,7 +29,7 @@ func (b *Config) Gateway(g eastwest.Gateway, secrets string, admin netip.AddrPor
 			"ads_config": adsConfig(),
 			"cds_config": translate.EnvoyJSON(source), "lds_config": translate.EnvoyJSON(source),
 		},
-		"static_resources": Document{"clusters": []json.RawMessage{translate.EnvoyJSON(replicas), translate.EnvoyJSON(translate.StaticCluster(eastwest.AdminCluster, admin.String()))}},
+		"static_resources": Document{"clusters": []json.RawMessage{translate.EnvoyJSON(replicas), translate.EnvoyJSON(translate.StaticCluster(eastwestxds.AdminCluster, admin.String()))}},
 		"cluster_manager":  Document{"enable_deferred_cluster_creation": true},
 		"admin":            Document{"address": translate.EnvoyJSON(ir.SocketAt(admin))},
 		"layered_runtime": Document{"layers": []Document{
@@ -45,7 +45,7 @@ func (b *Config) Gateway(g eastwest.Gateway, secrets string, admin netip.AddrPor
 // gatewayStats selects the statistics that a gateway keeps. All lanes share one set, and so do all exports.
 func gatewayStats() []Document {
 	patterns := []Document{{"safe_regex": Document{
-		"regex": `cluster\.` + eastwest.TunnelClusterPrefix + `[^.]+\.(membership_(healthy|total)|upstream_cx_(active|connect_fail|[rt]x_bytes_total)|upstream_rq_(active|total))`,
+		"regex": `cluster\.` + eastwestxds.TunnelClusterPrefix + `[^.]+\.(membership_(healthy|total)|upstream_cx_(active|connect_fail|[rt]x_bytes_total)|upstream_rq_(active|total))`,
 	}}}
 	for _, name := range []string{
 		"server.uptime", "server.memory_allocated", "control_plane.connected_state",

@@ -2,7 +2,7 @@ package ir
 
 import (
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // limitEjection sets how many endpoints gRPC may eject from each cluster with outlier detection.

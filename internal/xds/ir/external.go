@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/egress/external"
 )
 
 // ExternalPrefix starts the names of a sidecar's clusters, listeners and routes for external services.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/tenancy"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/tenancy"
 )
 
 // inbound holds the servers that the mTLS and access policies of one service govern. A server reports

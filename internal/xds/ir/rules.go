@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Rule is a [traffic.Rule] as one kind of client can obey it. Backends with the same filters are one

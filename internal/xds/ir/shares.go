@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 )
 

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 )
 

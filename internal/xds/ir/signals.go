@@ -7,7 +7,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/golden"
+	"github.com/federator/federator/internal/signals"
 )
 
 // This file has the names on which Envoy's bootstrap, its filters and package signals agree. Printed bootstraps
@@ -17,7 +17,7 @@ import (
 const SignalsMetadataKey = "federator.signals"
 
 // SignalsInterval is how often an Envoy sends them.
-const SignalsInterval = golden.ReportInterval
+const SignalsInterval = signals.ReportInterval
 
 // The headers in which it repeats the locality of its bootstrap, because the messages have no node.
 const SignalsRegionHeader, SignalsZoneHeader = "x-federator-region", "x-federator-zone"

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // The rule that matches all requests leads to the cluster of its port, whose endpoints follow the split. If one change

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/tenancy"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 )
 

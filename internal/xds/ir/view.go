@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/external"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/follow"
 	"github.com/federator/federator/locality"
 )

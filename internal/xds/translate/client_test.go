@@ -21,10 +21,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/ir"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -108,7 +108,7 @@ func endpointsName(c *clusterv3.Cluster) string {
 func (c *goldenCase) print(replica *xdsserver.Server, kind string) (*bootstrap.Config, bootstrap.Document) {
 	if kind == eastWest {
 		b := replica.Bootstrap("federator-system/" + catalog.GatewayAccount)
-		gateway := eastwest.Gateway{Name: "g", Address: netip.MustParseAddr("10.1.0.9"), Advertise: []string{"203.0.113.1:7445"}}
+		gateway := eastwestxds.Gateway{Name: "g", Address: netip.MustParseAddr("10.1.0.9"), Advertise: []string{"203.0.113.1:7445"}}
 		return b, b.Gateway(gateway, xdsenvoy.DefaultSVID, netip.MustParseAddrPort("127.0.0.1:7448"))
 	}
 	b := replica.Bootstrap(c.Identity)

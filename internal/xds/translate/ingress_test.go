@@ -17,11 +17,11 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/applied"
+	"github.com/federator/federator/internal/ingress/ingressxds"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/traffic"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -43,7 +43,7 @@ func (c *goldenCase) translateForIngress(t *testing.T) result {
 	identity, _ := catalog.SPIFFEID(xdsserver.TrustDomain, "shop/"+ingress.Account("edge"))
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
 	client.Signals = c.Signals
-	translator := edgeproxy.New(follower.Store, traffic.Name{Namespace: "shop", Name: "edge"}, node)
+	translator := ingressxds.New(follower.Store, traffic.Name{Namespace: "shop", Name: "edge"}, node)
 	translator.Planner(client).Build(view, &translate.Memo{})
 	build := func(k translate.Kind, names ...string) (out []*translate.Resource) {
 		for _, name := range names {

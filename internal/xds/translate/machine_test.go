@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/external"
-	"github.com/federator/federator/internal/machinecatalog"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/machine/machinecatalog"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/ir"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
-	"github.com/federator/federator/internal/xds/translate/transparent"
 )
 
 const machineSidecar = "machine"
@@ -38,7 +38,7 @@ func (c *goldenCase) translateForMachine(t *testing.T) result {
 		dials = append(dials, netip.AddrPortFrom(address, s.Ports[0].Number))
 	}
 	lookup := machines.Machine(node.Machine, own.Namespace, own.Name)
-	r := c.buildSidecar(t, view, transparent.NewMachine(&node, own.Namespace, xdsserver.Region+"-1", lookup), dials)
+	r := c.buildSidecar(t, view, sidecarxds.NewMachine(&node, own.Namespace, xdsserver.Region+"-1", lookup), dials)
 	const dir = xdsenvoy.DefaultSVID
 	r.printed = r.bootstrap.MachineSidecar(node, dir+"/admin.sock", dir+"/replicas.sock", netip.MustParseAddrPort("127.0.0.1:9102"))
 	return r

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 const (

@@ -16,14 +16,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/external"
-	"github.com/federator/federator/internal/localcatalog"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
-	"github.com/federator/federator/internal/xds/translate/transparent"
 )
 
 // translateForSidecar calls the translator itself, because a replica sends a sidecar its clusters in several steps.
@@ -36,13 +36,13 @@ func (c *goldenCase) translateForSidecar(t *testing.T) result {
 	view.Take(catalog.Changes{All: true}, time.Now())
 
 	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID, SmallBuffers: true}
-	r := c.buildSidecar(t, view, transparent.New(&node, pod.Namespace, xdsserver.Region+"-1"), c.Dials)
+	r := c.buildSidecar(t, view, sidecarxds.New(&node, pod.Namespace, xdsserver.Region+"-1"), c.Dials)
 	r.printed = r.bootstrap.Sidecar(node, xdsenvoy.DefaultSVID+"/admin.sock")
 	return r
 }
 
 // buildSidecar returns the resources of a sidecar whose program has dialed some addresses.
-func (c *goldenCase) buildSidecar(t *testing.T, view *ir.View, translator *transparent.Translator, dials []netip.AddrPort) result {
+func (c *goldenCase) buildSidecar(t *testing.T, view *ir.View, translator *sidecarxds.Translator, dials []netip.AddrPort) result {
 	identity, _ := catalog.SPIFFEID(xdsserver.TrustDomain, c.Identity)
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
 	client.Signals = c.Signals

@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/kube/cni"
+	"github.com/federator/federator/internal/sidecar/cni"
 )
 
 func (a *app) cniDaemonCmd() *cobra.Command {

@@ -22,11 +22,11 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/kube/ingresscontroller"
-	"github.com/federator/federator/internal/kube/ingressreport"
+	"github.com/federator/federator/internal/ingress/provisioner"
+	"github.com/federator/federator/internal/ingress/secretreport"
 	"github.com/federator/federator/internal/kube/ingresssetup"
-	"github.com/federator/federator/internal/kube/inject"
 	"github.com/federator/federator/internal/retry"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/peering/svid"
@@ -54,8 +54,8 @@ func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod
 		return err
 	}
 	region, cluster := pod.Place()
-	server := &ingressreport.Server{TrustDomain: keeper.ID.TrustDomain, Region: region, Log: log}
-	config := ingresscontroller.Config{
+	server := &secretreport.Server{TrustDomain: keeper.ID.TrustDomain, Region: region, Log: log}
+	config := provisioner.Config{
 		Namespace: keeper.ID.Namespace, Cluster: cluster, Report: server, Log: log,
 		EnvoyImage: cmp.Or(a.Env(ingresssetup.EnvoyImageVariable), inject.DefaultEnvoyImage),
 	}
@@ -65,7 +65,7 @@ func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod
 	if config.Image, err = imageOf(ctx, config.Core, config.Namespace, a.Env("POD_NAME"), log); err != nil {
 		return err
 	}
-	controller, err := ingresscontroller.New(config)
+	controller, err := provisioner.New(config)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod
 }
 
 // connectController fills in the clients of the pod's API server.
-func connectController(c *ingresscontroller.Config) error {
+func connectController(c *provisioner.Config) error {
 	access, err := kube.Connect(kube.Access{}, version.Build())
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func imageOf(ctx context.Context, client kubernetes.Interface, namespace, name s
 }
 
 // serveReport opens the port when the report is complete, which makes the pod ready.
-func serveReport(ctx context.Context, server *ingressreport.Server, log *slog.Logger) error {
+func serveReport(ctx context.Context, server *secretreport.Server, log *slog.Logger) error {
 	if !server.Await(ctx) {
 		return nil
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/envoyadmin"
-	"github.com/federator/federator/internal/kube/ingresscontroller"
+	"github.com/federator/federator/internal/ingress/provisioner"
 	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
@@ -30,7 +30,7 @@ import (
 
 const (
 	// The certificate's directory and Envoy's admin socket, in the volume that the pod's containers share.
-	ingressSVID, ingressAdmin = ingresscontroller.Directory + "/svid", ingresscontroller.Directory + "/admin.sock"
+	ingressSVID, ingressAdmin = provisioner.Directory + "/svid", provisioner.Directory + "/admin.sock"
 	// drainAttempts limits how long a terminating pod tries to reach its Envoy, which may never have started.
 	drainAttempts = 5 * time.Second
 )
@@ -86,7 +86,7 @@ func (a *app) initializeIngressPod(ctx context.Context, log *slog.Logger, pod *i
 	err = errors.Join(
 		files.MakePublicDir(b.SVID),
 		cli.WriteEnvoySecrets(node.Secrets, b.EnvoySecrets()),
-		files.WriteIfChanged(filepath.Join(node.Secrets, ingresscontroller.BootstrapFile), text, 0o644))
+		files.WriteIfChanged(filepath.Join(node.Secrets, provisioner.BootstrapFile), text, 0o644))
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (a *app) initializeIngressPod(ctx context.Context, log *slog.Logger, pod *i
 
 // ingressNode describes the pod's Envoy from the variables of the downward API.
 func ingressNode(env func(string) string) (ingress.Node, error) {
-	node := ingress.Node{Gateway: env(ingresscontroller.GatewayVariable), StatusPort: ingress.StatusPort, Secrets: ingresscontroller.Directory}
+	node := ingress.Node{Gateway: env(provisioner.GatewayVariable), StatusPort: ingress.StatusPort, Secrets: provisioner.Directory}
 	for i, text := range strings.Split(env("POD_IPS"), ",") {
 		address, err := netip.ParseAddr(text)
 		if err != nil {

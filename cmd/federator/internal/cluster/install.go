@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )

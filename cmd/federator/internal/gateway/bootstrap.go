@@ -18,11 +18,11 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
@@ -57,12 +57,12 @@ On Kubernetes, "federator install --network NAME" sets up the gateways instead.`
 	return cmd
 }
 
-func (flags *bootstrapFlags) gateway() (eastwest.Gateway, error) {
+func (flags *bootstrapFlags) gateway() (eastwestxds.Gateway, error) {
 	address, err := netip.ParseAddr(flags.address)
 	if err != nil {
-		return eastwest.Gateway{}, usage.Errorf("--ip %q: expected an IP address without a port, for example 10.0.0.9", flags.address)
+		return eastwestxds.Gateway{}, usage.Errorf("--ip %q: expected an IP address without a port, for example 10.0.0.9", flags.address)
 	}
-	g := eastwest.Gateway{Name: flags.name, Address: address.Unmap(), Advertise: flags.advertise}
+	g := eastwestxds.Gateway{Name: flags.name, Address: address.Unmap(), Advertise: flags.advertise}
 	switch {
 	case g.Name != "":
 	case g.Address.Is4():

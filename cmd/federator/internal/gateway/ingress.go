@@ -20,11 +20,11 @@ import (
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/envoyadmin"
-	"github.com/federator/federator/internal/traffic"
+	"github.com/federator/federator/internal/ingress/ingressxds"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
-	"github.com/federator/federator/internal/xds/translate/edgeproxy"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/peering/pb"
 )
@@ -113,7 +113,7 @@ func (flags *ingressFlags) node(gateway string) (node ingress.Node, err error) {
 			return node, err
 		}
 	}
-	if err := edgeproxy.ValidateNode(&node); err != nil {
+	if err := ingressxds.ValidateNode(&node); err != nil {
 		return node, usage.Wrap(err)
 	}
 	if socket := filepath.Join(node.Secrets, adminSocketName); len(socket) > maxSocketPath {

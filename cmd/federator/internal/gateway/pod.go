@@ -16,12 +16,12 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/retry"
-	"github.com/federator/federator/internal/tunnel"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
-	"github.com/federator/federator/internal/xds/translate/eastwest"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
 )
@@ -96,7 +96,7 @@ func writePodBootstrap(env func(string) string, trustDomain, dir string) error {
 }
 
 // podGateway describes the gateway from the variables of the downward API.
-func podGateway(env func(string) string) (g eastwest.Gateway, err error) {
+func podGateway(env func(string) string) (g eastwestxds.Gateway, err error) {
 	g.Name = env("POD_NAME")
 	if g.Address, err = netip.ParseAddr(env("POD_IP")); err != nil {
 		return g, fmt.Errorf("POD_IP must be the pod's address: %w", err)

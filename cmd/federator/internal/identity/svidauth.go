@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/connect"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/lease"
+	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/spiffe/machinekey"
 	"github.com/federator/federator/internal/spiffe/workloadapi"
 	"github.com/federator/federator/peering/enroll"

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/capture"
 	"github.com/federator/federator/internal/machine/definition"
 	"github.com/federator/federator/internal/machine/mesh"
+	"github.com/federator/federator/internal/sidecar/capture"
 )
 
 // meshFlags are those of "run --mesh".

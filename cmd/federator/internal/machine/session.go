@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/systemd"
-	"github.com/federator/federator/internal/lease"
 	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/machine/program"
 	"github.com/federator/federator/internal/machine/registrar"
 	"github.com/federator/federator/internal/retry"

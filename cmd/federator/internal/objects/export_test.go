@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/traffic"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // store writes objects as the runner of rollouts does, which this agent lacks.

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/maintenance"
+	"github.com/federator/federator/internal/machine/maintenance"
 )
 
 func (c commands) maintenanceCmd() *cobra.Command {

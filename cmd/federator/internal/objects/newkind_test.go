@@ -5,7 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/traffic/kindtest"
+	"github.com/federator/federator/internal/kinds/kindtest"
 )
 
 func cachePolicy(service, seconds string) string {

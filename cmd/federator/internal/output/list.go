@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/federator/federator/internal/pages"
+	"github.com/federator/federator/internal/api/pages"
 )
 
 // Listing is a response that holds one page of a list.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/federator/federator/internal/kube/inject"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // sidecarFlags adds the flags for kubernetes.sidecars. Each has a variable, which a manifest can add without

@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/rolloutpb"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // app is the receiver of this package's commands.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/reportpage"
-	"github.com/federator/federator/internal/traffic/canary"
+	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/ui/reportpage"
 )
 
 //go:embed page.html

@@ -19,10 +19,10 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/kube/inject"
-	"github.com/federator/federator/internal/kube/mesh"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
+	"github.com/federator/federator/internal/xds/podpatch"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
@@ -62,7 +62,7 @@ GitOps. That requires "federator install --sidecars", and none of the feature ga
 		Example: `  federator mesh checkout -n shop --context us-west --apply
   federator mesh statefulset/db -n shop --context us-west --envoy --serve 0.0.0.0:5433=5432`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			w, err := mesh.Named(flags.namespace, args[0])
+			w, err := podpatch.Named(flags.namespace, args[0])
 			if err != nil {
 				return usage.Wrap(err)
 			}
@@ -106,7 +106,7 @@ func (f *meshFlags) register(cmd *cobra.Command) {
 	set.StringVar(&f.memory, "sidecar-memory", "", "the sidecar's memory request and limit (default: by the pod's QoS class)")
 	set.DurationVar(&f.within, "within", 10*time.Minute, "how long --apply may take, including the wait for the new pods with --serve")
 	f.envoy.metrics = "0.0.0.0:15090"
-	f.envoy.adminSocket = mesh.AdminSocket
+	f.envoy.adminSocket = podpatch.AdminSocket
 	f.kindFlags(cmd)
 	usage.Required(cmd, "namespace")
 	usage.Exclusive(cmd, "envoy", "container")
@@ -133,7 +133,7 @@ func (f *meshFlags) parseSidecar(cmd *cobra.Command) error {
 	return nil
 }
 
-func (a *app) mesh(ctx context.Context, cluster *laptop.Cluster, w *mesh.Workload, flags *meshFlags) error {
+func (a *app) mesh(ctx context.Context, cluster *laptop.Cluster, w *podpatch.Workload, flags *meshFlags) error {
 	if err := w.Signable(ctx); err != nil {
 		return err
 	}
@@ -186,8 +186,8 @@ func (a *app) mesh(ctx context.Context, cluster *laptop.Cluster, w *mesh.Workloa
 }
 
 // addition returns what to add to the pods for this kind of client.
-func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bootstrap.Config) (*mesh.Addition, error) {
-	out := &mesh.Addition{Files: map[string]string{}, GRPC: !f.envoy.wanted, Containers: f.containers, Image: f.image, Resources: f.resources}
+func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bootstrap.Config) (*podpatch.Addition, error) {
+	out := &podpatch.Addition{Files: map[string]string{}, GRPC: !f.envoy.wanted, Containers: f.containers, Image: f.image, Resources: f.resources}
 	document := b.GRPC()
 	switch {
 	case f.envoy.wanted:
@@ -203,7 +203,7 @@ func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bo
 		// By default Envoy starts one worker, with its own connections, for each core of the node.
 		document = b.Envoy(proxy, admin)
 		out.Image = output.Or(f.image, envoyImage)
-		out.Args = append([]string{"-c", mesh.BootstrapPath, "--concurrency", "2"}, envoyprocess.Flags()...)
+		out.Args = append([]string{"-c", podpatch.BootstrapPath, "--concurrency", "2"}, envoyprocess.Flags()...)
 	case f.needsRelay():
 		document = b.GRPCByRelay(netip.MustParseAddrPort(defaultRelay))
 		out.Args = []string{"xds", "relay", "--server", strings.Join(b.Addresses(), ",")}
@@ -219,15 +219,15 @@ func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bo
 		out.Env = []corev1.EnvVar{{Name: "GRPC_XDS_EXPERIMENTAL_RBAC", Value: "true"}}
 	}
 	text, err := json.MarshalIndent(document, "", "  ")
-	out.Files[mesh.BootstrapFile] = string(text) + "\n"
+	out.Files[podpatch.BootstrapFile] = string(text) + "\n"
 	return out, err
 }
 
-func (a *app) printMeshPlan(plan *mesh.Plan) error {
+func (a *app) printMeshPlan(plan *podpatch.Plan) error {
 	if a.MachineReadable() {
-		return a.PrintData(mesh.Object{"apiVersion": "v1", "kind": "List", "items": plan.Objects()})
+		return a.PrintData(podpatch.Object{"apiVersion": "v1", "kind": "List", "items": plan.Objects()})
 	}
-	fmt.Fprintf(a.Out, "# A ConfigMap and patches. Merge them into your manifests, or repeat with --apply, or pipe them to\n#   kubectl apply --server-side --field-manager %s -f -\n", mesh.FieldManager)
+	fmt.Fprintf(a.Out, "# A ConfigMap and patches. Merge them into your manifests, or repeat with --apply, or pipe them to\n#   kubectl apply --server-side --field-manager %s -f -\n", podpatch.FieldManager)
 	if len(plan.Patches) > 0 {
 		fmt.Fprint(a.Out, "# The Service patches replace a targetPort, which needs --force-conflicts. Calls to the old pods fail\n# until those are replaced, unless you apply these patches after the rollout, as --apply does.\n")
 	}
@@ -243,7 +243,7 @@ func (a *app) printMeshPlan(plan *mesh.Plan) error {
 	return nil
 }
 
-func (a *app) unmesh(ctx context.Context, w *mesh.Workload) error {
+func (a *app) unmesh(ctx context.Context, w *podpatch.Workload) error {
 	changed, err := w.Remove(ctx, a.Progress)
 	switch {
 	case err != nil:

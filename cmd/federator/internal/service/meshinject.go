@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/kube/mesh"
+	"github.com/federator/federator/internal/xds/podpatch"
 )
 
 // checkInjectFlags refuses the flags that describe another kind of change than --inject.
@@ -21,7 +21,7 @@ func checkInjectFlags(cmd *cobra.Command) (err error) {
 	return err
 }
 
-func (a *app) printInjection(ctx context.Context, w *mesh.Workload) error {
+func (a *app) printInjection(ctx context.Context, w *podpatch.Workload) error {
 	patch, err := w.Injection(ctx)
 	if err != nil {
 		return err

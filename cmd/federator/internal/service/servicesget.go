@@ -10,7 +10,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/pages"
+	"github.com/federator/federator/internal/api/pages"
 	"github.com/federator/federator/peering/pb"
 )
 

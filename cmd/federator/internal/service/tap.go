@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/tappb"
-	"github.com/federator/federator/internal/xds/tap"
+	"github.com/federator/federator/internal/signals/tap"
 )
 
 func (a *app) tapCmd() *cobra.Command {

@@ -17,10 +17,10 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/issuer"
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/membership"
-	"github.com/federator/federator/federation/internal/reconcile"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/spiffe/bundle"
 	"github.com/federator/federator/internal/wait"
 )

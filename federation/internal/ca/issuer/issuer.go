@@ -21,10 +21,10 @@ import (
 	"github.com/federator/federator/federation/internal/ca/keystore"
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/federation/internal/clock"
-	"github.com/federator/federator/federation/internal/consensus"
 	"github.com/federator/federator/federation/internal/datadir"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/enroll"
 )

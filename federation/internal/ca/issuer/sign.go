@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )

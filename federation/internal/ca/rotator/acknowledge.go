@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/federation/internal/ca/rotation"
-	"github.com/federator/federator/federation/internal/consensus"
+	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/federation/internal/ca/rotation"
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/membership"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )

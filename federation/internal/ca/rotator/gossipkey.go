@@ -16,8 +16,8 @@ import (
 
 	"github.com/federator/federator/federation/internal/ca/keystore"
 	"github.com/federator/federator/federation/internal/ca/rotation"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -15,10 +15,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/keystore"
 	"github.com/federator/federator/federation/internal/ca/rotation"
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )

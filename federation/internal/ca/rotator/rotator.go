@@ -18,11 +18,11 @@ import (
 	"github.com/federator/federator/federation/internal/ca/issuer"
 	"github.com/federator/federator/federation/internal/ca/keystore"
 	"github.com/federator/federator/federation/internal/ca/rotation"
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/federation/internal/registry"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/federator/federator/federation/internal/ca/issuer"
 	"github.com/federator/federator/federation/internal/ca/provenance"
-	"github.com/federator/federator/federation/internal/consensus"
-	"github.com/federator/federator/federation/internal/membership"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/spiffe/bundle"
 	"github.com/federator/federator/internal/spiffe/jwtsvid"
 	"github.com/federator/federator/peering/enroll"

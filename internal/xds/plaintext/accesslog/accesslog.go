@@ -16,10 +16,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/machinecatalog"
+	"github.com/federator/federator/internal/machine/machinecatalog"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/xds/plaintext"
-	"github.com/federator/federator/internal/xds/translate/transparent"
+	"github.com/federator/federator/internal/sidecar/plaintext"
+	"github.com/federator/federator/internal/sidecar/sidecarxds"
 )
 
 // A stream that sends more entries than this is read more slowly. Envoy then drops entries, and a caller
@@ -97,7 +97,7 @@ func readIdentifier(id *alsv3.StreamAccessLogsMessage_Identifier) (*sidecar.Node
 	if written == nil {
 		return nil, status.Errorf(codes.InvalidArgument, "expected a node with the metadata %s, found none", sidecar.MetadataKey)
 	}
-	node, err := transparent.ParseNode(written)
+	node, err := sidecarxds.ParseNode(written)
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "metadata %s: %.200v", sidecar.MetadataKey, err)
 	}

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/traffic/access"
+	"github.com/federator/federator/internal/policy/access"
 )
 
 // The values that replace Envoy's defaults. internal/xds/DESIGN.md lists them with their reasons, and a

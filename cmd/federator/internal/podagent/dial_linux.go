@@ -1,0 +1,24 @@
+package podagent
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/sidecar"
+)
+
+// dialProgram connects to the pod's own address without being captured.
+func dialProgram(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := net.Dialer{Control: func(_, _ string, conn syscall.RawConn) error {
+		var optionErr error
+		err := conn.Control(func(fd uintptr) {
+			optionErr = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PRIORITY, sidecar.ProgramPriority)
+		})
+		return cmp.Or(err, optionErr)
+	}}
+	return dialer.DialContext(ctx, network, address)
+}

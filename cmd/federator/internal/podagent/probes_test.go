@@ -1,0 +1,180 @@
+package podagent
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/test/leaks"
+)
+
+func TestMain(m *testing.M) { leaks.Main(m) }
+
+// program answers /is?WANT with 200 only if WANT describes the request.
+func program(w http.ResponseWriter, r *http.Request) {
+	host, _, _ := strings.Cut(r.Host, ":")
+	found := fmt.Sprintf("%s,%s,%s,%s,%s", r.Proto, host, r.UserAgent(), r.Header.Get("Accept"), r.Header.Get("Authorization"))
+	switch r.URL.Path {
+	case "/is":
+		if found != r.URL.RawQuery {
+			http.Error(w, found, http.StatusTeapot)
+		}
+	case "/moved":
+		http.Redirect(w, r, "/broken", http.StatusFound)
+	case "/away":
+		http.Redirect(w, r, "http://elsewhere.invalid/", http.StatusFound)
+	case "/loop":
+		http.Redirect(w, r, "/loop", http.StatusFound)
+	default:
+		http.Error(w, "a secret of the program", http.StatusInternalServerError)
+	}
+}
+
+func listen(t *testing.T) (net.Listener, uint16) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	return l, portOf(l)
+}
+
+func portOf(l net.Listener) uint16 { return l.Addr().(*net.TCPAddr).AddrPort().Port() }
+
+// ask requests a path as the kubelet does, and returns the status, or 0 if the connection failed.
+func ask(t *testing.T, handler http.Handler, path string) int {
+	agent := httptest.NewServer(handler)
+	defer agent.Close()
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, agent.URL+path, nil)
+	request.Header.Set("User-Agent", "kube")
+	request.Header.Set("Authorization", "of-the-caller")
+	response, err := agent.Client().Do(request)
+	if err != nil {
+		return 0
+	}
+	defer response.Body.Close()
+	if response.ContentLength != 0 && response.StatusCode != http.StatusNotFound {
+		t.Errorf("%s: the response has a body", path)
+	}
+	return response.StatusCode
+}
+
+func TestProbesAndHooksArePerformedAsByTheKubelet(t *testing.T) {
+	plain := httptest.NewUnstartedServer(http.HandlerFunc(program))
+	plain.Config.Protocols = new(http.Protocols)
+	plain.Config.Protocols.SetHTTP1(true)
+	plain.Config.Protocols.SetUnencryptedHTTP2(true)
+	plain.Start()
+	defer plain.Close()
+	secure := httptest.NewTLSServer(http.HandlerFunc(program))
+	defer secure.Close()
+	checks, rpc := health.NewServer(), grpc.NewServer()
+	checks.SetServingStatus("down", healthpb.HealthCheckResponse_NOT_SERVING)
+	healthpb.RegisterHealthServer(rpc, checks)
+	rpcListener, rpcPort := listen(t)
+	go rpc.Serve(rpcListener)
+	defer rpc.Stop()
+	web, tls := portOf(plain.Listener), portOf(secure.Listener)
+	const closed = 0 // nothing can listen on it
+
+	for _, test := range []struct {
+		action string
+		port   uint16
+		want   int
+	}{
+		{`httpGet: {path: "/is?HTTP/1.1,127.0.0.1,kube,*/*,"}`, web, 200},
+		{`httpGet: {path: "is?HTTP/1.1,127.0.0.1,kube,*/*,", scheme: HTTPS}`, tls, 200},
+		{`httpGet: {path: "/is?HTTP/2.0,127.0.0.1,kube,*/*,", protocol: HTTP2}`, web, 200},
+		{`httpGet: {path: "/is?HTTP/1.1,shop,mine,,key", httpHeaders: [
+  {name: host, value: shop}, {name: User-Agent, value: mine}, {name: Accept, value: ""}, {name: Authorization, value: key}]}`, web, 200},
+		{`httpGet: {path: /moved}`, web, 500},
+		{`httpGet: {path: /away}`, web, 302},
+		{`httpGet: {path: /loop}`, web, 503},
+		{`httpGet: {scheme: HTTPS}`, web, 503},
+		{`httpGet: {}`, closed, 503},
+		{`tcpSocket: {}`, web, 200},
+		{`tcpSocket: {}`, closed, 503},
+		{`grpc: {}`, rpcPort, 200},
+		{`grpc: {service: down}`, rpcPort, 503},
+		{`grpc: {service: unknown}`, rpcPort, 503},
+		{`grpc: {mode: TLS}`, rpcPort, 503},
+		{`hook: true, httpGet: {path: /broken}`, web, 200},
+		{`hook: true, httpGet: {scheme: HTTPS}`, web, 200},
+		{`hook: true, httpGet: {}`, closed, 0},
+	} {
+		action := inject.Action{Port: test.port, TimeoutSeconds: 60}
+		if err := yaml.UnmarshalStrict([]byte("{"+test.action+"}"), &action); err != nil {
+			t.Fatal(err)
+		}
+		actions := map[string]inject.Action{"/declared": action}
+		p := newProber(actions, netip.MustParseAddr("127.0.0.1"), new(net.Dialer).DialContext, slog.New(slog.DiscardHandler))
+		if got := ask(t, p, "/declared?path=/other"); got != test.want {
+			t.Errorf("%s: got %d, want %d", test.action, got, test.want)
+		}
+		if got := ask(t, p, "/is"); got != http.StatusNotFound {
+			t.Errorf("a path that is not declared: got %d", got)
+		}
+	}
+}
+
+func TestThePodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
+	dir, err := os.MkdirTemp("", "sidecar") // t.TempDir is too long for a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	s := newStart(dir, slog.New(slog.DiscardHandler))
+	waits := func(reason string) {
+		t.Helper()
+		if err := s.missing(t.Context()); err == nil || !strings.Contains(err.Error(), reason) {
+			t.Fatalf("got %v, want %q", err, reason)
+		}
+		s.patience = time.Millisecond
+		if got := ask(t, routes(s, nil), inject.StartedPath); got != 0 {
+			t.Fatalf("the hook got the status %d, which the kubelet takes for success", got)
+		}
+	}
+	waits("not captured")
+	s.captured.Store(true)
+	waits("no certificate")
+	if err := os.CopyFS(dir, fstest.MapFS{"svid/svid.pem": {}}); err != nil {
+		t.Fatal(err)
+	}
+	waits("no configuration")
+	admin, err := net.Listen("unix", filepath.Join(dir, adminSocket))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ready atomic.Bool
+	envoy := &httptest.Server{Listener: admin, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !ready.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})}}
+	envoy.Start()
+	defer envoy.Close()
+	waits("503")
+	s.patience = time.Minute
+	for _, live := range []bool{true, false} { // a restart of Envoy does not block the kubelet
+		ready.Store(live)
+		if got := ask(t, routes(s, nil), inject.StartedPath); got != http.StatusOK {
+			t.Errorf("Envoy is ready: %t; got %d", live, got)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package podagent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/capture"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/peering/svid"
+)
+
+const (
+	// preparedPath answers once Envoy may start.
+	preparedPath = "/prepared"
+	// certificateWait is how long Envoy's start is delayed for the first certificate. Without one, Envoy
+	// starts too, but connects to a replica only at its next attempt.
+	certificateWait = 2 * time.Second
+	// startWait limits a request for [inject.StartedPath]. The kubelet cannot stop a pod during a hook.
+	startWait = time.Minute
+	pollEvery = 20 * time.Millisecond
+)
+
+// start tells the kubelet when the next container of the pod may start.
+type start struct {
+	dir      string
+	log      *slog.Logger
+	patience time.Duration
+	captured atomic.Bool
+	// started is not a file, because the volume outlives the network namespace if the pod's sandbox is replaced.
+	started atomic.Bool
+	// admin reaches Envoy's admin interface.
+	admin *http.Client
+}
+
+func newStart(dir string, log *slog.Logger) *start {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, adminSocket))
+	}
+	admin := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	return &start{dir: dir, log: log, patience: startWait, admin: admin}
+}
+
+// awaitCapture waits without a limit, because a container that exits counts against the backoff limit of a Job.
+func (s *start) awaitCapture(ctx context.Context) error {
+	slow := time.AfterFunc(5*time.Second, func() {
+		s.log.Warn("the pod's connections are not captured yet, so its containers cannot start; check the federator CNI pod on this node")
+	})
+	defer slow.Stop()
+	err := capture.Wait(ctx)
+	if ctx.Err() != nil {
+		return nil
+	}
+	s.captured.Store(err == nil)
+	if s.missing(ctx) == nil { // only the agent has restarted
+		s.started.Store(true)
+	}
+	return err
+}
+
+func (s *start) hasCertificate() bool {
+	_, err := os.Stat(filepath.Join(s.dir, svidDirectory, svid.CertificateFile))
+	return err == nil
+}
+
+func (s *start) servePrepared(_ http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), certificateWait)
+	defer cancel()
+	for !s.hasCertificate() && wait.For(ctx, pollEvery) {
+	}
+}
+
+// serveStarted answers when the pod's own containers may start. Once they have, it answers at once: the kubelet
+// asks again when Envoy restarts, and must keep managing the running containers meanwhile.
+func (s *start) serveStarted(_ http.ResponseWriter, r *http.Request) {
+	if s.started.Load() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), s.patience)
+	defer cancel()
+	reason := s.missing(ctx)
+	for pause := pollEvery; reason != nil; pause = min(pause+time.Millisecond, 10*pollEvery) {
+		if !wait.For(ctx, pause) {
+			s.log.Warn("the pod's containers cannot start yet", "reason", reason)
+			panic(http.ErrAbortHandler) // the kubelet takes any response to a hook for success
+		}
+		reason = s.missing(ctx)
+	}
+	s.started.Store(true)
+	s.log.Info("connections are captured and Envoy is ready")
+	debug.FreeOSMemory() // the agent has nothing to do for hours
+}
+
+// missing returns what the pod's containers still wait for, or nil.
+func (s *start) missing(ctx context.Context) error {
+	switch {
+	case !s.captured.Load():
+		return errors.New("its connections are not captured")
+	case !s.hasCertificate():
+		return errors.New("it has no certificate")
+	}
+	if err := get(ctx, s.admin, "http://envoy"+sidecar.ReadyPath); err != nil {
+		return fmt.Errorf("its Envoy has no configuration: %w", err)
+	}
+	return nil
+}
+
+// get returns an error unless a URL answers with 200.
+func get(ctx context.Context, client *http.Client, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("GET %s: %s", request.URL.Path, response.Status)
+	}
+	return nil
+}

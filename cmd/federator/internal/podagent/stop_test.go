@@ -1,0 +1,35 @@
+package podagent
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/federator/federator/internal/host/sockets"
+	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/inject"
+)
+
+func TestEnvoyIsStoppedOnceTheProgramHasEndedAndItsDataIsDelivered(t *testing.T) {
+	const programEnds, delivered = 10 * time.Second, 50 * time.Second
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		s := newStop(&http.Client{Transport: http.NewFileTransport(http.Dir(t.TempDir()))}, slog.New(slog.DiscardHandler))
+		s.sockets = func() ([]sockets.TCP, error) {
+			switch passed := time.Since(began); {
+			case passed < programEnds:
+				return []sockets.TCP{{State: sockets.Listen, Open: true, User: 1000}}, nil
+			case passed < delivered:
+				return []sockets.TCP{{State: sockets.Established, Open: true, User: sidecar.User, Unsent: 1 << 20, Moved: uint64(passed)}}, nil
+			}
+			return []sockets.TCP{{State: sockets.Listen, Open: true, User: sidecar.User}}, nil
+		}
+		s.serveFlushed(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, inject.FlushedPath, nil))
+		if took := time.Since(began).Truncate(time.Second); took != delivered {
+			t.Errorf("expected the hook to last for %v, found %v", delivered, took)
+		}
+	})
+}

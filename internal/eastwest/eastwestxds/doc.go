@@ -1,0 +1,2 @@
+// Package eastwestxds configures the Envoys that are gateways between separate networks.
+package eastwestxds

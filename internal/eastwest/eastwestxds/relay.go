@@ -1,0 +1,112 @@
+package eastwestxds
+
+import (
+	"maps"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/internal/xds/translate/envoy"
+)
+
+// A lane does not open its tunnels to the remote gateways itself. It passes them through two listeners of
+// the same Envoy, the relays of that region:
+//
+//	listener lane/PORT       -> cluster tunnel_REGION
+//	listener relay/REGION/1  -> cluster tunnel_REGION/relay
+//	listener relay/REGION/2  -> cluster tunnel_REGION/gateways
+//
+// Envoy's TCP proxy resets its client only if the tunnel is reset with an ordinary error code. After a lost
+// connection, or a reset with CONNECT_ERROR, it closes as if the transfer were complete. A relay reports a lost
+// connection with CONNECT_ERROR, as the remote gateway does for a server's reset, and it reports any reset with
+// an ordinary code. So it takes two relays until both kinds of failure reach the client.
+const relayPrefix, relayStats = "relay/", "relay"
+
+// relayWindow is well above what the buffers between two relays hold; see [downloadWindow].
+const relayWindow = 8 << 20
+
+// relay is one of those listeners.
+type relay struct {
+	name string
+	// from is the cluster that leads to it, and window is the receive window of that cluster. to is the next cluster.
+	from, to string
+	window   uint32
+}
+
+func relaysTo(region string) []relay {
+	between := TunnelClusterPrefix + region + "/relay"
+	return []relay{
+		{name: relayPrefix + region + "/1", from: TunnelClusterPrefix + region, to: between, window: downloadWindow},
+		{name: relayPrefix + region + "/2", from: between, to: gatewaysClusterName(region), window: relayWindow},
+	}
+}
+
+// address is an abstract Unix socket, because the bootstraps of gateways enable no internal listeners.
+// It gives a local process no more access than the lanes and the admin interface do.
+func (r relay) address(gateway netip.Addr) *corev3.Address {
+	name := "@federator/" + relayPrefix + ir.Digest(gateway.String(), r.name) // the name of a socket has at most 107 bytes
+	return &corev3.Address{Address: &corev3.Address_Pipe{Pipe: &corev3.Pipe{Path: name}}}
+}
+
+func (r relay) cluster(gateway netip.Addr) *clusterv3.Cluster {
+	c := envoy.ListenerCluster(r.from, &endpointv3.Endpoint{Address: r.address(gateway)})
+	c.AltStatName = relayStats
+	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(connectionPerTunnel(tunnelHTTP2(r.window)))
+	return c
+}
+
+// relayListeners returns the relays that some lanes need.
+func relayListeners(gateway netip.Addr, lanes []ir.LaneSpec) (out []*translate.Resource) {
+	regions := map[string]bool{}
+	for _, lane := range lanes {
+		if lane.Region != "" {
+			regions[lane.Region] = true
+		}
+	}
+	for _, region := range slices.Sorted(maps.Keys(regions)) {
+		for _, r := range relaysTo(region) {
+			encoded := translate.Encode(r.name, r.listener(gateway))
+			encoded.Clusters = []string{r.to}
+			out = append(out, encoded)
+		}
+	}
+	return out
+}
+
+// listener does not retry, because the lane counts the attempts.
+func (r relay) listener(gateway netip.Addr) *listenerv3.Listener {
+	action := translate.ToCluster(r.to)
+	action.Timeout = durationpb.New(0)
+	routes := translate.ForAnyHost(r.name, &routev3.Route{Match: connectMatch(), Action: &routev3.Route_Route{Route: action}})
+	routes.ValidateClusters = wrapperspb.Bool(false) // a region has no cluster while it has no gateways
+	manager := &hcmv3.HttpConnectionManager{
+		StatPrefix:           relayStats,
+		CodecType:            hcmv3.HttpConnectionManager_HTTP2,
+		RouteSpecifier:       &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes},
+		HttpFilters:          []*hcmv3.HttpFilter{translate.Router()},
+		Http2ProtocolOptions: tunnelHTTP2(tunnelQueue),
+		StreamIdleTimeout:    durationpb.New(0),
+		DelayedCloseTimeout:  durationpb.New(0),
+		GenerateRequestId:    wrapperspb.Bool(false),
+		UpgradeConfigs:       []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: http.MethodConnect}},
+	}
+	return &listenerv3.Listener{
+		Name:            r.name,
+		Address:         r.address(gateway),
+		StatPrefix:      relayStats,
+		EnableReusePort: wrapperspb.Bool(false),
+		DrainType:       listenerv3.Listener_MODIFY_ONLY,
+		FilterChains:    translate.Chain(manager, nil),
+	}
+}

@@ -1,0 +1,336 @@
+package edgepolicy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// MaxPolicies limits the policies of one Gateway, of one route, and of one rule.
+const MaxPolicies = 8
+
+// Gateway is what the policies of a Gateway decide for its connections.
+type Gateway struct {
+	LoadBalancer
+	// Default applies to the rules without policies of their own, and is nil if the Gateway has no policy. Its
+	// Addresses also apply to TLSRoutes and TCPRoutes, and its Failure closes their connections.
+	Default *Effective
+}
+
+// Effective is what applies to the requests of one rule. It is never changed, and nil without policies.
+// Its lists start with the policies of the Gateway, and end with those of the rule.
+type Effective struct {
+	// Failure, if set, says why every request is answered with status 500. The fields below Notes are then empty.
+	Failure string
+	// Notes describe the sections that have no effect here.
+	Notes []Note
+
+	// Tokens are the policies with JWT providers. A request needs a valid token for each.
+	Tokens []*Resolved
+	// Claims are all policies with a JWT section, each with the token that it examines.
+	Claims []Bound
+	// Keys are the policies with API keys. A request needs a key of each.
+	Keys []*Resolved
+	// Addresses are the policies with ClientAddresses.
+	Addresses []*Resolved
+	// Limits are the policies with rate limits, each with the credentials that identify its consumers.
+	Limits []Bound
+	// Unverified are the headers that a wider policy would fill with claims, had the rule no exemption from it.
+	Unverified []string
+	// MaxBodyBytes is zero without a limit.
+	MaxBodyBytes uint32
+	Compression  bool
+	RequestID    *RequestID
+	Cache        bool
+}
+
+// Restricts reports whether some requests may be refused. e may be nil.
+func (e *Effective) Restricts() bool {
+	return e != nil && (e.Failure != "" || e.MaxBodyBytes > 0 || len(e.Tokens)+len(e.Keys)+len(e.Addresses)+len(e.Limits) > 0)
+}
+
+// Bound is a policy with the policies whose token and API key it reads. Either may be nil.
+type Bound struct {
+	Policy, Token, Key *Resolved
+}
+
+// Note says that a part of a policy has no effect.
+type Note struct {
+	Policy  traffic.Origin
+	Message string
+}
+
+// Rule identifies a rule of a route for [Merge].
+type Rule struct {
+	Route traffic.Origin
+	// Name is the name of the rule, if it has one, and Names has those of all rules of the route.
+	Name  string
+	Names []string
+	// Incomplete has the names of the rules with an invalid match.
+	Incomplete []string
+	// ClientCertificates is true if a listener of the route asks its clients for a certificate.
+	ClientCertificates bool
+}
+
+type level int
+
+const (
+	gatewayLevel level = iota
+	routeLevel
+	ruleLevel
+)
+
+// attached is a policy at the level at which it covers a rule.
+type attached struct {
+	*Resolved
+	level level
+}
+
+// MergeGateway combines the policies that target a Gateway, in any order.
+func MergeGateway(policies []*Resolved) (g Gateway) {
+	g.Default = Merge(policies, nil, Rule{})
+	// Also an invalid policy counts here. Without the PROXY protocol, no client would even get status 500.
+	for _, p := range slices.SortedFunc(slices.Values(policies), byPrecedence) {
+		if b := p.Spec.LoadBalancer; b != nil {
+			g.LoadBalancer = LoadBalancer{min(b.TrustedHops, maxTrustedHops), b.ProxyProtocol}
+			break
+		}
+	}
+	return g
+}
+
+// Merge combines the policies that target a Gateway with those that target one of its routes, with or without a
+// sectionName. Their order does not matter. It returns nil if none of them covers the rule.
+//
+// Restrictions add up. Of the other sections, that of the narrowest and then the oldest policy applies.
+func Merge(ofGateway, ofRoute []*Resolved, rule Rule) *Effective {
+	m := merger{}
+	m.attach(ofGateway, gatewayLevel)
+	m.attachToRoute(ofRoute, rule)
+	if len(m.policies) == 0 && m.Failure == "" {
+		return nil
+	}
+	m.authentication()
+	m.restrictions()
+	m.options(rule)
+	if m.Failure != "" {
+		return &Effective{Failure: m.Failure, Notes: m.Notes}
+	}
+	return &m.Effective
+}
+
+type merger struct {
+	Effective
+	// policies are valid, and in order of their level and precedence.
+	policies []attached
+}
+
+func (m *merger) fail(format string, args ...any) {
+	m.Failure = cmp.Or(m.Failure, fmt.Sprintf(format, args...))
+}
+
+func (m *merger) note(p attached, format string, args ...any) {
+	if n := (Note{p.Origin, fmt.Sprintf(format, args...)}); !slices.Contains(m.Notes, n) {
+		m.Notes = append(m.Notes, n)
+	}
+}
+
+func (m *merger) attach(policies []*Resolved, at level) {
+	policies = slices.Compact(slices.SortedFunc(slices.Values(policies), byPrecedence))
+	if len(policies) > MaxPolicies {
+		m.fail("%d edge policies have the same target, and at most %d may; combine some of them", len(policies), MaxPolicies)
+		return
+	}
+	for _, p := range policies {
+		switch {
+		case p.Invalid != "" && !p.harmless:
+			m.fail("%s is invalid: %s", p.Origin, p.Invalid)
+		case p.Invalid == "" && !slices.ContainsFunc(m.policies, func(a attached) bool { return a.Resolved == p }):
+			m.policies = append(m.policies, attached{p, at})
+		}
+	}
+}
+
+func (m *merger) attachToRoute(policies []*Resolved, rule Rule) {
+	var ofRoute, ofRule []*Resolved
+	for _, p := range slices.SortedFunc(slices.Values(policies), byPrecedence) {
+		for _, t := range p.Spec.TargetRefs {
+			switch {
+			case t.Kind != string(rule.Route.Kind) || t.Name != rule.Route.Name:
+			case t.SectionName == "":
+				ofRoute = append(ofRoute, p)
+			case t.SectionName == rule.Name:
+				ofRule = append(ofRule, p)
+			case !slices.Contains(rule.Names, t.SectionName) && p.MayRestrict():
+				// Otherwise a rule would become public when it is renamed.
+				m.fail("%s restricts the rule %.100q, which %s does not have; correct its sectionName", p.Origin, t.SectionName, rule.Route)
+			case slices.Contains(rule.Incomplete, t.SectionName) && p.MayRestrict():
+				// Otherwise the requests that the match was written for would reach a rule without the policy.
+				m.fail("%s restricts the rule %.100q of %s, which has an invalid match; correct that match", p.Origin, t.SectionName, rule.Route)
+			}
+		}
+	}
+	m.attach(ofRoute, routeLevel)
+	m.attach(ofRule, ruleLevel)
+}
+
+// MayRestrict reports whether the policy may refuse requests.
+func (r *Resolved) MayRestrict() bool {
+	return r.Invalid != "" && !r.harmless || r.Spec.Restricts()
+}
+
+// with returns the policies whose section applies.
+func (m *merger) with(s Section) (policies []attached) {
+	for _, p := range m.policies {
+		if slices.Contains(p.Spec.Sections(), s) && !m.exempt(p, s) {
+			policies = append(policies, p)
+		}
+	}
+	return policies
+}
+
+// exempt reports whether a narrower policy removes a section of a policy.
+func (m *merger) exempt(from attached, s Section) bool {
+	for _, p := range m.policies {
+		if p.level <= from.level || !slices.Contains(p.Spec.Exempt, s) {
+			continue
+		}
+		if from.level != gatewayLevel || s.optional() || from.Spec.RoutesMay != nil && slices.Contains(from.Spec.RoutesMay.Exempt, s) {
+			return true
+		}
+		m.note(p, "the section %s of %s still applies, because that policy does not list it in routesMay.exempt", s, from.Origin)
+	}
+	return false
+}
+
+func (m *merger) authentication() {
+	policies, keys := m.with(SectionJWT), m.with(SectionAPIKeys)
+	tokens := slices.DeleteFunc(slices.Clone(policies), func(p attached) bool { return len(p.Spec.JWT.Providers) == 0 })
+	m.Tokens, m.Keys = resolved(tokens), resolved(keys)
+	for _, p := range policies {
+		token, found := nearest(tokens, p)
+		if !found || token.level > p.level {
+			m.fail("%s has rules for a token, but no policy at or above its level has jwt.providers; add them", p.Origin)
+		}
+		m.Claims = append(m.Claims, Bound{Policy: p.Resolved, Token: token.Resolved})
+	}
+	for _, p := range m.policies {
+		if p.Spec.JWT != nil && !slices.Contains(policies, p) {
+			for _, f := range p.Spec.JWT.ForwardClaims {
+				m.Unverified = append(m.Unverified, strings.ToLower(f.Header))
+			}
+		}
+	}
+	for _, p := range m.with(SectionRateLimits) {
+		m.bindLimits(p, tokens, keys)
+	}
+}
+
+// bindLimits chooses the credentials that the limits of a policy count by. A narrower policy cannot replace those of
+// the policy's own level, because it could then give its consumers any name and tier.
+func (m *merger) bindLimits(p attached, tokens, keys []attached) {
+	token, hasToken := nearest(tokens, p)
+	key, hasKey := nearest(keys, p)
+	if hasToken && token.level <= p.level && key.level > p.level {
+		key = attached{}
+	}
+	for i, l := range p.Spec.RateLimits {
+		switch {
+		case l.Per == PerClaim && !hasToken:
+			m.note(p, "rateLimits[%d] has one count for all requests to rules without jwt", i)
+		case (l.Per == PerConsumer || l.Per == PerTier) && !hasToken && !hasKey:
+			m.note(p, "rateLimits[%d] has one count for all requests to rules without jwt or apiKeys", i)
+		}
+		for _, tier := range l.Tiers {
+			if why := whyNobodyHas(tier.Name, p, token, key); why != "" {
+				m.note(p, "the tier %s of rateLimits[%d] has no effect, because %s", tier.Name, i, why)
+			}
+		}
+	}
+	m.Limits = append(m.Limits, Bound{p.Resolved, token.Resolved, key.Resolved})
+}
+
+// whyNobodyHas says why the credentials of a limit never have a tier, or returns "". It does not judge those of
+// narrower policies, each of which may have only some of the tiers.
+func whyNobodyHas(tier string, limit, token, key attached) string {
+	hasTier := func(s KeySource) bool { return s.Tier == tier }
+	switch {
+	case key.Resolved != nil:
+		if key.level <= limit.level && !slices.ContainsFunc(key.Spec.APIKeys.Sources, hasTier) {
+			return fmt.Sprintf("no source of %s has that tier", key.Origin)
+		}
+	case token.Resolved != nil:
+		if token.level <= limit.level && token.Spec.JWT.TierClaim == "" {
+			return fmt.Sprintf("%s has no jwt.tierClaim", token.Origin)
+		}
+	case limit.level != gatewayLevel:
+		return "some rules have neither jwt nor apiKeys"
+	}
+	return ""
+}
+
+// nearest returns the policy itself if it is a candidate. Otherwise it returns the first candidate of the narrowest level
+// that is not below the policy's, or else the first of all.
+func nearest(candidates []attached, to attached) (best attached, found bool) {
+	for _, c := range candidates {
+		if c == to {
+			return c, true
+		}
+		if !found || c.level > best.level && c.level <= to.level {
+			best, found = c, true
+		}
+	}
+	return best, found
+}
+
+func resolved(policies []attached) (all []*Resolved) {
+	for _, p := range policies {
+		all = append(all, p.Resolved)
+	}
+	return all
+}
+
+func (m *merger) restrictions() {
+	m.Addresses = resolved(m.with(SectionClientAddresses))
+	for _, p := range m.with(SectionMaxBodyBytes) {
+		limit := *p.Spec.MaxBodyBytes
+		if m.MaxBodyBytes != 0 && m.MaxBodyBytes < limit {
+			m.note(p, "maxBodyBytes has no effect, because another policy allows only %d bytes", m.MaxBodyBytes)
+			continue
+		}
+		m.MaxBodyBytes = limit
+	}
+}
+
+func (m *merger) options(rule Rule) {
+	m.Compression = len(m.with(SectionCompression)) > 0
+	if p, ok := m.narrowest(SectionRequestID); ok {
+		m.RequestID = p.Spec.RequestID
+	}
+	p, ok := m.narrowest(SectionCache)
+	switch {
+	case !ok:
+	case len(m.Tokens)+len(m.Keys) > 0 || rule.ClientCertificates:
+		m.note(p, "cache is refused on the rules that authenticate, because one client would get the responses of another")
+	case !slices.ContainsFunc(m.policies, attached.permitsCache):
+		m.note(p, "cache has no effect, because no policy of the Gateway sets routesMay.cache")
+	default:
+		m.Cache = true
+	}
+}
+
+func (p attached) permitsCache() bool {
+	return p.level == gatewayLevel && (p.Spec.Cache != nil || p.Spec.RoutesMay != nil && p.Spec.RoutesMay.Cache)
+}
+
+func (m *merger) narrowest(s Section) (best attached, found bool) {
+	for _, p := range m.with(s) {
+		if !found || p.level > best.level {
+			best, found = p, true
+		}
+	}
+	return best, found
+}

@@ -1,0 +1,99 @@
+package edgepolicy
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+const (
+	// VerifiedPrefix starts the names of the headers that a gateway removes from every request that it receives.
+	VerifiedPrefix = "x-verified-"
+	// ConsumerHeader and TierHeader tell the backend whose API key a request had.
+	ConsumerHeader = VerifiedPrefix + "consumer"
+	TierHeader     = VerifiedPrefix + "tier"
+
+	gatewayKind = "Gateway"
+)
+
+// IsGateway reports whether the target is a Gateway.
+func (t TargetRef) IsGateway() bool { return t.Kind == gatewayKind }
+
+// Sections returns the names of the sections that are set.
+func (p *Policy) Sections() (sections []Section) {
+	add := func(name Section, set bool) {
+		if set {
+			sections = append(sections, name)
+		}
+	}
+	add(SectionJWT, p.JWT != nil)
+	add(SectionAPIKeys, p.APIKeys != nil)
+	add(SectionClientAddresses, p.ClientAddresses != nil)
+	add(SectionMaxBodyBytes, p.MaxBodyBytes != nil)
+	add(SectionRateLimits, len(p.RateLimits) > 0)
+	add(SectionCompression, p.Compression != nil)
+	add(SectionRequestID, p.RequestID != nil)
+	add(SectionCache, p.Cache != nil)
+	add("exempt", len(p.Exempt) > 0)
+	add("routesMay", p.RoutesMay != nil)
+	add("loadBalancer", p.LoadBalancer != nil)
+	return sections
+}
+
+// Restricts reports whether a section of the policy refuses some requests.
+func (p *Policy) Restricts() bool { return slices.ContainsFunc(p.Sections(), Section.restricts) }
+
+func (s Section) restricts() bool {
+	return slices.Contains([]Section{SectionJWT, SectionAPIKeys, SectionClientAddresses, SectionMaxBodyBytes, SectionRateLimits}, s)
+}
+
+func (s Section) optional() bool {
+	return s == SectionCompression || s == SectionRequestID || s == SectionCache
+}
+
+// Secrets returns the names of the Secrets, in the policy's namespace, that have its API keys.
+func (p *Policy) Secrets() (names []string) {
+	if p.APIKeys == nil || len(p.APIKeys.Sources) > maxKeySources {
+		return nil
+	}
+	for _, source := range p.APIKeys.Sources {
+		if traffic.IsSubdomain(source.Secret) {
+			names = append(names, source.Secret)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Path returns the keys that lead to the claim in a token's payload.
+func (c Claim) Path() []string {
+	if strings.Contains(string(c), "/") {
+		return []string{string(c)}
+	}
+	return strings.Split(string(c), ".")
+}
+
+// HeaderName returns the header that has the token, in lower case.
+func (p Provider) HeaderName() string { return strings.ToLower(cmp.Or(p.Header, "authorization")) }
+
+// HeaderName returns the header that has the key, in lower case.
+func (k *APIKeys) HeaderName() string { return strings.ToLower(cmp.Or(k.Header, "x-api-key")) }
+
+// HeaderName returns the header that has the ID, in lower case.
+func (r *RequestID) HeaderName() string { return strings.ToLower(cmp.Or(r.Header, "x-request-id")) }
+
+// Period returns the unit of the limit as a duration, or zero if the unit is unknown.
+func (l *RateLimit) Period() time.Duration { return traffic.RateLimit{Unit: l.Unit}.Period() }
+
+// ParseNetwork reads an entry of [ClientAddresses].
+func ParseNetwork(written string) (network netip.Prefix, ok bool) {
+	if address, err := netip.ParseAddr(written); err == nil {
+		return netip.PrefixFrom(address, address.BitLen()), address.Zone() == "" && !address.Is4In6()
+	}
+	network, err := netip.ParsePrefix(written)
+	return network, err == nil && !network.Addr().Is4In6() && network == network.Masked()
+}

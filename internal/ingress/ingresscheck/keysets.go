@@ -1,0 +1,54 @@
+package ingresscheck
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/ingress/keysets"
+)
+
+// Problem ingress-key-set-unavailable (error, warning): The Envoys of a Gateway cannot fetch the [key set](objects.md#jwt) of a login
+// server. It is an error if one of them has no earlier keys, and so refuses every token.
+
+// KeySets returns the key sets that gateways cannot fetch. It is called only when it is examined.
+type KeySets func() []keysets.Failure
+
+// Examine implements [feature.Snapshot].
+func (k KeySets) Examine(*feature.Facts) []feature.Examination {
+	e := feature.Examination{Name: Name + ": key sets", Area: feature.Services, Skipped: true}
+	for _, f := range k() {
+		e.Problems = append(e.Problems, keySetUnavailable(f))
+	}
+	return []feature.Examination{e}
+}
+
+func keySetUnavailable(f keysets.Failure) feature.Problem {
+	var envoys []string
+	for _, address := range f.Envoys {
+		envoys = append(envoys, address.String())
+	}
+	cause := fmt.Sprintf("it answers with status %d", f.Status)
+	switch f.Status {
+	case http.StatusOK:
+		cause = "its answer is not a key set"
+	case http.StatusServiceUnavailable:
+		cause = "it is down or unreachable, or its certificate is not trusted"
+	case http.StatusGatewayTimeout:
+		cause = "it does not answer in time"
+	}
+	severity, effect := feature.Warning, "they use its last keys, but a new Envoy would refuse its tokens"
+	if !f.HasKeys {
+		severity, effect = feature.Error, "its tokens get status 401"
+	}
+	return feature.Problem{
+		Severity: severity,
+		Code:     "ingress-key-set-unavailable",
+		Subject:  fmt.Sprintf("key set %s of gateway/%s", f.URL, f.Gateway),
+		Affects:  feature.OfGateway(f.Gateway),
+		Expected: "the Envoys can fetch the keys of " + f.Policy.String(),
+		Found:    fmt.Sprintf("the Envoys at %s cannot fetch %s: %s; %s", brief.List(envoys, feature.MaxListed), f.URL, cause, effect),
+		Action:   "repair the login server, or correct jwks.url or jwks.caCertificates in the policy; " + howToSee(f.Policy),
+	}
+}

@@ -1,0 +1,82 @@
+package ingressxds
+
+import (
+	"net/http"
+	"strings"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+
+	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/internal/xds/translate/envoy"
+)
+
+// This file has the routes that refuse what a backend could read differently from the gateway. Envoy compares headers
+// first and in order, so a test for one character spares most requests the regular expressions.
+
+func contains(header, text string) *routev3.HeaderMatcher {
+	return translate.HasHeader(header, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: text}})
+}
+
+func matchesRegex(header, pattern string) *routev3.HeaderMatcher {
+	return translate.HasHeader(header, &matcherv3.StringMatcher{
+		MatchPattern: &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex(pattern)},
+	})
+}
+
+// invalidHosts refuses a host that is not a name or an address, with an optional port. Envoy would give
+// admin.example.com:80:80 to a wider host name, and a backend would read it as admin.example.com.
+func invalidHosts(name string) *routev3.Route {
+	const host, port = `(?:[-\w]+(?:\.[-\w]+)*|\[[0-9A-Fa-f:.]+\])`, `(?::[0-9]*)?`
+	match := translate.AnyPath()
+	valid := matchesRegex(":authority", host+port)
+	if name != "" && name[0] != '*' { // Envoy has compared everything before the last colon
+		valid = matchesRegex(":authority", `[!-9;-~]*`+port)
+		match.Headers = append(match.Headers, contains(":authority", ":"))
+	}
+	valid.InvertMatch = true
+	match.Headers = append(match.Headers, valid)
+	return envoy.DirectResponse(match, http.StatusBadRequest, "the host is invalid")
+}
+
+func refuseAsAmbiguous(match *routev3.RouteMatch) *routev3.Route {
+	return envoy.DirectResponse(match, http.StatusBadRequest, "the semicolon makes this path ambiguous")
+}
+
+// ambiguousPaths refuses [ingress.AmbiguousPath].
+func ambiguousPaths() *routev3.Route {
+	return refuseAsAmbiguous(&routev3.RouteMatch{
+		PathSpecifier: &routev3.RouteMatch_SafeRegex{SafeRegex: translate.RouteRegex(ingress.AmbiguousPath)},
+		Headers:       []*routev3.HeaderMatcher{contains(ingress.TargetHeader, ";")},
+	})
+}
+
+// refusal translates a step without a rule.
+func refusal(step ingress.Step) entry {
+	if step.Misread == nil {
+		match := &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: step.Prefix}}
+		return openEntry(step.Prefix, refuseAsAmbiguous(match))
+	}
+	var routes []*routev3.Route
+	for _, reading := range step.Misread.OtherReadings() {
+		match := translate.EnvoyMatch(&reading.Match)
+		if reading.Marker != "" {
+			match.Headers = append([]*routev3.HeaderMatcher{contains(ingress.TargetHeader, reading.Marker)}, match.Headers...)
+		}
+		routes = append(routes, envoy.DirectResponse(match, http.StatusBadRequest, "the spelling of this URL is ambiguous"))
+	}
+	if step.Misread.Match.PathType == traffic.PathRegex {
+		return openEntry("", routes...)
+	}
+	// Parameters on the first segments lead to the refusal of a prefix, and those on later ones may not.
+	segments := strings.SplitN(ingress.Stem(step.Misread.Match.Path), "/", ingress.MaxAmbiguousPrefixes+1)
+	return openEntry(strings.TrimSuffix(strings.Join(segments[:min(len(segments), ingress.MaxAmbiguousPrefixes)], "/"), "/"), routes...)
+}
+
+// openEntry returns the entry of some routes that match only paths with a prefix.
+func openEntry(prefix string, routes ...*routev3.Route) entry {
+	encoded := translate.Pack(&routev3.VirtualHost{Routes: routes}).GetValue()
+	return entry{part: &part{encoded: encoded, routes: len(routes)}, key: prefix, open: true}
+}

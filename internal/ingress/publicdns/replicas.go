@@ -1,0 +1,110 @@
+package publicdns
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/publicdnspb"
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// askTimeout is short, because a dead replica must not delay the checks.
+const askTimeout = 500 * time.Millisecond
+
+// Replicas finds the Envoys that are connected to any replica of the cluster.
+type Replicas struct {
+	Self catalog.Replica
+	// All returns the known replicas, and Connect a connection to one that stays open.
+	All     func() []catalog.Replica
+	Connect func(catalog.Replica) (*grpc.ClientConn, error)
+	// Own returns the Envoys that are connected to this replica.
+	Own func() []Connection
+}
+
+// Envoys asks all other replicas at once. One that does not answer serves no Envoy for long.
+func (r *Replicas) Envoys(ctx context.Context) []Connection {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	envoys := r.Own()
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, other := range r.All() {
+		if other.Region != r.Self.Region || other.Cluster != r.Self.Cluster || other.Name == r.Self.Name {
+			continue
+		}
+		asking.Go(func() {
+			theirs := r.ask(ctx, other)
+			mu.Lock()
+			defer mu.Unlock()
+			envoys = append(envoys, theirs...)
+		})
+	}
+	asking.Wait()
+	return envoys
+}
+
+func (r *Replicas) ask(ctx context.Context, other catalog.Replica) (envoys []Connection) {
+	conn, err := r.Connect(other)
+	if err != nil {
+		return nil
+	}
+	response, err := publicdnspb.NewPublicDNSClient(conn).ListEnvoys(ctx, &publicdnspb.ListEnvoysRequest{})
+	if err != nil {
+		return nil
+	}
+	for _, e := range response.GetEnvoys() {
+		status, statusErr := netip.ParseAddrPort(e.GetStatus())
+		address, addressErr := netip.ParseAddr(e.GetAddress())
+		if statusErr == nil && addressErr == nil {
+			envoy := Envoy{
+				Gateway:    traffic.Name{Namespace: e.GetNamespace(), Name: e.GetGateway()},
+				Status:     status,
+				Address:    address,
+				Advertised: e.GetAdvertised(),
+			}
+			envoy.SecondAddress, _ = netip.ParseAddr(e.GetSecondAddress()) // these two are optional
+			envoy.Listeners, _ = netip.ParseAddr(e.GetListeners())
+			envoys = append(envoys, Connection{envoy, e.GetUnloadedSecrets()})
+		}
+	}
+	return envoys
+}
+
+// Register adds the service by which the other replicas ask this one.
+func (r *Replicas) Register(registrar grpc.ServiceRegistrar) {
+	publicdnspb.RegisterPublicDNSServer(registrar, server{own: r.Own})
+}
+
+type server struct {
+	publicdnspb.UnimplementedPublicDNSServer
+	own func() []Connection
+}
+
+func (s server) ListEnvoys(context.Context, *publicdnspb.ListEnvoysRequest) (*publicdnspb.ListEnvoysResponse, error) {
+	response := &publicdnspb.ListEnvoysResponse{}
+	for _, e := range s.own() {
+		response.Envoys = append(response.Envoys, &publicdnspb.Envoy{
+			Namespace:       e.Gateway.Namespace,
+			Gateway:         e.Gateway.Name,
+			Status:          e.Status.String(),
+			Address:         e.Address.String(),
+			SecondAddress:   optional(e.SecondAddress),
+			Advertised:      e.Advertised,
+			Listeners:       optional(e.Listeners),
+			UnloadedSecrets: e.UnloadedSecrets,
+		})
+	}
+	return response, nil
+}
+
+func optional(a netip.Addr) string {
+	if !a.IsValid() {
+		return ""
+	}
+	return a.String()
+}

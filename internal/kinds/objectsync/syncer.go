@@ -1,0 +1,308 @@
+package objectsync
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wait"
+)
+
+const (
+	// resyncInterval is how often the objects are reconciled without a change. It is also the
+	// retry interval.
+	resyncInterval = time.Second
+	// debounce is how long changes are batched, at least.
+	debounce = 20 * time.Millisecond
+	// idleFactor limits the share of a core that planning takes while changes keep coming.
+	idleFactor = 10
+)
+
+// Federation is where the objects are stored.
+type Federation interface {
+	// RequireProtocol returns an error that names the replicas that lack a Raft protocol.
+	RequireProtocol(protocol int) error
+	// PutObject writes an object, or deletes it if spec is nil. It returns [ErrConflict] unless
+	// seen is the version that it replaces, or zero for a new object.
+	PutObject(ctx context.Context, key catalog.ObjectKey, spec []byte, seen catalog.ObjectVersion) error
+}
+
+// Services are the cluster's Services and ServiceExports.
+type Services interface {
+	// Export reports whether a Service has a ServiceExport, and whether that opts in to routes.
+	Export(catalog.ServiceName) (exported, optedIn bool)
+	// ExportsCurrent reports whether the Services and ServiceExports can be read.
+	ExportsCurrent() bool
+	// AnyOptedIn reports whether any ServiceExport opts in to routes.
+	AnyOptedIn() bool
+	// Publishable reports whether a Service exists and can be published.
+	Publishable(catalog.ServiceName) bool
+	// SetBackends replaces the Services that are published even without a ServiceExport.
+	SetBackends(map[catalog.ServiceName]struct{})
+}
+
+// Config holds the dependencies of a [Syncer].
+type Config struct {
+	API      API
+	Services Services
+	// Cluster and Region are the replica's own.
+	Cluster, Region, TrustDomain string
+	Catalog                      *catalog.Catalog
+	Federation                   Federation
+	Rollouts                     Rollouts
+	// Local gets the objects for the cluster's sidecars. It is nil unless they or ingress are enabled.
+	Local Local
+	// External gets the cluster's ExternalServices. It may be nil.
+	External *external.Directory
+	// WithoutSidecars gives Local only the policies that the Envoys of Gateways apply.
+	WithoutSidecars bool
+	// Leading reports whether this replica is the cluster's writer.
+	Leading func() bool
+	Log     *slog.Logger
+	Metrics prometheus.Registerer
+}
+
+// Syncer reconciles the cluster's objects with the federation.
+type Syncer struct {
+	Config
+	kinds    []*kind
+	watcher  *watcher
+	statuses *statusWriter
+	metrics  metrics
+	wake     chan struct{}
+
+	// Only the goroutine of Run uses the other fields.
+	state    storeState
+	rollouts rolloutState
+	items    map[*unstructured.Unstructured]*item
+	stored   map[catalog.ObjectKey]*stored
+	concern  map[string]bool // the namespaces whose services affect a status or a write
+	listed   bool            // the objects for the sidecars have been read once
+}
+
+// New returns a Syncer. It does not contact the API server.
+func New(c Config) (*Syncer, error) {
+	s := &Syncer{Config: c, kinds: storedKinds(), wake: make(chan struct{}, 1), state: newStoreState(), rollouts: newRolloutState(), metrics: newMetrics()}
+	routesWanted := c.Services.AnyOptedIn
+	if c.Local != nil {
+		s.kinds, routesWanted = localKinds(s.kinds, !c.WithoutSidecars), func() bool { return true }
+	}
+	s.watcher = &watcher{
+		api: c.API, kinds: append(slices.Clone(s.kinds), s.rollouts.kind), log: c.Log, changed: s.wakeUp, routesWanted: routesWanted,
+		informers: map[*kind]informer{}, missingSince: map[*kind]time.Time{},
+	}
+	return s, errors.Join(c.Metrics.Register(s.metrics.records), c.Metrics.Register(s.metrics.statuses))
+}
+
+// ExportHandler returns a handler for the informer of ServiceExports.
+func (s *Syncer) ExportHandler() cache.ResourceEventHandler { return onChange(s.wakeUp) }
+
+func (s *Syncer) wakeUp() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run works until ctx ends. The catalog must hold the replica's own region.
+func (s *Syncer) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	s.statuses = newStatusWriter(s)
+	defer s.statuses.queue.ShutDown()
+	running.Go(func() { s.watcher.run(ctx) })
+	running.Go(func() { s.statuses.run(ctx) })
+	changes := s.Catalog.Watch()
+	defer changes.Close()
+	resync := time.NewTicker(resyncInterval)
+	defer resync.Stop()
+	for {
+		planning := s.reconcile(ctx)
+		if !s.awaitChange(ctx, changes, resync.C) || !wait.For(ctx, min(max(debounce, idleFactor*planning), resyncInterval)) {
+			return
+		}
+	}
+}
+
+// awaitChange returns false if ctx ends.
+func (s *Syncer) awaitChange(ctx context.Context, changes *catalog.Watch, resync <-chan time.Time) bool {
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-s.wake:
+			return true
+		case <-resync:
+			return true
+		case <-changes.Changed():
+		}
+		changed := changes.Take()
+		for _, name := range changed.Services {
+			changed.All = changed.All || s.concern[name.Namespace]
+		}
+		if changed.All || changed.Conditions {
+			return true
+		}
+	}
+}
+
+// reconcile makes a plan and executes it. It returns how long the planning took.
+func (s *Syncer) reconcile(ctx context.Context) time.Duration {
+	start := time.Now()
+	p := makePlan(s.collect())
+	planning := time.Since(start)
+	s.Services.SetBackends(p.backends)
+	for name := range p.backends {
+		s.concern[name.Namespace] = true
+	}
+	if !s.Leading() {
+		s.statuses.replace(nil)
+		s.state.delays = nil
+		return planning
+	}
+	s.state.forget(s.stored)
+	s.store(ctx, p.writes)
+	s.statuses.replace(append(p.statuses, s.reconcileRollouts(ctx)...))
+	return planning
+}
+
+// collect returns the input of a plan.
+func (s *Syncer) collect() *input {
+	s.readStored() // before the verdicts, so that those are not about an earlier version
+	in := &input{
+		region: s.Region, kinds: s.kinds, stored: s.stored, delayed: s.state.delayed, now: time.Now(),
+		unpublished: func(name catalog.ServiceName) bool {
+			return s.Catalog.Set(s.Region, catalog.SetKey{Cluster: s.Cluster, Service: name}) == nil && s.Services.Publishable(name)
+		},
+	}
+	s.listed = s.listed || s.Local != nil && s.watcher.listed(s.kinds) // before the items, which are then complete
+	s.readItems(in)
+	if s.listed {
+		s.applyLocally(in)
+	}
+	if s.Local != nil {
+		s.withhold(in)
+	}
+	if len(s.items) == 0 {
+		return in
+	}
+	in.requireProtocol = s.Federation.RequireProtocol
+	in.unsupported = s.Federation.RequireProtocol(catalog.TrafficProtocol)
+	if s.Leading() {
+		s.readVerdicts(in)
+	}
+	return in
+}
+
+// readStored reads the cluster's objects from the catalog.
+func (s *Syncer) readStored() {
+	kinds := map[catalog.ObjectKind]*kind{}
+	for _, k := range s.kinds {
+		kinds[k.storedAs] = k
+	}
+	next, prefix := map[catalog.ObjectKey]*stored{}, s.Cluster+"/"
+	for _, o := range s.Catalog.Objects() {
+		rest, own := strings.CutPrefix(o.Name, prefix)
+		if !own || kinds[o.Kind] == nil {
+			continue
+		}
+		if old := s.stored[o.ObjectKey]; old != nil && old.Version == o.Version {
+			next[o.ObjectKey] = old
+			continue
+		}
+		entry := &stored{Object: o, kind: kinds[o.Kind]}
+		entry.namespace, _, _ = strings.Cut(rest, "/")
+		if !o.Deleted {
+			entry.decoded = traffic.Decode(traffic.Stored{Kind: string(o.Kind), Name: o.Name, Region: o.Version.Region, WrittenAt: time.Unix(0, o.Version.HLC), Spec: o.Spec})
+		}
+		next[o.ObjectKey] = entry
+	}
+	s.stored = next
+}
+
+// readItems converts the informers' objects, and reuses earlier conversions.
+func (s *Syncer) readItems(in *input) {
+	c := &converter{cluster: s.Cluster, local: s.Local != nil, exportOf: s.exportOf, prepareMTLS: s.prepareMTLS}
+	c.sidecars = c.local && !s.WithoutSidecars
+	exportsCurrent := s.Services.ExportsCurrent()
+	next := make(map[*unstructured.Unstructured]*item, len(s.items))
+	in.items, in.current, s.concern = map[*kind][]*item{}, map[*kind]bool{}, map[string]bool{}
+	for _, k := range s.kinds {
+		objects, current := s.watcher.list(k)
+		in.current[k] = current && (exportsCurrent || !k.isRoute())
+		for _, object := range objects {
+			if object.GetDeletionTimestamp() != nil {
+				continue
+			}
+			it := s.items[object]
+			if it == nil || !c.upToDate(it) {
+				it = c.convert(k, object)
+			}
+			next[object], in.items[k] = it, append(in.items[k], it)
+			if it.claimed() {
+				s.concern[it.origin.Namespace] = true
+			}
+		}
+	}
+	s.items = next
+}
+
+func (s *Syncer) readVerdicts(in *input) {
+	in.verdicts, in.accessVerdicts = map[traffic.Origin][]traffic.Status{}, map[traffic.Origin]access.Status{}
+	for _, v := range s.Catalog.TrafficStatuses() {
+		if v.Origin.Cluster == s.Cluster {
+			in.verdicts[v.Origin] = append(in.verdicts[v.Origin], v)
+		}
+	}
+	for _, v := range s.Catalog.AccessStatuses(s.TrustDomain) {
+		in.accessVerdicts[v.Origin] = v
+	}
+	if s.Local != nil {
+		s.readLocalVerdicts(&in.local)
+	}
+}
+
+func (s *Syncer) exportOf(name catalog.ServiceName) exportState {
+	exported, optedIn := s.Services.Export(name)
+	return exportState{exported, optedIn}
+}
+
+func (s *Syncer) prepareMTLS(key catalog.ObjectKey, service catalog.ServiceName, spec access.MTLS) access.StoredMTLS {
+	var before access.StoredMTLS
+	if old := s.stored[key]; old.exists() {
+		before = storedMTLS(old.Spec).Spec
+	}
+	return s.Catalog.PrepareMTLS(service, spec, before, s.TrustDomain)
+}
+
+type metrics struct{ records, statuses *prometheus.CounterVec }
+
+func newMetrics() metrics {
+	counter := func(name, help string) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"kind", "result"})
+	}
+	return metrics{
+		records: counter("federator_kube_object_writes_total",
+			"Writes of the cluster's routes, grants, policies and rollouts to the federation: ok or failed (will be retried)."),
+		statuses: counter("federator_kube_object_statuses_total", "Updates of the status of routes, policies and rollouts in the API server, by kind and result."),
+	}
+}
+
+func result(err error) string {
+	if err != nil {
+		return "failed"
+	}
+	return "ok"
+}

@@ -1,0 +1,53 @@
+// Package writelimit limits the writes that the users of a Kubernetes cluster can cause.
+package writelimit
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"golang.org/x/time/rate"
+)
+
+// Limiter limits the rate of changes for the cluster and for each namespace, so that one
+// namespace cannot use up the cluster's budget.
+type Limiter struct {
+	all   *rate.Limiter
+	every time.Duration // of one namespace, after a burst
+	burst int
+	of    map[string]*rate.Limiter
+}
+
+// New takes the interval and burst for the cluster, and then those for each namespace.
+func New(allEvery time.Duration, allBurst int, every time.Duration, burst int) *Limiter {
+	return &Limiter{all: rate.NewLimiter(rate.Every(allEvery), allBurst), every: every, burst: burst, of: map[string]*rate.Limiter{}}
+}
+
+// Allows reports whether the users of a namespace may make a change now.
+func (a *Limiter) Allows(namespace string, now time.Time) bool {
+	one := a.of[namespace]
+	return a.all.TokensAt(now) >= 1 && (one == nil || one.TokensAt(now) >= 1)
+}
+
+// Take records a change in a namespace.
+func (a *Limiter) Take(namespace string, now time.Time) {
+	a.all.AllowN(now, 1)
+	a.limiterOf(namespace, now).AllowN(now, 1)
+}
+
+// Reserve records a change in a namespace, and returns how long it must wait for the namespace's
+// limit. [Limiter.Wait] then applies the cluster's limit.
+func (a *Limiter) Reserve(namespace string, now time.Time) time.Duration {
+	return a.limiterOf(namespace, now).ReserveN(now, 1).DelayFrom(now)
+}
+
+// Wait waits for the cluster's limit. Unlike the other methods, any goroutine may call it.
+func (a *Limiter) Wait(ctx context.Context) error { return a.all.Wait(ctx) }
+
+func (a *Limiter) limiterOf(namespace string, now time.Time) *rate.Limiter {
+	if a.of[namespace] == nil {
+		maps.DeleteFunc(a.of, func(_ string, l *rate.Limiter) bool { return l.TokensAt(now) >= float64(a.burst) })
+		a.of[namespace] = rate.NewLimiter(rate.Every(a.every), a.burst)
+	}
+	return a.of[namespace]
+}

@@ -1,0 +1,48 @@
+package machinecatalog
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress"
+	"github.com/federator/federator/internal/sidecar"
+)
+
+// egressRules has the effect of the EgressPolicies that operators have applied.
+type egressRules struct {
+	objects     []*catalog.Object
+	byNamespace map[string]sidecar.Egress
+}
+
+// read takes the policies from all objects of the federation, and returns the namespaces whose rules have changed.
+func (x *egressRules) read(all []*catalog.Object) (changed []string) {
+	objects := slices.DeleteFunc(all, func(o *catalog.Object) bool { return string(o.Kind) != egress.Kind.StoredAs() || o.Deleted })
+	if slices.Equal(objects, x.objects) {
+		return nil
+	}
+	policies := map[string][]*egress.Object{}
+	for _, o := range objects {
+		namespace, name, _ := strings.Cut(o.Name, "/")
+		var spec egress.Policy
+		decoder := json.NewDecoder(bytes.NewReader(o.Spec))
+		decoder.DisallowUnknownFields() // a field of a later release may restrict something
+		err := decoder.Decode(&spec)
+		policies[namespace] = append(policies[namespace], egress.NewObject(name, spec, err))
+	}
+	next := map[string]sidecar.Egress{}
+	for namespace, own := range policies {
+		next[namespace], _ = egress.Combine(own)
+	}
+	for _, namespace := range slices.AppendSeq(slices.Collect(maps.Keys(next)), maps.Keys(x.byNamespace)) {
+		if !reflect.DeepEqual(next[namespace], x.byNamespace[namespace]) {
+			changed = append(changed, namespace)
+		}
+	}
+	x.objects, x.byNamespace = slices.Clone(objects), next
+	return changed
+}

@@ -1,0 +1,176 @@
+package access
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// maxInvalid limits the reason for which a policy is invalid, in characters.
+const maxInvalid = 500
+
+// Object is a decoded policy. It is never changed.
+type Object struct {
+	traffic.Origin
+	// Policy is valid. For a cluster's MTLSPolicy it allows the callers that the policy lists.
+	Policy Policy
+	// MTLS is set for a cluster's MTLSPolicy.
+	MTLS *StoredMTLS
+	// Invalid says what is wrong with the object, which then denies every request to its targets.
+	Invalid string
+}
+
+// Decode reads a stored object. It cannot fail, because an unreadable policy must still deny.
+func Decode(origin traffic.Origin, spec []byte) *Object {
+	if origin.Kind == MTLSPolicy {
+		return decodeMTLS(origin, spec)
+	}
+	var stored Stored
+	err := unmarshal(origin, spec, &stored)
+	invalid := cmp.Or(stored.Invalid, firstProblem(err, stored.Validate()))
+	if invalid == "" {
+		return &Object{Origin: origin, Policy: stored.Policy}
+	}
+	return &Object{Origin: origin, Policy: Unusable(stored.Policy, invalid).Policy, Invalid: brief.Characters(invalid, maxInvalid)}
+}
+
+func decodeMTLS(origin traffic.Origin, spec []byte) *Object {
+	o := &Object{Origin: origin, MTLS: &StoredMTLS{}}
+	err := unmarshal(origin, spec, o.MTLS)
+	if err != nil {
+		o.MTLS = &StoredMTLS{Required: true, ServerIdentities: o.MTLS.ServerIdentities, ServerPorts: o.MTLS.ServerPorts, Removed: o.MTLS.Removed}
+	}
+	o.Invalid = brief.Characters(cmp.Or(o.MTLS.Invalid, firstProblem(err, (&MTLS{Callers: o.MTLS.Callers}).Validate())), maxInvalid)
+	o.Policy = Policy{TargetRefs: []TargetRef{{Kind: "Service", Name: origin.Name}}, DefaultDeny: o.Invalid != ""}
+	if o.Invalid == "" && o.MTLS.Required && o.MTLS.Callers != nil {
+		o.Policy.Allow = []Rule{{Name: "callers", Callers: o.MTLS.Callers}}
+	}
+	return o
+}
+
+// unmarshal rejects unknown fields, because ignoring a condition would widen an allow rule.
+func unmarshal[T any](origin traffic.Origin, spec []byte, into *T) error {
+	decoder := json.NewDecoder(bytes.NewReader(spec))
+	decoder.DisallowUnknownFields()
+	if origin.Cluster == "" {
+		return decoder.Decode(into)
+	}
+	var wrapped traffic.FromCluster[T]
+	err := decoder.Decode(&wrapped)
+	*into = wrapped.Spec
+	return err
+}
+
+// UsesPathParsing reports whether a stored AccessPolicy has that field, which release 0.3.0 cannot read.
+func UsesPathParsing(spec []byte) bool {
+	if !bytes.Contains(spec, []byte(`"pathParsing"`)) {
+		return false
+	}
+	var stored struct {
+		PathParsing json.RawMessage `json:"pathParsing"`
+		FromCluster struct {
+			PathParsing json.RawMessage `json:"pathParsing"`
+		} `json:"spec"`
+	}
+	return json.Unmarshal(spec, &stored) == nil && (stored.PathParsing != nil || stored.FromCluster.PathParsing != nil)
+}
+
+func firstProblem(decoding error, validation []error) string {
+	switch {
+	case decoding != nil:
+		return "cannot decode the policy: " + decoding.Error()
+	case len(validation) > 0:
+		return validation[0].Error()
+	}
+	return ""
+}
+
+// Targets reports whether the object governs a service.
+func (o *Object) Targets(service traffic.Name) bool {
+	refs := o.Policy.TargetRefs
+	return o.Namespace == service.Namespace && (refs == nil || slices.ContainsFunc(refs, func(t TargetRef) bool { return t.Name == service.Name }))
+}
+
+// restricts reports whether the object makes its layer deny what no allow rule matches.
+func (o *Object) restricts() bool { return o.Policy.DefaultDeny || o.Policy.Allow != nil }
+
+// Set holds the objects that are in effect. It is never changed. A nil Set is empty.
+type Set struct {
+	all         []*Object
+	byNamespace map[string][]*Object
+}
+
+// NewSet returns the set of the objects, or nil if there are none.
+func NewSet(objects []*Object) *Set {
+	if len(objects) == 0 {
+		return nil
+	}
+	s := &Set{all: slices.Clone(objects), byNamespace: map[string][]*Object{}}
+	slices.SortFunc(s.all, func(a, b *Object) int { return a.Compare(b.Origin) })
+	for _, o := range s.all {
+		s.byNamespace[o.Namespace] = append(s.byNamespace[o.Namespace], o)
+	}
+	return s
+}
+
+// All returns the objects, ordered by origin. The caller must not change the slice.
+func (s *Set) All() []*Object {
+	if s == nil {
+		return nil
+	}
+	return s.all
+}
+
+// For returns the objects of all sources that govern a service, ordered by origin.
+func (s *Set) For(service traffic.Name) (objects []*Object) {
+	if s == nil {
+		return nil
+	}
+	for _, o := range s.byNamespace[service.Namespace] {
+		if o.Targets(service) {
+			objects = append(objects, o)
+		}
+	}
+	return objects
+}
+
+// Scope is one port of a service on which a server receives requests.
+type Scope struct {
+	Service traffic.Name
+	Port    Port
+	// Clusters are those that the server may belong to. Their policies apply with the admins'.
+	Clusters []string
+}
+
+// layer holds the objects whose allow rules add up.
+type layer []*Object
+
+// layers returns the layers that govern a scope, that of the admins first.
+func (s *Set) layers(scope Scope, withDryRun bool) (layers []layer) {
+	objects := s.For(scope.Service)
+	for _, cluster := range append([]string{""}, scope.Clusters...) {
+		for _, kind := range [...]traffic.Kind{AccessPolicy, MTLSPolicy} {
+			l := slices.DeleteFunc(slices.Clone(objects), func(o *Object) bool {
+				return o.Cluster != cluster || o.Kind != kind || o.Policy.DryRun && !withDryRun || !o.restricts() && o.Policy.Deny == nil
+			})
+			if len(l) > 0 {
+				layers = append(layers, l)
+			}
+		}
+	}
+	return layers
+}
+
+// LimitsCallers reports whether an enforced AccessPolicy treats the callers of a service's servers in a
+// cluster differently.
+func (s *Set) LimitsCallers(service traffic.Name, cluster string) bool {
+	return slices.ContainsFunc(s.For(service), func(o *Object) bool {
+		return o.Kind == AccessPolicy && (o.Cluster == "" || o.Cluster == cluster) && !o.Policy.DryRun && slices.ContainsFunc(slices.Concat(o.Policy.Allow, o.Policy.Deny), func(r Rule) bool {
+			return r.ExceptCallers != nil || r.Callers != nil && !slices.Contains(r.Callers, "*")
+		})
+	})
+}

@@ -1,0 +1,124 @@
+package strictmtls
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/plaintextpb"
+	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/plaintext"
+)
+
+// describeTimeout limits the search for the workloads of callers, which are then named without them.
+const describeTimeout = time.Second
+
+// answer surveys the replica's own cluster.
+func (s *Surveyor) answer(ctx context.Context, r *plaintextpb.SurveyRequest) (*plaintextpb.SurveyResponse, error) {
+	name, err := catalog.ParseServiceName(r.GetService())
+	switch {
+	case err != nil:
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	case s.Cluster != nil && !s.Cluster.Directory.Ready():
+		return nil, status.Error(codes.Unavailable, "it has not listed the pods of its cluster yet")
+	}
+	wanted := func(port uint16) bool {
+		listed := len(r.GetPorts()) == 0 || slices.Contains(r.GetPorts(), uint32(port))
+		return listed && !slices.Contains(r.GetExceptPorts(), uint32(port))
+	}
+	out := &plaintextpb.SurveyResponse{Watched: durationpb.New(time.Since(s.Log.Started))}
+	s.addPods(out, name, wanted)
+	if s.Cluster == nil && !out.HasSidecars { // its servers do not use sidecars at all
+		out.BarePods, out.BarePodCount = nil, 0
+	}
+	s.addCallers(ctx, out, name, wanted, r.GetWindow().AsDuration())
+	return out, nil
+}
+
+// addPods examines the pods that the ports lead to, by the cluster IP and by the clusterset IP.
+func (s *Surveyor) addPods(out *plaintextpb.SurveyResponse, name catalog.ServiceName, wanted func(uint16) bool) {
+	var uses []catalog.PortUse
+	services := []*catalog.Service{s.Catalog.Service(name)}
+	if s.Cluster != nil {
+		services = append(services, s.Cluster.Directory.Service(name, ""))
+	}
+	for _, service := range services {
+		if service != nil {
+			uses = append(uses, tenancy.GovernedUses(service)...)
+		}
+	}
+	declared, bare := map[catalog.ServiceName]bool{}, map[string]bool{}
+	for _, use := range uses { // those of the export come first, and only it can declare identities
+		for _, b := range use.Version.Backends {
+			port, exposed := b.Set.Exposes(use.VersionPort)
+			if !exposed || !wanted(use.Port.Number) || b.Set.Cluster != s.Members.Self.Cluster {
+				continue
+			}
+			declared[use.Version.Name] = declared[use.Version.Name] || len(b.Set.Identities) > 0
+			for i, e := range b.Set.Endpoints {
+				switch {
+				case e.Sidecar != "":
+					out.HasSidecars = true
+				case !declared[use.Version.Name] && !b.Closed(i):
+					bare[s.nameOf(netip.AddrPortFrom(e.Address, e.PortNumber(port)), name.Namespace)] = true
+				}
+			}
+		}
+	}
+	names := slices.Sorted(maps.Keys(bare))
+	out.BarePods, out.BarePodCount = names[:min(len(names), maxListed)], uint32(len(names))
+}
+
+// nameOf returns the pod that has an address, or else the address.
+func (s *Surveyor) nameOf(at netip.AddrPort, namespace string) string {
+	if s.Cluster == nil {
+		return at.Addr().String()
+	}
+	if pod := s.Cluster.Directory.Destination(at, namespace).Pod; pod != (sidecar.PodName{}) {
+		return pod.Namespace + "/" + pod.Name
+	}
+	return at.Addr().String()
+}
+
+func (s *Surveyor) addCallers(
+	ctx context.Context, out *plaintextpb.SurveyResponse, name catalog.ServiceName, wanted func(uint16) bool, window time.Duration,
+) {
+	now := time.Now()
+	callers, more := s.Log.Callers(name, wanted, now.Add(-window))
+	callers = slices.DeleteFunc(callers, s.isProbe)
+	out.MoreCallers = more || len(callers) > maxListed
+
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+	var describing sync.WaitGroup
+	defer describing.Wait()
+	for _, c := range callers[:min(len(callers), maxListed)] {
+		listed := &plaintextpb.Caller{Address: c.Address.String(), Port: uint32(c.Port), Age: durationpb.New(now.Sub(c.LastSeen))}
+		out.Callers = append(out.Callers, listed)
+		if c.Pod != (sidecar.PodName{}) {
+			listed.Pod = c.Pod.Namespace + "/" + c.Pod.Name
+			describing.Go(func() { listed.Workload, _, _ = s.Cluster.Describe(ctx, c.Pod) })
+		}
+	}
+}
+
+// isProbe reports whether the caller is a replica that tests whether an endpoint accepts connections, which
+// a strict port does too. A program on the replica's machine, or one behind a gateway, sends data.
+func (s *Surveyor) isProbe(c plaintext.Caller) bool {
+	if c.SentData {
+		return false
+	}
+	return slices.ContainsFunc(s.Members.All(), func(r catalog.Replica) bool {
+		at, _ := netip.ParseAddrPort(r.PeerAddress) // a name matches no caller
+		return at.Addr().Unmap() == c.Address || s.Cluster != nil && c.Pod == sidecar.PodName{Namespace: s.Cluster.Namespace, Name: r.Name}
+	})
+}

@@ -1,0 +1,135 @@
+// Package strictmtls finds out what would fail if ports of a service with sidecars became strict. It asks
+// every replica of the federation for the callers that still use plaintext, and for the pods without a sidecar.
+package strictmtls
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/plaintextpb"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/region/membership"
+	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/plaintext"
+)
+
+const (
+	// DefaultWindow is how far a survey looks back for callers.
+	DefaultWindow = 5 * time.Minute
+	// MinWindow and MaxWindow bound that time.
+	MinWindow, MaxWindow = plaintext.MinWindow, plaintext.Retention
+
+	askTimeout = 4 * time.Second
+	// maxListed limits the callers and the pods in an answer and in a report.
+	maxListed = 20
+)
+
+// Surveyor asks the replicas, and answers for this one.
+type Surveyor struct {
+	Members *membership.Members
+	Catalog *catalog.Catalog
+	// Connect returns a connection to another replica, which stays open.
+	Connect func(catalog.Replica) (*grpc.ClientConn, error)
+	// Log has the reports of the sidecars of pods and of machines.
+	Log *plaintext.Table
+	// Cluster is nil unless the replica serves the sidecars of pods.
+	Cluster *Cluster
+}
+
+// Cluster is what a replica knows about the pods of its own cluster.
+type Cluster struct {
+	Directory sidecar.Directory
+	// Namespace is that of federator's own pods.
+	Namespace string
+	// Describe asks the API server for a pod, which need not have a sidecar. The workload is KIND/NAME, or
+	// empty. ok is false if there is no such pod, or no answer.
+	Describe func(context.Context, sidecar.PodName) (workload string, address netip.Addr, ok bool)
+}
+
+// Feature returns the service that the other replicas call.
+func (s *Surveyor) Feature() feature.Feature {
+	return feature.Feature{
+		Register: func(r grpc.ServiceRegistrar) { plaintextpb.RegisterPlaintextServer(r, server{surveyor: s}) },
+	}
+}
+
+type server struct {
+	plaintextpb.UnimplementedPlaintextServer
+	surveyor *Surveyor
+}
+
+func (s server) Survey(ctx context.Context, r *plaintextpb.SurveyRequest) (*plaintextpb.SurveyResponse, error) {
+	return s.surveyor.answer(ctx, r)
+}
+
+func (s server) ListCallers(context.Context, *plaintextpb.ListCallersRequest) (*plaintextpb.ListCallersResponse, error) {
+	return s.surveyor.ownCallers(), nil
+}
+
+// reply is the answer of one replica, or why there is none.
+type reply struct {
+	replica catalog.Replica
+	*plaintextpb.SurveyResponse
+	err error
+}
+
+// Survey asks all replicas at once. exported is the service in the federation's catalog, or nil.
+func (s *Surveyor) Survey(ctx context.Context, exported *catalog.Service, r *plaintextpb.SurveyRequest) Report {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	byName := func(a, b catalog.Replica) int {
+		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Name, b.Name))
+	}
+	replicas := append([]catalog.Replica{s.Members.Self}, s.Members.All()...)
+	slices.SortStableFunc(replicas, byName)
+	replicas = slices.CompactFunc(replicas, func(a, b catalog.Replica) bool { return byName(a, b) == 0 })
+	replies := make([]reply, len(replicas))
+	var asking sync.WaitGroup
+	for i, replica := range replicas {
+		asking.Go(func() {
+			response, err := s.ask(ctx, replica, r)
+			replies[i] = reply{replica, response, err}
+		})
+	}
+	asking.Wait()
+	return newReport(replies, clustersWithSidecars(exported), r.GetWindow().AsDuration())
+}
+
+func (s *Surveyor) ask(ctx context.Context, replica catalog.Replica, r *plaintextpb.SurveyRequest) (*plaintextpb.SurveyResponse, error) {
+	if self := s.Members.Self; replica.Region == self.Region && replica.Name == self.Name {
+		return s.answer(ctx, r)
+	}
+	conn, err := s.Connect(replica)
+	if err != nil {
+		return nil, err
+	}
+	response, err := plaintextpb.NewPlaintextClient(conn).Survey(ctx, r)
+	if status.Code(err) == codes.Unimplemented { // its release serves no sidecars
+		return &plaintextpb.SurveyResponse{}, nil
+	}
+	return response, err
+}
+
+func clustersWithSidecars(s *catalog.Service) map[string]bool {
+	clusters := map[string]bool{}
+	if s == nil {
+		return clusters
+	}
+	for _, use := range s.PortUses() {
+		for _, b := range use.Version.Backends {
+			if b.Set.HasSidecars() {
+				clusters[b.Set.Cluster] = true
+			}
+		}
+	}
+	return clusters
+}

@@ -1,0 +1,156 @@
+package envoystats
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/xds/ir"
+)
+
+// Greater values in one series cannot be true, and are ignored.
+const (
+	maxCount   = 100_000_000
+	maxBytes   = 1 << 40
+	maxBuckets = 500
+	maxLatency = time.Hour
+)
+
+// Reader reads the messages of all Envoys of one replica.
+type Reader struct{ destinations destinations }
+
+// NewReader returns a reader that accepts the destinations of a view.
+func NewReader(v *ir.View) *Reader {
+	return &Reader{destinations{view: v, found: map[destination]foundDestination{}}}
+}
+
+// reading is the state while one message is read.
+type reading struct {
+	signals.Report
+	destinations *destinations
+	now          time.Time
+	// rows has the index of each row of the report.
+	rows map[signals.Key]int
+	// clusters has the TCP traffic by the result of [statisticsName].
+	clusters map[string]*clusterTraffic
+}
+
+// Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.
+func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
+	m := &reading{
+		Report:       signals.Report{Caller: caller, ClientRegion: clientRegion},
+		destinations: &r.destinations,
+		now:          now,
+		rows:         map[signals.Key]int{},
+		clusters:     map[string]*clusterTraffic{},
+	}
+	err := eachMetric(message, func(one metric) {
+		if !m.read(&one) {
+			m.Ignored++
+		}
+	})
+	if err != nil {
+		return signals.Report{}, err
+	}
+	for _, c := range m.clusters {
+		c.divideBytes(m.Rows)
+	}
+	m.Rows = slices.DeleteFunc(m.Rows, func(row signals.Row) bool { return row.IsZero() })
+	return m.Report, nil
+}
+
+// read adds one series, or returns false.
+func (m *reading) read(one *metric) bool {
+	name := string(one.name)
+	switch {
+	case len(name) > 2*ir.MaxName:
+		return false
+	case strings.HasPrefix(name, "cluster."), strings.HasPrefix(name, "tcp."):
+		return m.readBytes(name, one)
+	case strings.HasPrefix(name, "server.stats_overflow."): // requests and connections for which Envoy had no series left
+		n, ok := one.number(sumField, maxCount)
+		m.Dropped += n
+		return ok
+	}
+	s, ok := parseSeries(name)
+	switch {
+	case !ok:
+		return false
+	case s.isCountedAgain():
+		return true
+	case s.hasRequests():
+		return m.readRequests(&s, one)
+	}
+	return m.readConnections(&s, one)
+}
+
+// row returns the index of the row of a series, or false if the caller cannot have its destination.
+func (m *reading) row(s *series, protocol signals.Protocol) (int, bool) {
+	d := s.destination()
+	if d.kind == signals.External {
+		if _, namespace := ir.WorkloadName(m.Caller); d.service.Namespace != namespace {
+			return 0, false
+		}
+	}
+	d, ok := m.destinations.accept(d, m.now)
+	if !ok {
+		return 0, false
+	}
+	key := signals.Key{
+		Caller:       m.Caller,
+		ClientRegion: m.ClientRegion,
+		Service:      d.service,
+		Version:      d.version,
+		Locality:     catalog.Locality{Region: d.region},
+		Cluster:      d.cluster,
+		Kind:         d.kind,
+		Protocol:     protocol,
+		Encryption:   s.encryption(),
+	}
+	i, exists := m.rows[key]
+	if !exists {
+		i = len(m.Rows)
+		m.rows[key], m.Rows = i, append(m.Rows, signals.Row{Key: key})
+	}
+	return i, true
+}
+
+func (m *reading) readRequests(s *series, histogram *metric) bool {
+	total, ok := histogram.total()
+	if !ok || total == 0 {
+		return ok
+	}
+	i, ok := m.row(s, signals.HTTP)
+	if !ok {
+		return false
+	}
+	s.countRequests(&m.Rows[i].Counts, total)
+	if s.isUpgrade() { // Envoy has measured the whole session
+		return true
+	}
+	unit := time.Microsecond
+	if s.statistic == ir.OtherRequests {
+		unit = time.Millisecond
+	}
+	for bucket := range histogram.values.len() {
+		if n := histogram.values.uint(bucket); n > 0 {
+			m.Rows[i].Latency.Add(time.Duration(min(middleOf(histogram.bounds, bucket)*float64(unit), float64(maxLatency))), n)
+		}
+	}
+	return true
+}
+
+// middleOf returns the value that stands for a bucket. To spread the requests over the bucket would double the greatest
+// error of a percentile, because a server with a steady delay has all of them at one end.
+func middleOf(bounds words, bucket int) float64 {
+	switch bucket {
+	case 0:
+		return bounds.float(0) * 0.75
+	case bounds.len():
+		return bounds.float(bucket - 1)
+	}
+	return math.Sqrt(bounds.float(bucket-1) * bounds.float(bucket))
+}

@@ -1,0 +1,123 @@
+package loadreport
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/signals"
+)
+
+// clientKindOf returns the kind that an Envoy's load reports have for a kind of destination, or "" for an unknown one.
+func clientKindOf(destination signals.Kind) ClientKind {
+	switch destination {
+	case signals.Federated:
+		return Envoy
+	case signals.Local:
+		return Local
+	case signals.External:
+		return External
+	}
+	return ""
+}
+
+// loadKeyOf returns the key that an Envoy's load reports have for the same traffic.
+func loadKeyOf(k signals.Key) Key {
+	return Key{k.Caller, clientKindOf(k.Kind), k.ClientRegion, k.Service, k.Version, k.Locality, k.Cluster}
+}
+
+func (k *goldenKey) valid() bool {
+	emptyOrLabel := func(s string) bool { return s == "" || isLabel(s) }
+	names := k.Service.Validate() == nil && k.Version.Validate() == nil && len(k.Caller) <= maxCallerBytes
+	places := emptyOrLabel(k.ClientRegion) && emptyOrLabel(k.Locality.Region) && emptyOrLabel(k.Locality.Zone) &&
+		(k.Cluster == "" || isCluster(k.Cluster))
+	return names && places && clientKindOf(k.Kind) != "" &&
+		(k.Protocol == signals.HTTP || k.Protocol == signals.TCP) &&
+		(k.Encryption == "" || k.Encryption == signals.Encrypted || k.Encryption == signals.Plaintext)
+}
+
+func encodeGoldenRow(k goldenKey, counts packed) *loadpb.GoldenRow {
+	key := encodeKey(loadKeyOf(k.Key))
+	key.ClientKind, key.DestinationKind = "", string(k.Kind)
+	return &loadpb.GoldenRow{
+		Key:        key,
+		Protocol:   string(k.Protocol),
+		Encryption: string(k.Encryption),
+		Counts:     counts,
+	}
+}
+
+// decodeGoldenRow returns false for a row that no replica of this release would send. c is working memory.
+func decodeGoldenRow(r *loadpb.GoldenRow, c *signals.Counts) (e entry[goldenKey, packed], valid bool) {
+	k := r.GetKey()
+	service, serviceErr := catalog.ParseServiceName(k.GetService())
+	version, versionErr := catalog.ParseServiceName(k.GetVersion())
+	e.counts = r.GetCounts()
+	e.key.Key = signals.Key{
+		Caller:       k.GetCaller(),
+		ClientRegion: k.GetClientRegion(),
+		Service:      service,
+		Version:      version,
+		Locality:     catalog.Locality{Region: k.GetRegion(), Zone: k.GetZone()},
+		Cluster:      k.GetCluster(),
+		Kind:         signals.Kind(k.GetDestinationKind()),
+		Protocol:     signals.Protocol(r.GetProtocol()),
+		Encryption:   signals.Encryption(r.GetEncryption()),
+	}
+	c.Reset()
+	validKey := serviceErr == nil && versionErr == nil && e.key.valid() || e.key == droppedByEnvoy
+	if !validKey || c.AddPacked(e.counts) != nil {
+		return e, false
+	}
+	return e, !c.IsZero() && max(c.Errors, c.GRPCErrors) <= c.Requests() && c.Failures <= c.Connections
+}
+
+func encodeGoldenBatches(batches []batch[goldenKey, packed], now time.Time) (out []*loadpb.GoldenBatch) {
+	for _, b := range batches {
+		encoded := &loadpb.GoldenBatch{Age: durationpb.New(now.Sub(b.at)), Rows: make([]*loadpb.GoldenRow, len(b.entries))}
+		for i, e := range b.entries {
+			encoded.Rows[i] = encodeGoldenRow(e.key, e.counts)
+		}
+		out = append(out, encoded)
+	}
+	return out
+}
+
+// addGoldenBatches adds the golden signals that another replica of the region received.
+func (s *Store) addGoldenBatches(batches []*loadpb.GoldenBatch, now time.Time) {
+	var working signals.Counts
+	for _, b := range batches {
+		at := now.Add(-max(0, b.GetAge().AsDuration()))
+		if at.Before(s.epoch) { // it would inflate the first second
+			continue
+		}
+		entries := make([]entry[goldenKey, packed], 0, len(b.GetRows()))
+		for _, encoded := range b.GetRows() {
+			if e, valid := decodeGoldenRow(encoded, &working); valid {
+				entries = append(entries, e)
+			}
+		}
+		s.admitGolden(at, entries)
+	}
+}
+
+func decodeGoldenSummary(encoded *loadpb.GoldenSummary, region string) goldenSummary {
+	out := goldenSummary{
+		region:  region,
+		version: encoded.GetVersion(),
+		window:  encoded.GetWindow().AsDuration(),
+		dropped: encoded.GetDropped(),
+	}
+	var working signals.Counts
+	bytes := 0
+	for _, r := range encoded.GetRows()[:min(len(encoded.GetRows()), MaxSummaryRows)] {
+		bytes += len(r.GetCounts())
+		if e, valid := decodeGoldenRow(r, &working); valid && e.key != droppedByEnvoy && bytes <= maxGoldenSummaryBytes {
+			e.key.Caller = ""
+			out.rows = append(out.rows, entry[signals.Key, packed]{e.key.Key, e.counts})
+		}
+	}
+	return out
+}

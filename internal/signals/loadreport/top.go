@@ -1,0 +1,190 @@
+package loadreport
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/peering/rpc"
+)
+
+const maxTopRows = 5_000
+
+// keyFields copy one field of a key, by its name in [loadpb.TopRequest].
+var keyFields = map[string]func(to, from *Key){
+	"service":       func(to, from *Key) { to.Service = from.Service },
+	"version":       func(to, from *Key) { to.Version = from.Version },
+	"caller":        func(to, from *Key) { to.Caller = from.Caller },
+	"client-kind":   func(to, from *Key) { to.Kind = from.Kind },
+	"client-region": func(to, from *Key) { to.ClientRegion = from.ClientRegion },
+	"region":        func(to, from *Key) { to.Locality.Region = from.Locality.Region },
+	"zone":          func(to, from *Key) { to.Locality.Zone = from.Locality.Zone },
+	"cluster":       func(to, from *Key) { to.Cluster = from.Cluster },
+}
+
+func invalid(format string, args ...any) error {
+	return rpc.Error(codes.InvalidArgument, "INVALID", fmt.Sprintf(format, args...))
+}
+
+// selectionOf returns the traffic that a filter selects.
+func (x *Exchange) selectionOf(f *loadpb.Key) (selection, error) {
+	namespace, wholeNamespace := strings.CutSuffix(f.GetService(), "/*")
+	var service, version catalog.ServiceName
+	var err error
+	if f.GetService() != "" && !wholeNamespace {
+		service, err = catalog.ParseServiceName(f.GetService())
+	}
+	if f.GetVersion() != "" && err == nil {
+		version, err = catalog.ParseServiceName(f.GetVersion())
+	}
+	if err != nil {
+		return selection{}, invalid("%.300s", err)
+	}
+	if kind := ClientKind(f.GetClientKind()); kind != "" && !kind.countsRequests() {
+		return selection{}, invalid("client kind %.80q: expected grpc, envoy, mirror, local or external", kind)
+	}
+	destination := signals.Kind(f.GetDestinationKind())
+	if destination != "" && clientKindOf(destination) == "" {
+		return selection{}, invalid("kind of destination %.80q: expected federated, local or external", destination)
+	}
+	caller, _ := catalog.SPIFFEID(x.TrustDomain, f.GetCaller())
+	accept := func(k Key) bool {
+		return matches(destination, k.Kind.destination()) &&
+			matches(service, k.Service) && (!wholeNamespace || k.Service.Namespace == namespace) && matches(version, k.Version) &&
+			(f.GetCaller() == "" || k.Caller == caller) && matches(f.GetClientKind(), string(k.Kind)) && matches(f.GetClientRegion(), k.ClientRegion) &&
+			matches(f.GetRegion(), k.Locality.Region) && matches(f.GetZone(), k.Locality.Zone) && matches(f.GetCluster(), k.Cluster)
+	}
+	return selection{service: service, accept: accept, loadOnly: f.GetZone() != ""}, nil
+}
+
+func matches[T comparable](wanted, found T) bool {
+	var everything T
+	return wanted == everything || wanted == found
+}
+
+// group is the key of a row of Top.
+type group struct {
+	Key
+	destination signals.Kind
+}
+
+// Top implements [loadpb.LoadServer].
+func (x *Exchange) Top(_ context.Context, r *loadpb.TopRequest) (*loadpb.TopResponse, error) {
+	selected, err := x.selectionOf(r.GetFilter())
+	if err != nil {
+		return nil, err
+	}
+	groupOf, err := groupingOf(r.GetBy())
+	if err != nil {
+		return nil, err
+	}
+	window := cmp.Or(r.GetWindow().AsDuration(), SummaryWindow)
+	if window < RecentWindow || window > Retention {
+		return nil, invalid("window %s: expected 2s to 1h", window)
+	}
+	selected.loadOnly = selected.loadOnly || slices.Contains(r.GetBy(), "zone")
+	groups := groupRates(x.Store, selected, window, groupOf)
+	var total Rates
+	for _, g := range groups {
+		total.Add(g)
+	}
+	out := &loadpb.TopResponse{
+		Region:          x.Region,
+		Gaps:            x.Gaps(),
+		LoadReportsOnly: selected.loadOnly,
+		Total:           total.Encode(),
+		Dropped:         x.Store.dropped(x.Region, window),
+	}
+	out.Rows, out.Omitted = busiest(groups, int(min(cmp.Or(r.GetLimit(), maxTopRows), maxTopRows)))
+	if len(groups) == 0 {
+		out.Empty = x.explainEmpty(r, selected, window)
+	}
+	return out, nil
+}
+
+// groupingOf returns a function that keeps the named fields of a key.
+func groupingOf(by []string) (func(Key) group, error) {
+	if len(by) == 0 {
+		by = []string{"service", "caller", "client-region", "region"}
+	}
+	by = slices.Compact(slices.Sorted(slices.Values(by)))
+	for _, field := range by {
+		if keyFields[field] == nil {
+			return nil, invalid("cannot group by %.80q: expected one of %s", field, strings.Join(slices.Sorted(maps.Keys(keyFields)), ", "))
+		}
+	}
+	named := slices.Contains(by, "service") || slices.Contains(by, "version")
+	var copiers []func(to, from *Key)
+	for _, field := range by {
+		copiers = append(copiers, keyFields[field])
+	}
+	var kept group // outside the function, so that it is allocated once
+	var from Key
+	return func(k Key) group {
+		kept, from = group{}, k
+		for _, copyField := range copiers {
+			copyField(&kept.Key, &from)
+		}
+		if named {
+			kept.destination = k.Kind.destination()
+		}
+		return kept
+	}, nil
+}
+
+func busiest(groups map[group]*Rates, limit int) (rows []*loadpb.TopRow, omitted uint32) {
+	all := make([]*entry[group, *Rates], 0, len(groups))
+	for k, g := range groups {
+		all = append(all, &entry[group, *Rates]{k, g})
+	}
+	slices.SortFunc(all, func(a, b *entry[group, *Rates]) int {
+		if order := cmp.Compare(b.counts.Requests+b.counts.Connections, a.counts.Requests+a.counts.Connections); order != 0 {
+			return order
+		}
+		return cmp.Or(a.key.Compare(b.key.Key), cmp.Compare(a.key.destination, b.key.destination))
+	})
+	for _, e := range all[:min(len(all), limit)] {
+		row := e.counts.Encode()
+		row.Key = encodeKey(e.key.Key)
+		row.Key.DestinationKind = string(e.key.destination)
+		rows = append(rows, row)
+	}
+	return rows, uint32(len(all) - len(rows))
+}
+
+// History implements [loadpb.LoadServer].
+func (x *Exchange) History(_ context.Context, r *loadpb.HistoryRequest) (*loadpb.HistoryResponse, error) {
+	selected, err := x.selectionOf(r.GetFilter())
+	if err != nil {
+		return nil, err
+	}
+	length := cmp.Or(r.GetLength().AsDuration(), HistoryLength)
+	if length < HistoryStep || length > HistoryLength {
+		return nil, invalid("length %s: expected 10s to 15m", length)
+	}
+	out := &loadpb.HistoryResponse{Step: durationpb.New(HistoryStep)}
+	points := x.Store.History(selected.service, length, selected.accept)
+	rates := x.Store.goldenHistory(selected, points)
+	for i, p := range points {
+		rates[i].addLoad("", selected.counted(p.Counts), HistoryStep)
+		counts := &loadpb.Counts{
+			Requests: uint64(math.Round(rates[i].Requests * HistoryStep.Seconds())),
+			Errors:   uint64(math.Round(rates[i].Errors * HistoryStep.Seconds())),
+			Timed:    p.Timed,
+			Seconds:  p.Seconds,
+		}
+		out.Points = append(out.Points, &loadpb.Point{Time: timestamppb.New(p.Time), Counts: counts, Rates: rates[i].Encode()})
+	}
+	return out, nil
+}

@@ -1,0 +1,143 @@
+package signals
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// Kind says what the name of a destination refers to. Destinations of different kinds may share a name.
+type Kind string
+
+// The kinds of destinations.
+const (
+	Federated Kind = "federated"
+	// Local is a Service of the caller's own cluster.
+	Local Kind = "local"
+	// External is an external service. Its region and its cluster are "external".
+	External Kind = "external"
+)
+
+// Protocol says whether Envoy saw requests or only connections.
+type Protocol string
+
+// The protocols. HTTP includes gRPC.
+const (
+	HTTP Protocol = "http"
+	TCP  Protocol = "tcp"
+)
+
+// Encryption is what Envoy observed on its connection. It is empty if no connection was made.
+type Encryption string
+
+// The known values of [Encryption].
+const (
+	Encrypted Encryption = "encrypted"
+	Plaintext Encryption = "plaintext"
+)
+
+// Key says who sent traffic, where it went, and how.
+type Key struct {
+	// Caller is the SPIFFE ID in the certificate of the Envoy that counted, which is that of the client.
+	Caller       string
+	ClientRegion string
+	// Service is the service that the client called. Version is the backend that served the
+	// requests, which is Service itself unless a route or a rollout names another one.
+	Service, Version catalog.ServiceName
+	// Locality and Cluster are those of the endpoints. Each part is empty if it is unknown, or if
+	// the traffic reached no endpoint.
+	Locality catalog.Locality
+	Cluster  string
+
+	Kind       Kind
+	Protocol   Protocol
+	Encryption Encryption
+}
+
+// Compare orders keys by service, version, caller, client and destination.
+func (k Key) Compare(o Key) int {
+	return cmp.Or(
+		k.Service.Compare(o.Service), cmp.Compare(k.Kind, o.Kind), k.Version.Compare(o.Version),
+		strings.Compare(k.Caller, o.Caller), strings.Compare(k.ClientRegion, o.ClientRegion),
+		k.Locality.Compare(o.Locality), strings.Compare(k.Cluster, o.Cluster),
+		cmp.Compare(k.Protocol, o.Protocol), cmp.Compare(k.Encryption, o.Encryption),
+	)
+}
+
+// Counts describe the traffic of a period. A request counts once, however often it was retried.
+// A copy shares the memory of its [Histogram] with the original.
+type Counts struct {
+	// Each finished request is in exactly one of these classes. Status2xx includes upgraded
+	// connections. NoResponse has the requests that ended without a status.
+	Status2xx, Status3xx, Status4xx, Status5xx, NoResponse uint64
+	// GRPCErrors is the number of requests with a gRPC status that means a failure of the server.
+	// They are also in the class of their HTTP status, which usually is 200.
+	GRPCErrors uint64
+	// Errors is the number of requests that failed: with 5xx, without a response, or with such a gRPC status.
+	Errors  uint64
+	Latency Histogram
+
+	// Connections counts TCP connections, and includes the Failures, which could not be established.
+	Connections, Failures uint64
+	// BytesSent went from the client to the server, and BytesReceived came back.
+	BytesSent, BytesReceived uint64
+	// OpenSeconds is how long the connections were open, summed over all of them.
+	OpenSeconds uint64
+}
+
+// Requests returns the number of finished requests, including the errors.
+func (c Counts) Requests() uint64 {
+	return c.Status2xx + c.Status3xx + c.Status4xx + c.Status5xx + c.NoResponse
+}
+
+// ErrorRate returns the share of the requests that failed, from 0 to 1. It is 0 without requests.
+func (c Counts) ErrorRate() float64 { return float64(c.Errors) / float64(max(1, c.Requests())) }
+
+// IsZero reports whether there was no traffic.
+func (c Counts) IsZero() bool {
+	for _, n := range c.numbers() {
+		if *n > 0 {
+			return false
+		}
+	}
+	return len(c.Latency.counts) == 0
+}
+
+// Add adds other counts to c.
+func (c *Counts) Add(o Counts) {
+	own := c.numbers()
+	for i, n := range o.numbers() {
+		*own[i] += *n
+	}
+	c.Latency.Merge(o.Latency)
+}
+
+const numberOfCounts = 12
+
+// numbers lists the fields other than the histogram. Their order is part of the packed form.
+func (c *Counts) numbers() [numberOfCounts]*uint64 {
+	return [...]*uint64{
+		&c.Status2xx, &c.Status3xx, &c.Status4xx, &c.Status5xx, &c.NoResponse, &c.GRPCErrors, &c.Errors,
+		&c.Connections, &c.Failures, &c.BytesSent, &c.BytesReceived, &c.OpenSeconds,
+	}
+}
+
+// Row holds the counts of one key.
+type Row struct {
+	Key
+	Counts
+}
+
+// Report holds the traffic that one Envoy has seen since its previous report.
+type Report struct {
+	// Caller is the SPIFFE ID in the Envoy's certificate, and ClientRegion is where the Envoy is.
+	// They replace those of the rows.
+	Caller       string
+	ClientRegion string
+	Rows         []Row
+	// Ignored counts the entries with an unknown destination or an impossible value.
+	Ignored int
+	// Dropped counts the requests and connections for which the Envoy itself had no series left.
+	Dropped uint64
+}

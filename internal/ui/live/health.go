@@ -1,0 +1,125 @@
+package live
+
+import (
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/hide"
+	"github.com/federator/federator/internal/api/livepb"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/peering/pb"
+)
+
+const (
+	maxNodes, maxNodeName = 1000, 1024
+	// maxReasonText limits the text of a reason, in characters. The problem has all of it.
+	maxReasonText = 300
+)
+
+func healthProto(h health.Health) *livepb.Health {
+	out := &livepb.Health{Level: h.Level.String(), MoreReasons: uint32(h.More)}
+	for _, r := range h.Reasons {
+		out.Reasons = append(out.Reasons, &livepb.Reason{
+			Level: r.Level.String(), Code: r.Code, Subject: r.Subject, Service: r.Service,
+			Text: brief.Characters(hide.InMessage(r.Text), maxReasonText),
+		})
+	}
+	return out
+}
+
+// trafficProto returns nil if no client has reported traffic to the destination.
+func trafficProto(result *health.Result, to health.Destination) *livepb.Traffic {
+	t, reported := result.Examination.Traffic[to]
+	if !reported {
+		return nil
+	}
+	return &livepb.Traffic{
+		RequestsPerSecond: perSecond(t.Requests, t), ErrorRate: shareOf(t.Errors, t.Requests),
+		P50Seconds: t.P50.Seconds(), P95Seconds: t.P95.Seconds(), P99Seconds: t.P99.Seconds(),
+		ConnectionsPerSecond: perSecond(t.Connections, t), ConnectionFailureRate: shareOf(t.Failures, t.Connections),
+	}
+}
+
+func perSecond(count uint64, t health.Traffic) float64 {
+	return float64(count) / max(1, t.Period.Seconds())
+}
+
+func shareOf(part, all uint64) float64 { return float64(part) / float64(max(1, all)) }
+
+// addHealth adds the health of the federation, and of the regions and clusters in the overview's status.
+func addHealth(out *livepb.Overview, result *health.Result) {
+	result.WriteStatus(out.Status)
+	out.Status.HealthReasons = nil // they may quote hidden values
+	out.Health = healthProto(result.Federation)
+	out.RegionHealth, out.ClusterHealth = map[string]*livepb.Health{}, map[string]*livepb.Health{}
+	for _, r := range out.Status.GetRegions() {
+		if !r.GetRemoved() {
+			out.RegionHealth[r.GetName()] = healthProto(result.Region(r.GetName()))
+		}
+	}
+	for _, c := range out.Status.GetClusters() {
+		out.ClusterHealth[c.GetName()] = healthProto(result.Cluster(c.GetName()))
+	}
+	out.ServicesByLevel, out.ProblemsBySeverity = map[string]uint32{}, map[string]uint32{}
+	for level, count := range result.ServicesByLevel {
+		out.ServicesByLevel[health.Level(level).String()] = uint32(count)
+	}
+	for _, p := range result.Examination.Check.GetProblems() {
+		out.ProblemsBySeverity[p.GetSeverity()]++
+	}
+	if began := result.Examination.Began; !began.IsZero() {
+		out.Checked = timestamppb.New(began)
+	}
+}
+
+// WatchHealth implements [livepb.LiveServer].
+func (s *Server) WatchHealth(r *livepb.HealthRequest, stream grpc.ServerStreamingServer[livepb.HealthList]) error {
+	if len(r.GetServices()) > maxNodes || len(r.GetExternalServices()) > maxNodes {
+		return status.Errorf(codes.InvalidArgument, "expected at most %d services and as many external services", maxNodes)
+	}
+	if slices.ContainsFunc(slices.Concat(r.GetServices(), r.GetExternalServices()), func(name string) bool { return len(name) > maxNodeName }) {
+		return status.Errorf(codes.InvalidArgument, "expected names of at most %d bytes", maxNodeName)
+	}
+	return follow(s, stream, func(latest *snapshot) *livepb.HealthList {
+		result := s.Health.Current(stream.Context())
+		out := &livepb.HealthList{Services: map[string]*livepb.NodeHealth{}, ExternalServices: map[string]*livepb.NodeHealth{}}
+		// A caller's name need not be that of a service. It then parses as the zero name, whose health is unknown.
+		for _, written := range r.GetServices() {
+			name, _ := catalog.ParseServiceName(written)
+			out.Services[written] = &livepb.NodeHealth{Health: healthProto(result.Service(name)), Exported: latest.find(name) != nil}
+		}
+		for _, written := range r.GetExternalServices() {
+			name, _ := catalog.ParseServiceName(written)
+			out.ExternalServices[written] = &livepb.NodeHealth{Health: healthProto(result.External(name))}
+		}
+		return out
+	})
+}
+
+// WatchProblems implements [livepb.LiveServer].
+func (s *Server) WatchProblems(_ *livepb.ProblemsRequest, stream grpc.ServerStreamingServer[livepb.Problems]) error {
+	return follow(s, stream, func(*snapshot) *livepb.Problems {
+		result := s.Health.Current(stream.Context())
+		out := &livepb.Problems{Checked: result.Examination.Check.GetChecked(), Health: healthProto(result.Federation)}
+		for _, p := range result.Examination.Check.GetProblems() {
+			out.Problems = append(out.Problems, problemProto(p))
+		}
+		return out
+	})
+}
+
+func problemProto(p *pb.Problem) *livepb.Problem {
+	out := &livepb.Problem{Problem: proto.CloneOf(p)}
+	out.Problem.Found = hide.InMessage(p.GetFound())
+	for _, c := range health.Commands(p.GetAction()) {
+		out.Commands = append(out.Commands, &livepb.Command{Line: c.Line, Destructive: c.Destructive})
+	}
+	return out
+}

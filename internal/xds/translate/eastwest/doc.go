@@ -1,2 +1,0 @@
-// Package eastwest configures the Envoys that are gateways between separate networks.
-package eastwest
