@@ -19,8 +19,8 @@ import (
 
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/ingresssetup"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/test/installed"
 )
 
@@ -131,18 +131,18 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 		`{region: west, network: a, gateway: {replicas: 0}}`: {Region: "west", Cluster: "west", Namespace: "fed", Network: "a", NoGateway: true},
 		`{region: west, paused: true}`:                       {Region: "west", Cluster: "west", Namespace: "fed", Paused: true},
 		`{region: west, sidecars: {enabled: true}}`: {
-			Region: "west", Cluster: "west", Namespace: "123", Sidecars: sidecarsetup.Settings{Enabled: true}},
+			Region: "west", Cluster: "west", Namespace: "123", Sidecars: inject.Installation{Enabled: true}},
 		`{region: west, network: a, expose: hostport, sidecars: {enabled: true, envoyImage: "envoy:1"}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Expose: "hostport",
-			Sidecars: sidecarsetup.Settings{Enabled: true, EnvoyImage: "envoy:1"}},
+			Sidecars: inject.Installation{Enabled: true, EnvoyImage: "envoy:1"}},
 		`{region: west, network: a, image: {tag: "2"}, sidecars: {enabled: true, capture: cni, cniBinaryDir: /bin}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Image: "federator.dev/federator:2",
-			Sidecars: sidecarsetup.Settings{Enabled: true, Capture: "cni", CNIBinaryDir: "/bin"}},
+			Sidecars: inject.Installation{Enabled: true, Capture: "cni", CNIBinaryDir: "/bin"}},
 		`{region: west, sidecars: {capture: cni}}`: {Region: "west", Cluster: "west", Namespace: "fed"},
 		`{region: west, network: a, ephemeral: true, image: {tag: "2"}, sidecars: {enabled: true}, ingress: {enabled: true, envoyImage: "envoy:1"}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Ephemeral: true, Image: "federator.dev/federator:2",
-			Sidecars: sidecarsetup.Settings{Enabled: true}, Ingress: ingresssetup.Settings{Enabled: true, EnvoyImage: "envoy:1"}},
-		`{region: west, ingress: {enabled: true}}`:      {Region: "west", Cluster: "west", Namespace: "123", Ingress: ingresssetup.Settings{Enabled: true}},
+			Sidecars: inject.Installation{Enabled: true}, Ingress: ingress.Installation{Enabled: true, EnvoyImage: "envoy:1"}},
+		`{region: west, ingress: {enabled: true}}`:      {Region: "west", Cluster: "west", Namespace: "123", Ingress: ingress.Installation{Enabled: true}},
 		`{region: west, sidecars: null, ingress: null}`: {Region: "west", Cluster: "west", Namespace: "fed"},
 		`{region: west, expose: shared-loadbalancer, replicas: 5}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Expose: "shared-loadbalancer", Replicas: 5},

@@ -5,23 +5,23 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/kubefeed"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-var withIngress = Values{Region: "us-west", Cluster: "west-1", Ingress: ingresssetup.Settings{Enabled: true}}
+var withIngress = Values{Region: "us-west", Cluster: "west-1", Ingress: ingress.Installation{Enabled: true}}
 
 func TestOnlyTheIngressControllerReadsSecretsAndCreatesDeployments(t *testing.T) {
 	replicas := slices.Concat(rules(t, "ClusterRole"), rulesOf(t, "ClusterRole/federator-ingress", withIngress))
-	controller := rulesOf(t, "ClusterRole/"+ingresssetup.ControllerRole, withIngress)
+	controller := rulesOf(t, "ClusterRole/"+ingress.ControllerRole, withIngress)
 	for _, n := range []need{{"", "secrets", "get"}, {"", "secrets", "watch"}, {"apps", "deployments", "create"}, {"", "serviceaccounts", "create"}} {
 		if grants(replicas, n) || !grants(controller, n) {
 			t.Errorf("%v: the replicas may: %t, the controller may: %t", n, grants(replicas, n), grants(controller, n))
 		}
 	}
 	for name, o := range rendered(t, withIngress) {
-		if strings.HasSuffix(name, "Binding/"+ingresssetup.ControllerRole) && o["subjects"].([]any)[0].(object)["name"] != ingresssetup.Name {
+		if strings.HasSuffix(name, "Binding/"+ingress.ControllerRole) && o["subjects"].([]any)[0].(object)["name"] != ingress.ComponentName {
 			t.Errorf("%s has the subjects %v", name, o["subjects"])
 		}
 	}
@@ -45,7 +45,7 @@ func TestAnInstallationWithoutIngressHasNothingOfIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, word := range []string{ingresssetup.Name, ingresssetup.EnabledVariable, "edgepolicies", "gatewayclasses"} {
+	for _, word := range []string{ingress.ComponentName, ingress.EnabledVariable, "edgepolicies", "gatewayclasses"} {
 		if strings.Contains(string(text), word) {
 			t.Errorf("the manifests mention %s", word)
 		}

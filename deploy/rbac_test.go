@@ -13,7 +13,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 
 	"github.com/federator/federator/internal/kinds/objectsync"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 var (
@@ -140,7 +140,7 @@ func grants(rules []rbacv1.PolicyRule, n need) bool {
 // That each verb is used where it runs, too, is for test/clusters to show.
 func TestEveryVerbThatTheCodeUsesIsGranted(t *testing.T) {
 	balanced := rulesOf(t, "Role/federator-loadbalancer", Values{Region: "us-west", Cluster: "west-1", Expose: "loadbalancer"})
-	injecting := Values{Region: "us-west", Cluster: "west-1", Sidecars: sidecarsetup.Settings{Enabled: true}}
+	injecting := Values{Region: "us-west", Cluster: "west-1", Sidecars: inject.Installation{Enabled: true}}
 	granted := slices.Concat(rules(t, "ClusterRole"), rules(t, "Role"), balanced, rulesOf(t, "ClusterRole/federator-sidecars", injecting))
 	found := used(t)
 	for n, where := range found {

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 //go:embed clusters/base/*.yaml clusters/components/*/*.yaml
@@ -236,7 +236,7 @@ func (v Values) services(objects []object) ([]object, error) {
 
 // setNamespace moves an object, and the subjects of a binding, into the configured namespace.
 func (v Values) setNamespace(o object) {
-	if nameOf(o) == sidecarsetup.DaemonSetName || kindOf(o) == "MutatingWebhookConfiguration" {
+	if nameOf(o) == inject.DaemonSetName || kindOf(o) == "MutatingWebhookConfiguration" {
 		return
 	}
 	switch kindOf(o) {

@@ -21,7 +21,7 @@ import (
 
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/kinds/objectsync"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // parse returns the objects of a stream of YAML by kind and name.
@@ -104,7 +104,7 @@ func TestManifestsAreWhatKustomizeBuildsWithComponents(t *testing.T) {
 		"balancers":        {Values{Expose: "loadbalancer", ServiceMonitor: true}, []string{"loadbalancer", "servicemonitor"}, ""},
 		"network":          {Values{Network: "default"}, []string{"shared-loadbalancer", "network", "gateway", "gateway-loadbalancer"}, annotated},
 		"network-on-hosts": {Values{Network: "default", Expose: "hostport"}, []string{"hostport", "network", "gateway", "gateway-hostport"}, annotated},
-		"sidecars":         {Values{Sidecars: sidecarsetup.Settings{Enabled: true, Capture: "cni"}}, []string{"sidecars", "sidecars-cni"}, ""},
+		"sidecars":         {Values{Sidecars: inject.Installation{Enabled: true, Capture: "cni"}}, []string{"sidecars", "sidecars-cni"}, ""},
 		"image-elsewhere": {Values{Image: "registry.example/federator:v1", StorageClass: "fast"}, nil,
 			"images: [{name: federator.dev/federator, newName: registry.example/federator, newTag: v1}]\npatches:\n- {target: {kind: StatefulSet}, patch: '[{\"op\": \"add\", \"path\": \"/spec/volumeClaimTemplates/0/spec/storageClassName\", \"value\": \"fast\"}]'}\n"},
 	} {
@@ -154,7 +154,7 @@ func TestEveryFieldIsOneThatKubernetesHas(t *testing.T) {
 	}
 	for _, expose := range []string{"pod", "hostport", "loadbalancer"} {
 		v := Values{Region: "us-west", Cluster: "west-1", Expose: expose, TrustDomain: "acme.example", RecoveryRecipient: "age1x"}
-		v.Sidecars = sidecarsetup.Settings{Enabled: true, Capture: "cni"}
+		v.Sidecars = inject.Installation{Enabled: true, Capture: "cni"}
 		for key, o := range rendered(t, v) {
 			of, known := types[kindOf(o)]
 			if !known {

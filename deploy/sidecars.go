@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/internal/sidecar/inject"
 )
 
@@ -22,7 +21,7 @@ func (v Values) fillSidecars(objects []object) {
 		return
 	}
 	replica := named(at(find(objects, "StatefulSet", name), "spec", "template", "spec")["containers"], name)
-	named(replica["env"], sidecarsetup.EnvoyImageVariable)["value"] = v.Sidecars.EnvoyImage
+	named(replica["env"], inject.EnvoyImageVariable)["value"] = v.Sidecars.EnvoyImage
 	for _, webhook := range find(objects, "MutatingWebhookConfiguration", inject.ConfigurationName)["webhooks"].([]any) {
 		at(webhook.(object), "clientConfig", "service")["namespace"] = v.Namespace
 		exempt := at(webhook.(object), "namespaceSelector")["matchExpressions"].([]any)[0].(object)
@@ -31,9 +30,9 @@ func (v Values) fillSidecars(objects []object) {
 	if !v.Sidecars.UsesCNI() {
 		return
 	}
-	daemon := at(find(objects, "DaemonSet", sidecarsetup.DaemonSetName), "spec", "template", "spec")
+	daemon := at(find(objects, "DaemonSet", inject.DaemonSetName), "spec", "template", "spec")
 	named(daemon["containers"], name)["image"] = v.Image
-	dirs := map[string]string{sidecarsetup.ConfigVolume: v.Sidecars.CNIConfigDir, sidecarsetup.BinaryVolume: v.Sidecars.CNIBinaryDir}
+	dirs := map[string]string{inject.ConfigVolume: v.Sidecars.CNIConfigDir, inject.BinaryVolume: v.Sidecars.CNIBinaryDir}
 	for volume, dir := range dirs {
 		if dir != "" {
 			at(named(daemon["volumes"], volume), "hostPath")["path"] = dir

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/ingresssetup"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // Values are the settings that differ between clusters.
@@ -44,9 +44,9 @@ type Values struct {
 	// GatewayImage is the image of Envoy. Empty means the official image.
 	GatewayImage string
 	// Sidecars adds the webhook that injects sidecars, with its permissions.
-	Sidecars sidecarsetup.Settings
+	Sidecars inject.Installation
 	// Ingress adds the controller that runs Gateways, with its permissions.
-	Ingress ingresssetup.Settings
+	Ingress ingress.Installation
 }
 
 // The bounds of [Values.Replicas].

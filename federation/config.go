@@ -15,8 +15,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/publiczone"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/strictyaml"
@@ -78,7 +78,7 @@ type Kubernetes struct {
 	// Sidecars configures the injection of transparent sidecars into the cluster's pods. Default: off.
 	Sidecars inject.Options `json:"sidecars,omitzero"`
 	// Ingress makes the replica serve the cluster's Gateways. It requires the ingress controller. Default: off.
-	Ingress ingresssetup.Options `json:"ingress,omitzero"`
+	Ingress ingress.InstallationOptions `json:"ingress,omitzero"`
 }
 
 // Advertise holds the addresses and the zone that a replica publishes. An empty field keeps its stored value.

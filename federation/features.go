@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/federator/federator/federation/internal/ca/provenance"
-	"github.com/federator/federator/federation/internal/externalcheck"
 	"github.com/federator/federator/federation/internal/lostclients"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
@@ -42,7 +41,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.publicDNSFeature(),
 		r.hostEndpoints(),
 		r.machineLeases(),
-		externalcheck.Feature(r.external),
+		external.Feature(r.external),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
 		lostclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
 		r.healthMonitor(),

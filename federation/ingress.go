@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/ingress/applied"
+	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/wait"
 )
 
 // openIngress creates the store of the Gateways that this replica serves.
 func (r *Replica) openIngress() error {
-	r.applied = applied.New(r.catalog, r.ingressCluster())
+	r.applied = compile.NewFollower(r.catalog, r.ingressCluster())
 	r.ingress = r.applied.Store
 	return nil
 }

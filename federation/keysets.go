@@ -6,7 +6,6 @@ import (
 	"github.com/federator/federator/internal/api/keysetspb"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
-	"github.com/federator/federator/internal/ingress/keysets"
 	"github.com/federator/federator/internal/xds"
 )
 
@@ -20,7 +19,7 @@ func (r *Replica) keySetFailures() feature.Feature {
 		}
 		return conns
 	}
-	service := keysets.New(keysets.Config{Gateway: r.ingress.Gateway, Siblings: siblings, Caller: xds.CallerOf})
+	service := ingresscheck.NewKeySetReports(ingresscheck.KeySetConfig{Gateway: r.ingress.Gateway, Siblings: siblings, Caller: xds.CallerOf})
 	r.serveEnvoys(func(server grpc.ServiceRegistrar) { keysetspb.RegisterFetchesServer(server, service) })
 	return feature.Feature{
 		Register: func(server grpc.ServiceRegistrar) { keysetspb.RegisterFailuresServer(server, service) },

@@ -40,7 +40,6 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/host/interfaces"
-	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/machine/hostendpoints"
 	"github.com/federator/federator/internal/machine/leases"
@@ -130,7 +129,7 @@ type Replica struct {
 	rollouts *rolloutrun.Runner
 	ingress  *compile.Store
 	external *external.Directory
-	applied  *applied.Follower
+	applied  *compile.Follower
 	public   publicZone
 
 	changed  chan struct{} // tells the importer that the directory changed

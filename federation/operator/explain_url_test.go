@@ -12,7 +12,7 @@ import (
 
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/applied"
+	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -20,7 +20,7 @@ import (
 
 // withGateways gives the world a store that follows its catalog, with a cluster that has no objects yet.
 func (w *world) withGateways() *world {
-	follower := applied.New(w.server.Catalog, "west-1")
+	follower := compile.NewFollower(w.server.Catalog, "west-1")
 	w.server.Ingress = &ingresscheck.Gateways{Follower: follower}
 	watch := follower.Store.Watch()
 	defer watch.Close()

@@ -9,7 +9,6 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
@@ -22,7 +21,7 @@ import (
 
 // ingressKind returns a kind on which the ingress gateways have verdicts.
 func (s *Server) ingressKind(k *kinds.Kind) (traffic.Kind, bool) {
-	kind, ok := applied.KindOf(k.StoredAs)
+	kind, ok := compile.KindOf(k.StoredAs)
 	return kind, ok && s.Ingress != nil && kind != traffic.ReferenceGrant
 }
 

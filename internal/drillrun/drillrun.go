@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
@@ -96,9 +96,9 @@ func (r *Runner) Lead(ctx context.Context) {
 	defer c.alarms.close()
 	watch := r.Catalog.Watch()
 	defer watch.Close()
-	reconcile.Loop(ctx, reconcile.ErrorLog{}, func(ctx context.Context) (reconcile.Next, error) {
+	feature.Loop(ctx, feature.ErrorLog{}, func(ctx context.Context) (feature.Next, error) {
 		c.step(ctx) // it logs its own errors
-		return reconcile.Next{Poll: guardEvery, Objects: watch}, nil
+		return feature.Next{Poll: guardEvery, Objects: watch}, nil
 	})
 }
 
@@ -241,7 +241,7 @@ func (r *Runner) Judge(d catalog.Drill) []drill.Finding {
 // RetireDrills deletes expired drill records.
 func (r *Runner) RetireDrills(ctx context.Context) error {
 	about := r.Region.About()
-	if !reconcile.MayWrite(about) {
+	if !feature.MayWrite(about) {
 		return nil
 	}
 	var errs []error

@@ -11,7 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 )
 
 const (
@@ -38,19 +38,19 @@ type Leader struct {
 // Run keeps the region's gateways and their generation up to date until ctx ends.
 func (l *Leader) Run(ctx context.Context) {
 	var p planner
-	failures := reconcile.ErrorLog{Log: l.Log, Message: "could not update the region's gateways; trying again"}
-	reconcile.Loop(ctx, failures, func(ctx context.Context) (reconcile.Next, error) {
+	failures := feature.ErrorLog{Log: l.Log, Message: "could not update the region's gateways; trying again"}
+	feature.Loop(ctx, failures, func(ctx context.Context) (feature.Next, error) {
 		t, changed := l.Monitor.topology()
 		if t == nil || t.Pools[t.Region] == nil {
 			p = planner{}
-			return reconcile.Next{Changed: changed}, nil
+			return feature.Next{Changed: changed}, nil
 		}
-		return reconcile.Next{Poll: leadEvery}, l.step(ctx, &p, t.Pools[t.Region])
+		return feature.Next{Poll: leadEvery}, l.step(ctx, &p, t.Pools[t.Region])
 	})
 }
 
 func (l *Leader) step(ctx context.Context, p *planner, pool *catalog.GatewayPool) error {
-	if !reconcile.MayWrite(l.Raft.About()) {
+	if !feature.MayWrite(l.Raft.About()) {
 		return nil
 	}
 	var gateways []observed
@@ -91,7 +91,7 @@ func (l *Leader) step(ctx context.Context, p *planner, pool *catalog.GatewayPool
 // ForgetRemoved deletes the gateways, generations and lanes of removed regions. It acts only in the
 // authority region.
 func (l *Leader) ForgetRemoved(ctx context.Context) error {
-	if !l.Raft.About().Authority || !reconcile.MayWrite(l.Raft.About()) {
+	if !l.Raft.About().Authority || !feature.MayWrite(l.Raft.About()) {
 		return nil
 	}
 	members := l.Regions()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -44,7 +44,7 @@ type stream struct {
 	// registered is set once the gateway has had its object, and the address to itself.
 	registered bool
 	refreshed  time.Time
-	failure    reconcile.ErrorLog
+	failure    feature.ErrorLog
 }
 
 // Run registers gateways until ctx ends.
@@ -70,10 +70,10 @@ func (r *Registrar) step(ctx context.Context) {
 		s := r.streams[id]
 		if s == nil {
 			log := r.Log.With("gateway", r.Region+"/"+g.Name, "address", g.Address)
-			s = &stream{failure: reconcile.ErrorLog{Log: log, Message: "could not register a gateway; trying again"}}
+			s = &stream{failure: feature.ErrorLog{Log: log, Message: "could not register a gateway; trying again"}}
 		}
 		current[id] = s
-		if reconcile.MayWrite(r.Raft.About()) {
+		if feature.MayWrite(r.Raft.About()) {
 			s.failure.Note(ctx, r.register(ctx, g, s))
 		}
 	}

@@ -35,13 +35,13 @@ import (
 	"github.com/federator/federator/internal/machine/machinecatalog"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/envoystats"
 	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/signals/tap"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
-	"github.com/federator/federator/internal/xds/plaintext/accesslog"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/throttle"
@@ -80,7 +80,7 @@ type Config struct {
 type Server struct {
 	Config
 	// Plaintext has the callers that reach sidecars in plaintext.
-	Plaintext *accesslog.Log
+	Plaintext *sidecarxds.PlaintextLog
 	// Taps samples the requests that its Envoys see.
 	Taps *tap.Hub
 
@@ -123,7 +123,7 @@ func New(c Config) *Server {
 	}
 	s.gateways = &pinnedGateways{Directory: c.Ingress, pinned: map[traffic.Name]*ingress.Gateway{}}
 	s.machines = machinecatalog.New(c.Catalog)
-	s.Plaintext = accesslog.New(c.Local, s.machines)
+	s.Plaintext = sidecarxds.NewPlaintextLog(c.Local, s.machines)
 	s.Taps = tap.NewHub(tap.Config{View: v, Region: c.Self.Region, Changed: s.tapsChanged, Envoys: s.countTappable})
 	s.loads = lrs.New(v, c.Zone, s.report)
 	s.signals = envoystats.NewReader(v)

@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -107,7 +107,7 @@ type Facts struct {
 	// withoutSharedPort are the pods for which the shared load balancer has no port.
 	withoutSharedPort []string
 	sidecars          sidecarFacts
-	sidecarSettings   sidecarsetup.Settings
+	sidecarSettings   inject.Installation
 	ingress           ingressFacts
 	injected          injectedFacts
 	injection         injectionFacts

@@ -17,7 +17,6 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/ingress/kubefeed"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -48,7 +47,7 @@ func (i *ingressFacts) lookAtController(ctx context.Context, c *laptop.Cluster) 
 	if !i.enabled {
 		return
 	}
-	d, err := c.Core.AppsV1().Deployments(c.Namespace).Get(ctx, ingresssetup.Name, metav1.GetOptions{})
+	d, err := c.Core.AppsV1().Deployments(c.Namespace).Get(ctx, ingress.ComponentName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		i.controllerLacks = "its Deployment does not exist"
 	}
@@ -61,7 +60,7 @@ func (i *ingressFacts) lookAtController(ctx context.Context, c *laptop.Cluster) 
 		return
 	}
 	i.controllerLacks = cmp.Or(rollout.refusal, "it has no ready pod")
-	pods, err := c.Core.CoreV1().Pods(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=" + ingresssetup.Name})
+	pods, err := c.Core.CoreV1().Pods(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=" + ingress.ComponentName})
 	if err != nil {
 		return
 	}
@@ -140,7 +139,7 @@ func (f *Facts) examineIngress(l *problemList) {
 	if in.controllerLacks != "" {
 		l.note(severe, "ingress-controller", "a ready ingress controller",
 			in.controllerLacks+"; running Gateways keep working, but no certificate is renewed, and a replica that restarts serves no Gateway",
-			"see "+f.kubectlInNamespace("logs deployment/"+ingresssetup.Name))
+			"see "+f.kubectlInNamespace("logs deployment/"+ingress.ComponentName))
 	}
 	listed := 0
 	for _, g := range in.gateways {

@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/sidecar/inject"
 )
@@ -131,7 +130,7 @@ func (f *Facts) examineCapture(l *problemList) {
 			"its Pod Security Standard forbids the capability NET_ADMIN, which the capture mode init needs",
 			f.viaChart("sidecars.capture=cni", "run "+f.federator("install", "--sidecar-capture cni")))
 	}
-	const expected = "a pod of the DaemonSet " + sidecarsetup.DaemonSetName + " on every node"
+	const expected = "a pod of the DaemonSet " + inject.DaemonSetName + " on every node"
 	if in.noDaemons {
 		l.note(severe, "cni", expected, "no such DaemonSet, so injected pods cannot start",
 			f.viaChart("", "run "+f.federator("install", "")+" again"))
@@ -140,7 +139,7 @@ func (f *Facts) examineCapture(l *problemList) {
 		status := in.daemons.Status
 		l.note(warning, "cni", expected,
 			fmt.Sprintf("%d of %d are ready, and injected pods cannot start on the other nodes", status.NumberReady, status.DesiredNumberScheduled),
-			"see "+f.kubectl("-n "+sidecarsetup.DaemonSetNamespace+" describe pods -l app.kubernetes.io/name="+sidecarsetup.DaemonSetName))
+			"see "+f.kubectl("-n "+inject.DaemonSetNamespace+" describe pods -l app.kubernetes.io/name="+inject.DaemonSetName))
 	}
 }
 

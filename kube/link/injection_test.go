@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 func webhookObject(t *testing.T, policy string, expires time.Time) string {
@@ -108,7 +108,7 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 	} {
 		f := member("a")
 		f.Agent.Self.Build, f.Current = "new", f.Replicas
-		f.sidecarSettings = sidecarsetup.Settings{Enabled: c.capture != "", Capture: c.capture}
+		f.sidecarSettings = inject.Installation{Enabled: c.capture != "", Capture: c.capture}
 		cluster := clusterOf(t, c.objects...)
 		cluster.Dynamic = dynamicfake.NewSimpleDynamicClient(runtime.NewScheme())
 		f.lookAtInjection(t.Context(), cluster)

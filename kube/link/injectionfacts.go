@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/pager"
 
-	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -82,7 +81,7 @@ func (f *Facts) lookAtInjection(ctx context.Context, c *laptop.Cluster) {
 		in.replicasIP = service.Spec.ClusterIP
 	}
 	if f.sidecarSettings.UsesCNI() {
-		daemons, err := c.Core.AppsV1().DaemonSets(sidecarsetup.DaemonSetNamespace).Get(ctx, sidecarsetup.DaemonSetName, metav1.GetOptions{})
+		daemons, err := c.Core.AppsV1().DaemonSets(inject.DaemonSetNamespace).Get(ctx, inject.DaemonSetName, metav1.GetOptions{})
 		if in.found(err, &in.noDaemons) {
 			in.daemons = daemons
 		}

@@ -16,7 +16,6 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/internal/kinds/objectsync"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/kube/exports"
 	"github.com/federator/federator/kube/laptop"
@@ -93,7 +92,7 @@ func parentStatuses(route *unstructured.Unstructured) (own []map[string]any, oth
 // ownConditions returns the conditions that federator wrote on a route or a policy.
 func ownConditions(o *unstructured.Unstructured) (all []any) {
 	ofIngress := slices.ContainsFunc(o.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
-		return f.Manager == ingresssetup.FieldManager && f.Subresource == "status"
+		return f.Manager == ingress.FieldManager && f.Subresource == "status"
 	})
 	if o.GroupVersionKind().Group != objectsync.GatewayGroup || ofIngress {
 		all, _, _ = unstructured.NestedSlice(o.Object, "status", "conditions")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -110,7 +109,7 @@ func (k *Keeper) attempt(ctx context.Context) (Fetched, error) {
 // first gets the first certificate.
 func (k *Keeper) first(ctx context.Context) (got Fetched, err error) {
 	retryable := func(err error) bool { return k.Retryable != nil && k.Retryable(err) }
-	err = retry.Do(ctx, k.Log.With("id", k.ID.String()), "get the first certificate", retryable, func() (err error) {
+	err = wait.Retry(ctx, k.Log.With("id", k.ID.String()), "get the first certificate", retryable, func() (err error) {
 		got, err = k.attempt(ctx)
 		return err
 	})

@@ -19,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/kube/installed"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/cni"
 	"github.com/federator/federator/internal/sidecar/inject"
@@ -80,7 +79,7 @@ func (s setup) thePluginCapturesAPod() {
 
 // aPodWaitsForTheDaemon makes the node one on which the daemon has yet to start.
 func (s setup) aPodWaitsForTheDaemon() {
-	s.kubectl("-n", "kube-system", "patch", "daemonset", sidecarsetup.DaemonSetName, "-p", `{"spec":{"template":{"spec":{"nodeSelector":{"no":"node"}}}}}`)
+	s.kubectl("-n", "kube-system", "patch", "daemonset", inject.DaemonSetName, "-p", `{"spec":{"template":{"spec":{"nodeSelector":{"no":"node"}}}}}`)
 	s.chainHasPlugin(false)
 	s.create("late")
 	eventually(s.T, 2*time.Minute, "the sidecar's agent to wait", func(ctx context.Context) error {
@@ -93,7 +92,7 @@ func (s setup) aPodWaitsForTheDaemon() {
 		s.Error("want only the programs of the pods early and web to run")
 	}
 
-	s.kubectl("-n", "kube-system", "patch", "daemonset", sidecarsetup.DaemonSetName, "-p", `{"spec":{"template":{"spec":{"nodeSelector":{"no":null}}}}}`)
+	s.kubectl("-n", "kube-system", "patch", "daemonset", inject.DaemonSetName, "-p", `{"spec":{"template":{"spec":{"nodeSelector":{"no":null}}}}}`)
 	late := s.ready("late")
 	s.isCaptured(late)
 	if state := stateOf(late); strings.Count(state, " 0 restarts") != 3 || !strings.Contains(s.daemonLog(), "shop/late") {
@@ -198,7 +197,7 @@ func (s setup) chainHasPlugin(want bool) {
 }
 
 func (s setup) daemonLog() string {
-	return s.kubectl("-n", "kube-system", "logs", "daemonset/"+sidecarsetup.DaemonSetName)
+	return s.kubectl("-n", "kube-system", "logs", "daemonset/"+inject.DaemonSetName)
 }
 
 // expect runs a command of federator whose output must contain a text. Only check may fail.

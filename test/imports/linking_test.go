@@ -22,7 +22,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 		cmd/federator/internal/replica cmd/federator/internal/service cmd/federator/internal/podagent deploy docs federation
 		federation/inpod internal/signals/taprelay federation/internal/xdsserver internal/machine/mesh internal/ingress/ratelimit
 		internal/spiffe/workloadapi internal/xds internal/xds/bootstrap internal/xds/ir internal/signals/lrs
-		internal/xds/plaintext/accesslog internal/xds/relay internal/signals/envoystats internal/signals/tap internal/xds/translate
+		internal/sidecar/sidecarxds internal/xds/relay internal/signals/envoystats internal/signals/tap internal/xds/translate
 		internal/eastwest/eastwestxds internal/ingress/edgefilters internal/ingress/ingressxds
 		internal/xds/translate/grpc test/internal/transparency
 	`},

@@ -27,7 +27,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/federator/federator/internal/ratelimit/descriptor"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/test/performance"
@@ -171,8 +171,8 @@ func (r *edgeRegion) askDirectly(t *testing.T, seconds int) *tally {
 		defer conn.Close()
 		replicas = append(replicas, rlsv3.NewRateLimitServiceClient(conn))
 	}
-	request := &rlsv3.RateLimitRequest{Domain: descriptor.GatewayDomain, Descriptors: []*commonv3.RateLimitDescriptor{{
-		Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: descriptor.Policy, Value: "applied/shop/lean"}, {Key: descriptor.Limit, Value: "0"}},
+	request := &rlsv3.RateLimitRequest{Domain: traffic.GatewayDomain, Descriptors: []*commonv3.RateLimitDescriptor{{
+		Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: traffic.DescriptorPolicy, Value: "applied/shop/lean"}, {Key: traffic.DescriptorLimit, Value: "0"}},
 	}}}
 	var calls atomic.Int64
 	var clients errgroup.Group

@@ -38,8 +38,11 @@ const (
 // networkPolicy may be missing after helm upgrade --reuse-values, like every value that an earlier chart lacked.
 const networkPolicy = "(default dict $.Values.networkPolicy)"
 
-// ingress may be missing too. controller is the object that it adds.
-const ingress, controller = "(default dict $.Values.ingress)", "Deployment federator-ingress"
+// ingressValues may be missing too. controller is the object that it adds.
+const (
+	ingressValues = "(default dict $.Values.ingress)"
+	controller    = "Deployment federator-ingress"
+)
 
 // aggregated returns the labels that add a role for users to the built-in roles, if its value says so.
 func aggregated(value string) string {
@@ -93,7 +96,7 @@ var fields = []field{
 	{controller, podSpec + "tolerations", optional, "$.Values.tolerations"},
 	{controller, container + "image", scalar, `include "federator.image" $ | quote`},
 	{controller, container + "imagePullPolicy", scalar, "$.Values.image.pullPolicy | quote"},
-	{controller, container + "env name=FEDERATOR_INGRESS_ENVOY_IMAGE value", scalar, `dig "envoyImage" "" ` + ingress + " | quote"},
+	{controller, container + "env name=FEDERATOR_INGRESS_ENVOY_IMAGE value", scalar, `dig "envoyImage" "" ` + ingressValues + " | quote"},
 	{"Service federator-gateway", "metadata annotations", optional, "$.Values.gateway.serviceAnnotations"},
 	{"Deployment federator-gateway", "spec replicas", scalar, "int $.Values.gateway.replicas"},
 	{"Deployment federator-gateway", "spec template metadata labels z1", entries, "$.Values.podLabels"},

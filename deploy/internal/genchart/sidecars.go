@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/internal/sidecar/inject"
 )
 
@@ -18,10 +17,10 @@ const (
 
 // daemonSetTemplates returns the templates of the objects for the capture mode cni, by "KIND NAME".
 func daemonSetTemplates() (map[string]string, error) {
-	objects, err := renderLines(deploy.Values{Sidecars: sidecarsetup.Settings{Enabled: true, Capture: inject.CaptureCNI}})
+	objects, err := renderLines(deploy.Values{Sidecars: inject.Installation{Enabled: true, Capture: inject.CaptureCNI}})
 	templates := map[string]string{}
 	for id, lines := range objects {
-		if strings.HasSuffix(id, " "+sidecarsetup.DaemonSetName) {
+		if strings.HasSuffix(id, " "+inject.DaemonSetName) {
 			templates[id] = conditional(hasDaemonSet, strings.Join(lines, ""), "")
 		}
 	}

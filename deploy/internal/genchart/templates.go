@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/kube/ingresssetup"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // A feature is an optional part of the manifests, with the template condition that enables it.
@@ -28,8 +28,8 @@ var features = []feature{
 	{`eq (include "federator.expose" $) "shared-loadbalancer"`, deploy.Values{Expose: "shared-loadbalancer"}},
 	{"$.Values.trustDomain", deploy.Values{TrustDomain: "example", RecoveryRecipient: "example"}},
 	{"$.Values.network", deploy.Values{Network: "example", NoGateway: true, Expose: "pod"}},
-	{hasSidecars, deploy.Values{Sidecars: sidecarsetup.Settings{Enabled: true}}},
-	{`dig "enabled" false ` + ingress, deploy.Values{Ingress: ingresssetup.Settings{Enabled: true}}},
+	{hasSidecars, deploy.Values{Sidecars: inject.Installation{Enabled: true}}},
+	{`dig "enabled" false ` + ingressValues, deploy.Values{Ingress: ingress.Installation{Enabled: true}}},
 }
 
 const (

@@ -19,7 +19,6 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/attest"
@@ -130,7 +129,7 @@ func (a *Admission) sidecarLifetime(ctx context.Context, pod attest.Pod) (time.D
 	if err != nil {
 		return 0, fmt.Errorf("%w: read the pod %s/%s: %w", enroll.ErrUnavailable, pod.Namespace, pod.Name, err)
 	}
-	if !inject.Has(found) && !(mayBeGateway && found.Labels[ingresssetup.ManagedByLabel] == ingresssetup.Name) {
+	if !inject.Has(found) && !(mayBeGateway && found.Labels[ingress.ManagedByLabel] == ingress.ComponentName) {
 		return 0, nil
 	}
 	return a.Sidecars.Lifetime(), nil

@@ -5,12 +5,11 @@ import (
 
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
-	"github.com/federator/federator/internal/ingress/keysets"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func withKeySetFailure(status int, hasKeys bool) func(*View) {
-	failure := keysets.Failure{
+	failure := ingresscheck.KeySetFailure{
 		Gateway: traffic.Name{Namespace: "shop", Name: "a"},
 		URL:     "https://login.example.com/keys",
 		Policy:  traffic.Origin{Kind: compile.EdgePolicy, Namespace: "shop", Name: "login"},
@@ -19,7 +18,7 @@ func withKeySetFailure(status int, hasKeys bool) func(*View) {
 		HasKeys: hasKeys,
 	}
 	return func(v *View) {
-		v.Features = append(v.Features, ingresscheck.KeySets(func() []keysets.Failure { return []keysets.Failure{failure} }))
+		v.Features = append(v.Features, ingresscheck.KeySets(func() []ingresscheck.KeySetFailure { return []ingresscheck.KeySetFailure{failure} }))
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/externalcheck"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/machine/hostendpoints"
@@ -14,7 +13,7 @@ import (
 
 var failedLookup = lookup.Status{Known: true, Answer: lookup.Answer{Err: errors.New("no such host")}}
 
-// externalVerdicts is an [externalcheck.Source].
+// externalVerdicts is an [external.Source].
 type externalVerdicts struct {
 	statuses   []external.Status
 	unresolved []external.Unresolved
@@ -30,7 +29,7 @@ func withExternal(spec external.Spec, unresolved ...string) func(*View) {
 	for _, host := range unresolved {
 		verdicts.unresolved = append(verdicts.unresolved, external.Unresolved{Service: origin, Host: host, Status: failedLookup})
 	}
-	return func(v *View) { v.Features = append(v.Features, externalcheck.Snapshot{Source: verdicts}) }
+	return func(v *View) { v.Features = append(v.Features, external.Snapshot{Source: verdicts}) }
 }
 
 // unresolvedHost is a host name that keeps so many addresses. The tests of package federation provoke a real one.

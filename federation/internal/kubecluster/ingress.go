@@ -12,10 +12,10 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/kubesync"
 	"github.com/federator/federator/internal/ingress/secretreport"
 	"github.com/federator/federator/internal/kinds/objectsync"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 )
 
 func (c Config) hasIngress() bool { return c.Ingress != nil && c.Ingress.Cluster() != nil }
@@ -26,9 +26,9 @@ func (k *Cluster) openIngress(client dynamic.Interface) (err error) {
 	k.report = &secretreport.Client{
 		Address:    k.controllerAddress,
 		TLS:        k.TLS,
-		Controller: identity.WorkloadID(k.Members.TrustDomain, cmp.Or(k.Namespace, DefaultNamespace), ingresssetup.Name),
+		Controller: identity.WorkloadID(k.Members.TrustDomain, cmp.Or(k.Namespace, DefaultNamespace), ingress.ComponentName),
 		Region:     k.self.Region,
-		TokenFile:  ingresssetup.TokenFile,
+		TokenFile:  ingress.TokenFile,
 		Receive:    func(r secretreport.Report) { k.gateways.Receive(r) },
 		Log:        log,
 	}
@@ -41,11 +41,11 @@ func (k *Cluster) openIngress(client dynamic.Interface) (err error) {
 
 func (k *Cluster) controllerAddress() (string, error) {
 	namespace := cmp.Or(k.Namespace, DefaultNamespace)
-	service, err := k.API.CoreInformers.Core().V1().Services().Lister().Services(namespace).Get(ingresssetup.Name)
+	service, err := k.API.CoreInformers.Core().V1().Services().Lister().Services(namespace).Get(ingress.ComponentName)
 	if err != nil {
-		return "", fmt.Errorf("find the Service %s/%s: %w", namespace, ingresssetup.Name, err)
+		return "", fmt.Errorf("find the Service %s/%s: %w", namespace, ingress.ComponentName, err)
 	}
-	return net.JoinHostPort(service.Spec.ClusterIP, strconv.Itoa(ingresssetup.ReportPort)), nil
+	return net.JoinHostPort(service.Spec.ClusterIP, strconv.Itoa(ingress.ReportPort)), nil
 }
 
 // sharedInformers gives objectsync the informers that run for ingress. A second one for a resource would double the

@@ -18,7 +18,6 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/reconcile"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -151,7 +150,7 @@ func (r Region) review(ctx context.Context, meta state.Meta, now time.Time) erro
 	missing := stillMissing(clients, r.servers(ctx), now)
 	var about state.About
 	r.Raft.Read(func(s *state.State) { about = s.About() })
-	if len(missing) == len(clients) || !reconcile.MayWrite(about) {
+	if len(missing) == len(clients) || !feature.MayWrite(about) {
 		return nil
 	}
 	if err := r.store(ctx, meta, missing, version); !errors.Is(err, state.ErrConflict) {

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/reachability"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 )
 
 // DistancesEvery is how often the leader checks whether to publish its latencies.
@@ -20,7 +20,7 @@ func (d *Reconciler) PublishDistances() func(context.Context) error {
 	var filter reachability.DistanceFilter
 	return func(ctx context.Context) error {
 		about := d.Region.About()
-		if !reconcile.MayWrite(about) {
+		if !feature.MayWrite(about) {
 			return nil
 		}
 		key := catalog.ObjectKey{Kind: catalog.KindDistances, Name: about.Region}
@@ -59,7 +59,7 @@ func (d *Reconciler) publishedDistances(key catalog.ObjectKey) (out map[string]t
 
 // ForgetDistances deletes the latencies that removed regions published. It acts only in the authority region.
 func (d *Reconciler) ForgetDistances(ctx context.Context) error {
-	if about := d.Region.About(); !about.Authority || !reconcile.MayWrite(about) {
+	if about := d.Region.About(); !about.Authority || !feature.MayWrite(about) {
 		return nil
 	}
 	members := d.Members.Regions()

@@ -13,7 +13,7 @@ import (
 
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/internal/region/membership"
 )
@@ -36,7 +36,7 @@ type Reconciler struct {
 // region it also deletes those of removed regions.
 func (d *Reconciler) RetirePolicies(ctx context.Context) error {
 	about := d.Region.About()
-	if !reconcile.MayWrite(about) {
+	if !feature.MayWrite(about) {
 		return nil
 	}
 	members := d.Members.Regions()

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 )
 
 // SignEvery is the longest delay before a write is signed. It affects only regions that receive the write
@@ -43,7 +43,7 @@ func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
 // before. Other regions distrust objects that the signature does not list.
 func (d *Reconciler) maySign() bool {
 	about := d.Region.About()
-	if !reconcile.MayWrite(about) || len(d.Members.Others()) == 0 {
+	if !feature.MayWrite(about) || len(d.Members.Others()) == 0 {
 		return false
 	}
 	if about.Epoch == 1 || d.complete.Load() == about.Epoch {

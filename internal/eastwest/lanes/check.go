@@ -8,7 +8,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/reconcile"
 	"github.com/federator/federator/internal/ingress/publiczone"
 )
 
@@ -51,7 +50,7 @@ func (s *Snapshot) checkLanes(f *feature.Facts) []feature.Problem {
 	case own && Exhausted(s.Lanes, f.Now):
 		p.Code, p.Found = "lanes-exhausted", fmt.Sprintf("nearly all %d lanes are in use or were released in the last hour; %s", catalog.MaxLanes, p.Found)
 		p.Action = "export fewer services or ports from the other networks; a lane that is no longer needed is free again after about an hour"
-	case own && (overdue || !f.HasLeader || !reconcile.MayWrite(f.About)):
+	case own && (overdue || !f.HasLeader || !feature.MayWrite(f.About)):
 		p.Action = "only the region's Raft leader opens lanes: fix the other problems of region " + pool.Region + ", and read the leader's log"
 	default: // a snapshot cannot tell for how long an endpoint has existed
 		p.Severity = feature.Info

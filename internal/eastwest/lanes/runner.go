@@ -11,7 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -61,8 +61,8 @@ func (r *Runner) Lead(ctx context.Context) {
 	watch := r.Catalog.Watch()
 	defer watch.Close()
 	var again time.Time
-	failures := reconcile.ErrorLog{Log: r.Log, Message: "could not store the lanes of the gateways; trying again", Every: time.Minute}
-	reconcile.Loop(ctx, failures, func(ctx context.Context) (_ reconcile.Next, err error) {
+	failures := feature.ErrorLog{Log: r.Log, Message: "could not store the lanes of the gateways; trying again", Every: time.Minute}
+	feature.Loop(ctx, failures, func(ctx context.Context) (_ feature.Next, err error) {
 		due := !again.IsZero() && !time.Now().Before(again)
 		if r.follow(watch.Take()) || due {
 			again, err = r.step(ctx, time.Now())
@@ -71,7 +71,7 @@ func (r *Runner) Lead(ctx context.Context) {
 			again = time.Now().Add(retryAfter)
 		}
 		wait.Poll(ctx, batchFor)
-		return reconcile.Next{At: again, Changed: watch.Changed()}, err
+		return feature.Next{At: again, Changed: watch.Changed()}, err
 	})
 }
 
@@ -171,7 +171,7 @@ func (r *Runner) keepUnknown(lanes []catalog.Lane, needs map[catalog.LaneTarget]
 // read returns the lanes in the region's Raft state, ordered by number.
 func (r *Runner) read() (lanes []catalog.Lane, err error) {
 	var objects [pageCount]*catalog.Object
-	if !reconcile.MayWrite(r.Raft.About()) {
+	if !feature.MayWrite(r.Raft.About()) {
 		return nil, errRestored
 	}
 	r.Raft.Read(func(s *state.State) {

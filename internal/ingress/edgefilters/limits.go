@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/internal/ingress/edgepolicy"
-	"github.com/federator/federator/internal/ratelimit/descriptor"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -107,12 +107,12 @@ func regionalLimits(policies []edgepolicy.Bound) (filter string, config *ratelim
 	if len(policies) == 0 {
 		return "", nil
 	}
-	config = &ratelimitv3.RateLimitPerRoute{Domain: descriptor.GatewayDomain}
+	config = &ratelimitv3.RateLimitPerRoute{Domain: traffic.GatewayDomain}
 	failClosed := false
 	for _, l := range limitsOf(policies) {
 		actions := envoy.NameLimit(l.of.Policy.ID(), strconv.Itoa(l.index))
 		if len(l.Tiers) > 0 {
-			actions = append(actions, l.fromScript(descriptor.Tier))
+			actions = append(actions, l.fromScript(traffic.DescriptorTier))
 		}
 		if value, _ := l.value(); value != nil {
 			actions = append(actions, value)
@@ -154,8 +154,8 @@ func floodGuard(policies []edgepolicy.Bound) *localratelimitv3.LocalRateLimit {
 	var entries []*commonv3.RateLimitDescriptor_Entry
 	for _, l := range limits {
 		if len(l.Tiers) > 0 {
-			actions = append(actions, l.fromScript(descriptor.Tier))
-			entries = append(entries, &commonv3.RateLimitDescriptor_Entry{Key: descriptor.Tier})
+			actions = append(actions, l.fromScript(traffic.DescriptorTier))
+			entries = append(entries, &commonv3.RateLimitDescriptor_Entry{Key: traffic.DescriptorTier})
 		}
 		if value, entry := l.value(); value != nil {
 			actions = append(actions, value)

@@ -9,7 +9,6 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
@@ -50,7 +49,7 @@ const expiryWarning = 7 * 24 * time.Hour
 
 // Gateways is what "federator get" and "federator resolve" read.
 type Gateways struct {
-	*applied.Follower
+	*compile.Follower
 	// Local has the Services of the replica's cluster. It may be nil.
 	Local sidecar.Directory
 	// Faults returns those of the Envoys that are connected to this replica. It may be nil.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -81,9 +81,9 @@ type reading struct {
 
 // Run watches until ctx ends.
 func (w *ExpiryWatch) Run(ctx context.Context) error {
-	failures := reconcile.ErrorLog{Log: w.Log, Message: "could not record which certificates of gateways expire; trying again"}
-	reconcile.Loop(ctx, failures, func(ctx context.Context) (reconcile.Next, error) {
-		next := reconcile.Next{Poll: watchEvery}
+	failures := feature.ErrorLog{Log: w.Log, Message: "could not record which certificates of gateways expire; trying again"}
+	feature.Loop(ctx, failures, func(ctx context.Context) (feature.Next, error) {
+		next := feature.Next{Poll: watchEvery}
 		if !w.Store.Ready() || !w.ownsHealth() {
 			w.readings = nil
 			return next, nil
@@ -193,7 +193,7 @@ func (w *ExpiryWatch) store(ctx context.Context, all []Expiring) (err error) {
 	})
 	stored = cmp.Or(stored, &catalog.Object{Deleted: true})
 	isCurrent := stored.Deleted == put.Deleted && (put.Deleted || bytes.Equal(stored.Spec, put.Spec))
-	if isCurrent || !reconcile.MayWrite(about) || ctx.Err() != nil {
+	if isCurrent || !feature.MayWrite(about) || ctx.Err() != nil {
 		return nil
 	}
 	put.Seen = &stored.Version

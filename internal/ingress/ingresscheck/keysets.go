@@ -6,14 +6,13 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/ingress/keysets"
 )
 
 // Problem ingress-key-set-unavailable (error, warning): The Envoys of a Gateway cannot fetch the [key set](objects.md#jwt) of a login
 // server. It is an error if one of them has no earlier keys, and so refuses every token.
 
 // KeySets returns the key sets that gateways cannot fetch. It is called only when it is examined.
-type KeySets func() []keysets.Failure
+type KeySets func() []KeySetFailure
 
 // Examine implements [feature.Snapshot].
 func (k KeySets) Examine(*feature.Facts) []feature.Examination {
@@ -24,7 +23,7 @@ func (k KeySets) Examine(*feature.Facts) []feature.Examination {
 	return []feature.Examination{e}
 }
 
-func keySetUnavailable(f keysets.Failure) feature.Problem {
+func keySetUnavailable(f KeySetFailure) feature.Problem {
 	var envoys []string
 	for _, address := range f.Envoys {
 		envoys = append(envoys, address.String())

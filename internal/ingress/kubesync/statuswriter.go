@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/kubefeed"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/internal/wait"
 )
@@ -122,7 +122,7 @@ func (w *statusWriter) update(ctx context.Context, key compile.Key) error {
 	}
 	kinds := w.syncer.feed.Kinds
 	kind := kinds[slices.IndexFunc(kinds, func(k kubefeed.Kind) bool { return k.Name == key.Kind })]
-	options := metav1.UpdateOptions{FieldManager: ingresssetup.FieldManager}
+	options := metav1.UpdateOptions{FieldManager: ingress.FieldManager}
 	_, err := w.syncer.Dynamic.Resource(kind.Resource).Namespace(key.Namespace).UpdateStatus(ctx, next, options)
 	if err == nil {
 		w.sent[key] = next

@@ -12,7 +12,6 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -24,7 +23,7 @@ func (c *Controller) ensureClass(ctx context.Context) error {
 	if _, lacking := c.API.Lacking(resource); lacking != nil || c.feed.Object(key) != nil {
 		return nil
 	}
-	role, err := c.Core.RbacV1().ClusterRoles().Get(ctx, ingresssetup.ControllerRole, metav1.GetOptions{})
+	role, err := c.Core.RbacV1().ClusterRoles().Get(ctx, ingress.ControllerRole, metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("find the owner of GatewayClass %s: %w", ingress.ClassName, err)
 	}
@@ -32,7 +31,7 @@ func (c *Controller) ensureClass(ctx context.Context) error {
 	class.SetGroupVersionKind(schema.GroupVersion(gateway.GroupVersion).WithKind(string(key.Kind)))
 	class.SetName(ingress.ClassName)
 	class.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRole", Name: role.Name, UID: role.UID}})
-	options := metav1.CreateOptions{FieldManager: ingresssetup.FieldManager}
+	options := metav1.CreateOptions{FieldManager: ingress.FieldManager}
 	_, err = c.Dynamic.Resource(schema.GroupVersion(gateway.GroupVersion).WithResource(resource)).Create(ctx, class, options)
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("create GatewayClass %s: %w", ingress.ClassName, err)

@@ -26,10 +26,10 @@ import (
 	"k8s.io/client-go/metadata/metadatainformer"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/internal/ingress/secretreport"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/wait"
 )
@@ -97,7 +97,7 @@ func New(config Config) (*Controller, error) {
 	c.source = c.store.Cluster()
 	c.all = informers.NewSharedInformerFactoryWithOptions(c.Watches, 0, informers.WithTransform(shrink))
 	c.own = informers.NewSharedInformerFactoryWithOptions(c.Watches, 0, informers.WithTransform(shrink),
-		informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = ingresssetup.ManagedByLabel + "=" + ingresssetup.Name }))
+		informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = ingress.ManagedByLabel + "=" + ingress.ComponentName }))
 	secrets := corev1.SchemeGroupVersion.WithResource("secrets")
 	c.secretVersions = metadatainformer.NewFilteredMetadataInformer(c.Metadata, secrets, metav1.NamespaceAll, 0, nil, nil).Informer()
 	c.secrets = &secretReader{Controller: c, versions: c.secretVersions.GetStore(), read: map[traffic.Name]readSecret{}}
@@ -134,7 +134,7 @@ func shrink(object any) (any, error) {
 	case *metav1.PartialObjectMetadata:
 		o.Labels, o.Annotations = nil, nil
 	case *corev1.ConfigMap:
-		if o.Labels[ingresssetup.ManagedByLabel] == ingresssetup.Name || o.Name == TrustConfigMap {
+		if o.Labels[ingress.ManagedByLabel] == ingress.ComponentName || o.Name == TrustConfigMap {
 			break
 		}
 		o.Annotations, o.BinaryData = nil, nil
@@ -204,14 +204,14 @@ func (c *Controller) repeat(ctx context.Context, wake signal, pass func(context.
 
 // Authenticate returns an error unless the API server confirms that a token is a replica's, and meant for the controller.
 func (c *Controller) Authenticate(ctx context.Context, token string) error {
-	review := &authenticationv1.TokenReview{Spec: authenticationv1.TokenReviewSpec{Token: token, Audiences: []string{ingresssetup.Name}}}
+	review := &authenticationv1.TokenReview{Spec: authenticationv1.TokenReviewSpec{Token: token, Audiences: []string{ingress.ComponentName}}}
 	answer, err := c.Core.AuthenticationV1().TokenReviews().Create(ctx, review, metav1.CreateOptions{})
 	if err != nil {
 		return fmt.Errorf("review the token: %w", err)
 	}
 	want, status := "system:serviceaccount:"+c.Namespace+":"+replicaAccount, answer.Status
-	if !status.Authenticated || status.User.Username != want || !slices.Contains(status.Audiences, ingresssetup.Name) {
-		return fmt.Errorf("expected a token of %s in this cluster, with the audience %s", want, ingresssetup.Name)
+	if !status.Authenticated || status.User.Username != want || !slices.Contains(status.Audiences, ingress.ComponentName) {
+		return fmt.Errorf("expected a token of %s in this cluster, with the audience %s", want, ingress.ComponentName)
 	}
 	return nil
 }

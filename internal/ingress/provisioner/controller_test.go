@@ -25,9 +25,9 @@ import (
 	metadatafake "k8s.io/client-go/metadata/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/secretreport"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/gatewaycluster"
 )
@@ -53,7 +53,7 @@ func scenario(t *testing.T, test func(*harness)) {
 		h := &harness{Cluster: gatewaycluster.New(t)}
 		h.Must(metav1.AddMetaToScheme(scheme))
 		h.metadata = metadatafake.NewSimpleMetadataClient(scheme)
-		h.Must(h.Core.Tracker().Add(&rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: ingresssetup.ControllerRole, UID: "role"}}))
+		h.Must(h.Core.Tracker().Add(&rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: ingress.ControllerRole, UID: "role"}}))
 		h.putConfigMap(system, TrustConfigMap, map[string]string{"FEDERATOR_TRUST_DOMAIN": "acme.example", "FEDERATOR_PINS": "first"})
 		var err error
 		h.controller, err = New(Config{
@@ -266,7 +266,7 @@ func TestOnlyTheControllersOwnFieldsAreRestoredOrRemoved(t *testing.T) {
 }
 
 func TestAnObjectOfAnotherOwnerIsNeverUsedOrChanged(t *testing.T) {
-	labelled := map[string]string{ingresssetup.ManagedByLabel: ingresssetup.Name}
+	labelled := map[string]string{ingress.ManagedByLabel: ingress.ComponentName}
 	for kind, foreign := range map[string]runtime.Object{
 		"ServiceAccount": &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: shop, Name: "web-gateway"}},
 		"Deployment":     &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: shop, Name: "web-gateway", Labels: labelled}},
@@ -404,10 +404,10 @@ func TestOnlyATokenOfTheReplicasForTheControllerIsAccepted(t *testing.T) {
 	scenario(t, func(h *harness) {
 		replicas := authenticationv1.UserInfo{Username: "system:serviceaccount:federator-system:federator"}
 		tokens := map[string]authenticationv1.TokenReviewStatus{
-			"good":           {Authenticated: true, User: replicas, Audiences: []string{ingresssetup.Name}},
+			"good":           {Authenticated: true, User: replicas, Audiences: []string{ingress.ComponentName}},
 			"other audience": {Authenticated: true, User: replicas},
-			"other account":  {Authenticated: true, Audiences: []string{ingresssetup.Name}},
-			"expired":        {User: replicas, Audiences: []string{ingresssetup.Name}},
+			"other account":  {Authenticated: true, Audiences: []string{ingress.ComponentName}},
+			"expired":        {User: replicas, Audiences: []string{ingress.ComponentName}},
 		}
 		h.Core.PrependReactor("create", "tokenreviews", func(a clienttesting.Action) (bool, runtime.Object, error) {
 			review := a.(clienttesting.CreateAction).GetObject().(*authenticationv1.TokenReview)

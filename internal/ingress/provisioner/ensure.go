@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/federator/federator/internal/kube/ingresssetup"
+	"github.com/federator/federator/internal/ingress"
 )
 
 const (
@@ -76,7 +76,7 @@ func (m managed[T]) ensure(ctx context.Context, want T) (live T, err error) {
 	if equality.Semantic.DeepDerivative(next, live) {
 		return live, nil
 	}
-	updated, err := api.Update(ctx, next, metav1.UpdateOptions{FieldManager: ingresssetup.FieldManager})
+	updated, err := api.Update(ctx, next, metav1.UpdateOptions{FieldManager: ingress.FieldManager})
 	if err != nil {
 		return live, fmt.Errorf("update %s %s: %w", m.kind, want.GetName(), err)
 	}
@@ -93,14 +93,14 @@ func (m managed[T]) create(ctx context.Context, want T) (T, error) {
 	if m.prepare != nil {
 		m.prepare(first)
 	}
-	return api.Create(ctx, first, metav1.CreateOptions{FieldManager: ingresssetup.FieldManager})
+	return api.Create(ctx, first, metav1.CreateOptions{FieldManager: ingress.FieldManager})
 }
 
 // prune deletes the objects of this controller for which unwanted returns true.
 func (m managed[T]) prune(ctx context.Context, unwanted func(metav1.Object) bool) error {
 	for _, cached := range m.informer.GetStore().List() {
 		o := cached.(T)
-		if o.GetLabels()[ingresssetup.ManagedByLabel] != ingresssetup.Name || o.GetDeletionTimestamp() != nil || !unwanted(o) {
+		if o.GetLabels()[ingress.ManagedByLabel] != ingress.ComponentName || o.GetDeletionTimestamp() != nil || !unwanted(o) {
 			continue
 		}
 		options := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(o.GetUID()))}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/kube/ingresssetup"
 	"github.com/federator/federator/internal/kube/podtoken"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/xds/envoyprocess"
@@ -65,7 +64,7 @@ func hashed(prefix, unique string) string {
 }
 
 func (b *blueprint) selector() map[string]string {
-	return map[string]string{ingresssetup.ManagedByLabel: ingresssetup.Name, gateway.GatewayNameLabelKey: labelValue(b.gateway.Name)}
+	return map[string]string{ingress.ManagedByLabel: ingress.ComponentName, gateway.GatewayNameLabelKey: labelValue(b.gateway.Name)}
 }
 
 // metadata returns the labels and annotations of all objects, and of the pods. Those of the controller take precedence.

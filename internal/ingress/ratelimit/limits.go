@@ -11,7 +11,6 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/ratelimit/descriptor"
 )
 
 // limit is a rate limit as it applies to one request.
@@ -29,9 +28,9 @@ type reference struct{ domain, policy, limit, tier string }
 // find returns a limit only if it applies to the caller, so that no workload can use up the counters of another.
 func (s *Service) find(caller identity.ID, ref reference) (limit, bool) {
 	switch ref.domain {
-	case descriptor.GatewayDomain:
+	case traffic.GatewayDomain:
 		return s.findOfGateway(caller, ref)
-	case descriptor.ServiceDomain:
+	case traffic.ServiceDomain:
 		return s.findOfService(caller, ref)
 	}
 	return limit{}, false

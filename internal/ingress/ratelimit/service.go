@@ -18,7 +18,6 @@ import (
 	"github.com/federator/federator/internal/api/ratelimitpb"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/ratelimit/descriptor"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -100,7 +99,7 @@ func (s *Service) shouldRateLimit(ctx context.Context, caller identity.ID, r *ra
 	if n := len(r.GetDescriptors()); n > maxDescriptors {
 		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d descriptors, found %d", maxDescriptors, n)
 	}
-	if r.GetDomain() == descriptor.GatewayDomain && !s.policies.ready() {
+	if r.GetDomain() == traffic.GatewayDomain && !s.policies.ready() {
 		return nil, status.Error(codes.Unavailable, "this replica has not read the Gateways yet")
 	}
 	batches := s.batches(caller, r)
@@ -152,11 +151,11 @@ func readDescriptor(domain string, d *ratelimitpb.EnvoyDescriptor) (ref referenc
 	ref.domain = domain
 	for _, entry := range d.GetEntries() {
 		switch entry.GetKey() {
-		case descriptor.Policy:
+		case traffic.DescriptorPolicy:
 			ref.policy = string(entry.GetValue())
-		case descriptor.Limit:
+		case traffic.DescriptorLimit:
 			ref.limit = string(entry.GetValue())
-		case descriptor.Tier:
+		case traffic.DescriptorTier:
 			ref.tier = string(entry.GetValue())
 		default:
 			values = append(values, entry.GetValue())

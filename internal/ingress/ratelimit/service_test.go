@@ -23,7 +23,6 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/ratelimit/descriptor"
 )
 
 var (
@@ -106,7 +105,7 @@ func newTestRegion() *testRegion {
 
 // about returns a request about the first limit of some policies.
 func about(policies ...string) *ratelimitpb.EnvoyRequest {
-	request := &ratelimitpb.EnvoyRequest{Domain: descriptor.GatewayDomain}
+	request := &ratelimitpb.EnvoyRequest{Domain: traffic.GatewayDomain}
 	for _, policy := range policies {
 		request.Descriptors = append(request.Descriptors, describe(policy, "0"))
 	}
@@ -115,7 +114,7 @@ func about(policies ...string) *ratelimitpb.EnvoyRequest {
 
 func describe(policy, limit string) *ratelimitpb.EnvoyDescriptor {
 	return &ratelimitpb.EnvoyDescriptor{Entries: []*ratelimitpb.EnvoyDescriptor_Entry{
-		{Key: descriptor.Policy, Value: []byte(policy)}, {Key: descriptor.Limit, Value: []byte(limit)},
+		{Key: traffic.DescriptorPolicy, Value: []byte(policy)}, {Key: traffic.DescriptorLimit, Value: []byte(limit)},
 	}}
 }
 
@@ -137,7 +136,7 @@ func admitted(t *testing.T, replicas []*testReplica, caller identity.ID, request
 // owner returns the replica that owns the counters of a policy, and the others.
 func (r *testRegion) owner(policy string) (owner *testReplica, others []*testReplica) {
 	for _, replica := range r.replicas {
-		if len(replica.owners.before(time.Now(), descriptor.GatewayDomain+" "+policy)) == 0 {
+		if len(replica.owners.before(time.Now(), traffic.GatewayDomain+" "+policy)) == 0 {
 			owner = replica
 		} else {
 			others = append(others, replica)
@@ -175,7 +174,7 @@ func TestARefusedRequestUsesUpNoOtherPolicy(t *testing.T) {
 func TestACallerCannotUseUpTheLimitsOfOthers(t *testing.T) {
 	r := newTestRegion()
 	ofService := &ratelimitpb.EnvoyRequest{
-		Domain:      descriptor.ServiceDomain,
+		Domain:      traffic.ServiceDomain,
 		Descriptors: []*ratelimitpb.EnvoyDescriptor{describe("shop/checkout", serviceLimit.ID())},
 	}
 	for _, account := range [][2]string{{"infra", "public"}, {"infra", "other-gateway"}, {"shop", "public-gateway"}, {"shop", "web"}} {
@@ -186,7 +185,7 @@ func TestACallerCannotUseUpTheLimitsOfOthers(t *testing.T) {
 	admitted(t, r.replicas, checkout, about("shop/p0"))
 	admitted(t, r.replicas, publicGateway, ofService)
 	for _, index := range []string{"1", "-1", "x"} {
-		request := &ratelimitpb.EnvoyRequest{Domain: descriptor.GatewayDomain, Descriptors: []*ratelimitpb.EnvoyDescriptor{describe("shop/p0", index)}}
+		request := &ratelimitpb.EnvoyRequest{Domain: traffic.GatewayDomain, Descriptors: []*ratelimitpb.EnvoyDescriptor{describe("shop/p0", index)}}
 		admitted(t, r.replicas, publicGateway, request)
 	}
 	gateway, server := admitted(t, r.replicas, publicGateway, about("shop/p0")), admitted(t, r.replicas, checkout, ofService)

@@ -9,24 +9,23 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/federator/federator/internal/kube/sidecarsetup"
 	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // Sidecars returns the settings of the installation in a namespace. Without one, they are the zero value.
-func Sidecars(ctx context.Context, client kubernetes.Interface, namespace string) (sidecarsetup.Settings, error) {
+func Sidecars(ctx context.Context, client kubernetes.Interface, namespace string) (inject.Installation, error) {
 	replicas, err := client.AppsV1().StatefulSets(namespace).Get(ctx, "federator", metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return sidecarsetup.Settings{}, nil
+		return inject.Installation{}, nil
 	}
 	if err != nil {
-		return sidecarsetup.Settings{}, fmt.Errorf("reading the settings of sidecars: %w", err)
+		return inject.Installation{}, fmt.Errorf("reading the settings of sidecars: %w", err)
 	}
 	s := SidecarsOf(replicas, nil)
 	if !s.UsesCNI() {
 		return s, nil
 	}
-	daemons, err := client.AppsV1().DaemonSets(sidecarsetup.DaemonSetNamespace).Get(ctx, sidecarsetup.DaemonSetName, metav1.GetOptions{})
+	daemons, err := client.AppsV1().DaemonSets(inject.DaemonSetNamespace).Get(ctx, inject.DaemonSetName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return s, nil
 	}
@@ -41,10 +40,10 @@ func SidecarObjects(ctx context.Context, client kubernetes.Interface, namespace 
 	rbac := client.RbacV1()
 	return existing(ctx,
 		getterOf("MutatingWebhookConfiguration", inject.ConfigurationName, client.AdmissionregistrationV1().MutatingWebhookConfigurations()),
-		getterOf("DaemonSet", sidecarsetup.DaemonSetName, client.AppsV1().DaemonSets(sidecarsetup.DaemonSetNamespace)),
-		getterOf("ClusterRoleBinding", sidecarsetup.DaemonSetName, rbac.ClusterRoleBindings()),
-		getterOf("ClusterRole", sidecarsetup.DaemonSetName, rbac.ClusterRoles()),
-		getterOf("ServiceAccount", sidecarsetup.DaemonSetName, client.CoreV1().ServiceAccounts(sidecarsetup.DaemonSetNamespace)),
+		getterOf("DaemonSet", inject.DaemonSetName, client.AppsV1().DaemonSets(inject.DaemonSetNamespace)),
+		getterOf("ClusterRoleBinding", inject.DaemonSetName, rbac.ClusterRoleBindings()),
+		getterOf("ClusterRole", inject.DaemonSetName, rbac.ClusterRoles()),
+		getterOf("ServiceAccount", inject.DaemonSetName, client.CoreV1().ServiceAccounts(inject.DaemonSetNamespace)),
 		getterOf("Service", inject.ServiceName, client.CoreV1().Services(namespace)),
 		getterOf("NetworkPolicy", inject.ServiceName, client.NetworkingV1().NetworkPolicies(namespace)),
 		getterOf("ClusterRoleBinding", inject.ServiceName, rbac.ClusterRoleBindings()),
@@ -53,21 +52,21 @@ func SidecarObjects(ctx context.Context, client kubernetes.Interface, namespace 
 }
 
 // SidecarsOf returns the settings of the replicas' StatefulSet, and of the DaemonSet unless that is nil.
-func SidecarsOf(replicas *appsv1.StatefulSet, daemons *appsv1.DaemonSet) sidecarsetup.Settings {
+func SidecarsOf(replicas *appsv1.StatefulSet, daemons *appsv1.DaemonSet) inject.Installation {
 	env := variables(&replicas.Spec.Template.Spec)
-	if env[sidecarsetup.EnabledVariable] != "true" {
-		return sidecarsetup.Settings{}
+	if env[inject.EnabledVariable] != "true" {
+		return inject.Installation{}
 	}
-	s := sidecarsetup.Settings{Enabled: true, Capture: env[sidecarsetup.CaptureVariable], EnvoyImage: env[sidecarsetup.EnvoyImageVariable]}
+	s := inject.Installation{Enabled: true, Capture: env[inject.CaptureVariable], EnvoyImage: env[inject.EnvoyImageVariable]}
 	if daemons == nil || !s.UsesCNI() {
 		return s
 	}
 	for _, volume := range daemons.Spec.Template.Spec.Volumes {
 		switch {
 		case volume.HostPath == nil:
-		case volume.Name == sidecarsetup.ConfigVolume:
+		case volume.Name == inject.ConfigVolume:
 			s.CNIConfigDir = volume.HostPath.Path
-		case volume.Name == sidecarsetup.BinaryVolume:
+		case volume.Name == inject.BinaryVolume:
 			s.CNIBinaryDir = volume.HostPath.Path
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/reconcile"
 	"github.com/federator/federator/internal/machine/maintenance"
 )
 
@@ -39,7 +38,7 @@ func deleteExpired(ctx context.Context, c *catalog.Catalog, raft Raft, now time.
 		var stored *catalog.Object
 		var about state.About
 		raft.Read(func(s *state.State) { stored, about = s.Object(key), s.About() })
-		if !reconcile.MayWrite(about) || e.Region != about.Region || stored == nil || stored.Version.HLC != e.Written.UnixNano() {
+		if !feature.MayWrite(about) || e.Region != about.Region || stored == nil || stored.Version.HLC != e.Written.UnixNano() {
 			continue
 		}
 		_, err := raft.Propose(ctx, raft.Meta(), &state.PutObject{ObjectKey: key, Deleted: true, Seen: &stored.Version})

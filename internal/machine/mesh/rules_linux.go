@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/machine/mesh/resolver"
-	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/capture"
 	"github.com/federator/federator/internal/wait"
@@ -52,7 +51,7 @@ func (s *Sidecar) keepRules(node sidecar.Node, names *resolver.Resolver) error {
 	s.loops.Go(func() {
 		defer captured.Close()
 		for wait.Poll(s.ctx, reviewRulesEvery) {
-			_ = retry.Do(s.ctx, s.options.Log, "restore the program's nftables rules", retry.Always, review) // it fails only at Stop
+			_ = wait.Retry(s.ctx, s.options.Log, "restore the program's nftables rules", wait.AnyError, review) // it fails only at Stop
 		}
 	})
 	return nil

@@ -21,7 +21,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/meshpb"
 	"github.com/federator/federator/internal/machine/mesh/resolver"
-	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/internal/wait"
@@ -156,12 +155,12 @@ func (s *Sidecar) keepCertificate(ctx context.Context, at layout) error {
 			}
 			return svid.Fetched{Chain: got.Chain, Leaf: got.Leaf, Roots: got.Roots, Upstream: got.Upstream, From: got.Address}, nil
 		},
-		Retryable: retry.Always,
+		Retryable: wait.AnyError,
 	}
 	mayPass := func(err error) bool {
 		return !errors.Is(err, enroll.ErrMachineToken) && !errors.Is(err, enroll.ErrInvalid)
 	}
-	err := retry.Do(ctx, s.options.Log, "get the sidecar's certificate", mayPass, func() error {
+	err := wait.Retry(ctx, s.options.Log, "get the sidecar's certificate", mayPass, func() error {
 		_, err := keeper.Once(ctx)
 		return err
 	})
@@ -227,7 +226,7 @@ func (s *Sidecar) answerQueries(ctx context.Context, to *replicas, node sidecar.
 		_ = conn.Close()
 	})
 	var names *resolver.Resolver
-	err = retry.Do(ctx, s.options.Log, "reach a replica's xDS port", retry.Always, func() (err error) {
+	err = wait.Retry(ctx, s.options.Log, "reach a replica's xDS port", wait.AnyError, func() (err error) {
 		names, err = resolver.New(ctx, meshpb.NewNamesClient(conn), node.Machine.Key, s.options.Log)
 		return err
 	})

@@ -14,7 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/signals/loadreport"
 )
 
@@ -49,8 +49,8 @@ func (r *Runner) Lead(ctx context.Context) {
 	active := map[catalog.ServiceName]bool{} // may have a decision, or remember one
 	clean := rate.Sometimes{Interval: cleanEvery}
 	decisions := true // the region may have stored some
-	failures := reconcile.ErrorLog{Log: r.Log, Message: "could not store a decision of failover on errors; trying again", Every: time.Minute}
-	reconcile.Loop(ctx, failures, func(ctx context.Context) (reconcile.Next, error) {
+	failures := feature.ErrorLog{Log: r.Log, Message: "could not store a decision of failover on errors; trying again", Every: time.Minute}
+	feature.Loop(ctx, failures, func(ctx context.Context) (feature.Next, error) {
 		ch := watch.Take()
 		r.follow(ch, enabled, active)
 		errs := r.stepActive(ctx, enabled, active)
@@ -62,9 +62,9 @@ func (r *Runner) Lead(ctx context.Context) {
 				errs = append(errs, err)
 			})
 		}
-		next := reconcile.Next{Poll: stepEvery}
+		next := feature.Next{Poll: stepEvery}
 		if len(enabled) == 0 {
-			next = reconcile.Next{Poll: cleanEvery, Changed: watch.Changed()}
+			next = feature.Next{Poll: cleanEvery, Changed: watch.Changed()}
 		}
 		return next, errors.Join(errs...)
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/drillrun"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/rollout"
 	"github.com/federator/federator/internal/rollout/canary"
@@ -41,14 +41,14 @@ func (r *Runner) Lead(ctx context.Context) {
 	defer l.latencies.close()
 	watch := r.Catalog.Watch()
 	defer watch.Close()
-	failures := reconcile.ErrorLog{Log: r.Log, Message: "could not act on a rollout; trying again"}
-	reconcile.Loop(ctx, failures, func(ctx context.Context) (reconcile.Next, error) {
+	failures := feature.ErrorLog{Log: r.Log, Message: "could not act on a rollout; trying again"}
+	feature.Loop(ctx, failures, func(ctx context.Context) (feature.Next, error) {
 		start := time.Now()
 		if !start.Before(l.prepared) {
 			l.prepared = time.Time{}
 		}
 		busy, err := l.round(ctx)
-		next := reconcile.Next{At: l.prepared, Objects: watch}
+		next := feature.Next{At: l.prepared, Objects: watch}
 		if again := start.Add(judgeEvery); busy && (next.At.IsZero() || again.Before(next.At)) {
 			next.At = again
 		}
@@ -185,7 +185,7 @@ func (l *leader) watchAlarms(ctx context.Context, open []*canary.View) {
 // the authority region also those of removed regions. Active backends are never deleted.
 func (r *Runner) Retire(ctx context.Context) error {
 	about := r.Region.About()
-	if !reconcile.MayWrite(about) {
+	if !feature.MayWrite(about) {
 		return nil
 	}
 	var errs []error

@@ -35,7 +35,7 @@ func answered(cluster string, requests uint64, latency time.Duration) signals.Ro
 	return r
 }
 
-func reportOf(account, region string, rows ...golden.Row) signals.Report {
+func reportOf(account, region string, rows ...signals.Row) signals.Report {
 	return signals.Report{Caller: id(account), ClientRegion: region, Rows: rows}
 }
 

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/spiffe/jwtsvid"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
 )
@@ -107,7 +107,7 @@ func (s *Server) Serve(ctx context.Context, path string) error {
 		return nil
 	}
 	// A first message without the foreign bundles would take them from clients that reconnect.
-	if retry.Do(ctx, s.log, "get the bundles", retry.Always, func() error { return s.refresh(ctx) }) != nil {
+	if wait.Retry(ctx, s.log, "get the bundles", wait.AnyError, func() error { return s.refresh(ctx) }) != nil {
 		return nil // ctx has ended
 	}
 	ctx, stop := context.WithCancel(ctx)

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/retry"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/port"
 )
 
@@ -26,7 +26,7 @@ const socketPoll = 2 * time.Second
 func (s *Server) keepListening(ctx context.Context, server *grpc.Server, path string) error {
 	l := &listener{server: s, warn: rate.Sometimes{Interval: time.Minute}, open: map[int]int{}}
 	for {
-		if retry.Do(ctx, s.log, "open the socket", retry.Always, func() (err error) { l.Listener, err = listen(path); return err }) != nil {
+		if wait.Retry(ctx, s.log, "open the socket", wait.AnyError, func() (err error) { l.Listener, err = listen(path); return err }) != nil {
 			return nil // ctx has ended
 		}
 		s.log.Info("serving the Workload API", "SPIFFE_ENDPOINT_SOCKET", "unix://"+path, "identities", len(s.entries))

@@ -16,7 +16,6 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/applied"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -39,7 +38,7 @@ type Replica struct {
 // NewReplica serves until the test ends. Each option may add to the configuration of its server.
 func NewReplica(t testing.TB, options ...func(*xds.Config)) *Replica {
 	c := catalog.New(xdsserver.Region, xdsserver.Region)
-	follower := applied.New(c, xdsserver.Region+"-1")
+	follower := compile.NewFollower(c, xdsserver.Region+"-1")
 	r := &Replica{t: t, Store: follower.Store, Cluster: xdsserver.Cluster(t, c)}
 	r.Cluster.SetReady()
 	r.Server = xdsserver.With(t, xdsserver.NewDomain(t, xdsserver.TrustDomain), c, func(config *xds.Config) {

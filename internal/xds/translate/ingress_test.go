@@ -16,7 +16,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/applied"
+	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/ingressxds"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/xdsserver"
@@ -33,7 +33,7 @@ var (
 // translateForIngress calls the translator itself, because a replica sends a gateway its resources in several steps.
 func (c *goldenCase) translateForIngress(t *testing.T) result {
 	known := c.catalog(t)
-	follower := applied.New(known, "")
+	follower := compile.NewFollower(known, "")
 	follower.Sync()
 	follower.Store.Operator().SetReady()
 	view := ir.NewView(known, xdsserver.TrustDomain)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/cmd/federator/internal/connect"
-	"github.com/federator/federator/internal/host/logqueue"
 )
 
 // Stdio holds the standard streams of a command.
@@ -21,8 +20,8 @@ type Stdio struct {
 type App struct {
 	Stdio
 	Env    func(string) string
-	Logs   *logqueue.Writer // standard error for output that must not block
-	Queued atomic.Bool      // the command logs through Logs
+	Logs   *logQueue   // standard error for output that must not block
+	Queued atomic.Bool // the command logs through Logs
 
 	Format     string
 	Timeout    time.Duration
@@ -34,7 +33,7 @@ type App struct {
 
 // New returns an App that reads environment variables with env.
 func New(env func(string) string, io Stdio) *App {
-	return &App{Stdio: io, Env: env, Logs: logqueue.New(io.Err)}
+	return &App{Stdio: io, Env: env, Logs: newLogQueue(io.Err)}
 }
 
 // ErrProblems means that a check found problems. Its text is empty, because the command has

@@ -6,20 +6,20 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/kube/ingresssetup"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )
 
 // ingressFlags registers the flags that enable and configure ingress.
-func ingressFlags(f *pflag.FlagSet, s *ingresssetup.Settings) {
+func ingressFlags(f *pflag.FlagSet, s *ingress.Installation) {
 	f.BoolVar(&s.Enabled, "ingress", false, "run the Gateways of the class federator, with a controller that may read Secrets and create Deployments")
 	f.StringVar(&s.EnvoyImage, "ingress-envoy-image", "", "the image of those Gateways' Envoy, release 1.40 or later (default: Envoy's official image)")
 }
 
 // withInstalledIngress returns s with the installed value for every flag that was not passed and still applies.
-func withInstalledIngress(s, installed ingresssetup.Settings, given func(flag string) bool) ingresssetup.Settings {
+func withInstalledIngress(s, installed ingress.Installation, given func(flag string) bool) ingress.Installation {
 	if !given("ingress") {
 		s.Enabled = installed.Enabled
 	}
@@ -30,7 +30,7 @@ func withInstalledIngress(s, installed ingresssetup.Settings, given func(flag st
 }
 
 // ingressPurposes returns what the user must be allowed to do to get from the installed settings to the wanted ones.
-func ingressPurposes(wanted, installed ingresssetup.Settings) []link.Purpose {
+func ingressPurposes(wanted, installed ingress.Installation) []link.Purpose {
 	switch {
 	case wanted.Enabled:
 		return []link.Purpose{link.ToInstallGateway} // the controller is a Deployment too
@@ -41,7 +41,7 @@ func ingressPurposes(wanted, installed ingresssetup.Settings) []link.Purpose {
 }
 
 // unchangedIngress returns the installed settings, or an error if the flags of join differ from them.
-func unchangedIngress(ctx context.Context, c *laptop.Cluster, s ingresssetup.Settings, given func(string) bool) (ingresssetup.Settings, error) {
+func unchangedIngress(ctx context.Context, c *laptop.Cluster, s ingress.Installation, given func(string) bool) (ingress.Installation, error) {
 	current, err := installed.Ingress(ctx, c.Core, c.Namespace)
 	if err == nil && withInstalledIngress(s, current, given) != current {
 		err = usage.Errorf("%s is installed with other settings for ingress, and join cannot change them; pass these flags to %s",

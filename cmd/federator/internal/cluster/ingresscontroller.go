@@ -22,12 +22,12 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/provisioner"
 	"github.com/federator/federator/internal/ingress/secretreport"
-	"github.com/federator/federator/internal/kube/ingresssetup"
-	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/version"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/peering/svid"
 )
@@ -57,7 +57,7 @@ func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod
 	server := &secretreport.Server{TrustDomain: keeper.ID.TrustDomain, Region: region, Log: log}
 	config := provisioner.Config{
 		Namespace: keeper.ID.Namespace, Cluster: cluster, Report: server, Log: log,
-		EnvoyImage: cmp.Or(a.Env(ingresssetup.EnvoyImageVariable), inject.DefaultEnvoyImage),
+		EnvoyImage: cmp.Or(a.Env(ingress.EnvoyImageVariable), inject.DefaultEnvoyImage),
 	}
 	if err := connectController(&config); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod
 		return err
 	}
 	server.Authenticate = controller.Authenticate
-	keeper.Retryable = retry.Always
+	keeper.Retryable = wait.AnyError
 	keeper.Take = func(own svid.Bundle) error {
 		server.SetCertificate(own)
 		return nil
@@ -108,7 +108,7 @@ func connectController(c *provisioner.Config) error {
 // imageOf returns federator's image in a pod.
 func imageOf(ctx context.Context, client kubernetes.Interface, namespace, name string, log *slog.Logger) (string, error) {
 	var pod *corev1.Pod
-	err := retry.Do(ctx, log, "read the controller's own pod", retry.Always, func() (err error) {
+	err := wait.Retry(ctx, log, "read the controller's own pod", wait.AnyError, func() (err error) {
 		pod, err = client.CoreV1().Pods(namespace).Get(ctx, name, metav1.GetOptions{})
 		return err
 	})
@@ -124,7 +124,7 @@ func serveReport(ctx context.Context, server *secretreport.Server, log *slog.Log
 	if !server.Await(ctx) {
 		return nil
 	}
-	l, err := net.Listen("tcp", ":"+strconv.Itoa(ingresssetup.ReportPort))
+	l, err := net.Listen("tcp", ":"+strconv.Itoa(ingress.ReportPort))
 	if err != nil {
 		return fmt.Errorf("listen for the replicas: %w", err)
 	}

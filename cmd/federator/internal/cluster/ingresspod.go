@@ -19,9 +19,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/envoyadmin"
 	"github.com/federator/federator/internal/ingress/provisioner"
-	"github.com/federator/federator/internal/retry"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
@@ -90,7 +89,7 @@ func (a *app) initializeIngressPod(ctx context.Context, log *slog.Logger, pod *i
 	if err != nil {
 		return err
 	}
-	return retry.Do(ctx, log, "get the first certificate", retry.Always, func() error {
+	return wait.Retry(ctx, log, "get the first certificate", wait.AnyError, func() error {
 		_, err := keeper.Once(ctx)
 		return err
 	})
@@ -120,19 +119,19 @@ func ingressNode(env func(string) string) (ingress.Node, error) {
 // because a container that exits takes a working Envoy out of its load balancer.
 func (a *app) runIngressPod(ctx context.Context, log *slog.Logger, pod *identity.GatewayPod) error {
 	var keeper *svid.Keeper
-	err := retry.Do(ctx, log, "read the pod's token", retry.Always, func() (err error) {
+	err := wait.Retry(ctx, log, "read the pod's token", wait.AnyError, func() (err error) {
 		keeper, err = pod.Keeper(a.App, log, ingressSVID)
 		return err
 	})
 	if err == nil {
-		keeper.Retryable = retry.Always
+		keeper.Retryable = wait.AnyError
 		if err := keeper.Run(ctx); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainAttempts)
 	defer cancel()
-	err = retry.Do(ctx, log, "start draining", retry.Always, func() error { return envoyadmin.Drain(ctx, ingressAdmin) })
+	err = wait.Retry(ctx, log, "start draining", wait.AnyError, func() error { return ingress.DrainEnvoy(ctx, ingressAdmin) })
 	if err == nil {
 		log.Info("the gateway is draining")
 	}

@@ -8,13 +8,13 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/kube/installed"
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )
 
 // sidecarFlags registers the flags that enable and configure sidecars.
-func sidecarFlags(f *pflag.FlagSet, s *sidecarsetup.Settings) {
+func sidecarFlags(f *pflag.FlagSet, s *inject.Installation) {
 	f.BoolVar(&s.Enabled, "sidecars", false, "inject sidecars into the pods of namespaces with the label federator.dev/inject=enabled")
 	f.StringVar(&s.Capture, "sidecar-capture", "", "what redirects a pod's traffic to its sidecar: init (a container with NET_ADMIN) or cni (a DaemonSet) (default: init)")
 	f.StringVar(&s.EnvoyImage, "sidecar-envoy-image", "", "the image of the sidecars' Envoy, release 1.40 or later (default: Envoy's official image)")
@@ -23,7 +23,7 @@ func sidecarFlags(f *pflag.FlagSet, s *sidecarsetup.Settings) {
 }
 
 // withInstalledSidecars returns s with the installed value for every flag that was not passed and still applies.
-func withInstalledSidecars(s, installed sidecarsetup.Settings, given func(flag string) bool) sidecarsetup.Settings {
+func withInstalledSidecars(s, installed inject.Installation, given func(flag string) bool) inject.Installation {
 	if !given("sidecars") {
 		s.Enabled = installed.Enabled
 	}
@@ -43,7 +43,7 @@ func withInstalledSidecars(s, installed sidecarsetup.Settings, given func(flag s
 }
 
 // sidecarPurposes returns what the user must be allowed to do to get from the installed settings to the wanted ones.
-func sidecarPurposes(wanted, installed sidecarsetup.Settings) (purposes []link.Purpose) {
+func sidecarPurposes(wanted, installed inject.Installation) (purposes []link.Purpose) {
 	if wanted.Enabled {
 		purposes = append(purposes, link.ToInstallSidecars)
 	}
@@ -68,7 +68,7 @@ func lookBeforeInstalling(ctx context.Context, c *laptop.Cluster, i *installFlag
 }
 
 // unchangedSidecars returns the installed settings, or an error if the flags of join differ from them.
-func unchangedSidecars(ctx context.Context, c *laptop.Cluster, s sidecarsetup.Settings, given func(string) bool) (sidecarsetup.Settings, error) {
+func unchangedSidecars(ctx context.Context, c *laptop.Cluster, s inject.Installation, given func(string) bool) (inject.Installation, error) {
 	current, err := installed.Sidecars(ctx, c.Core, c.Namespace)
 	if err == nil && withInstalledSidecars(s, current, given) != current {
 		err = usage.Errorf("%s is installed with other settings for sidecars, and join cannot change them; pass these flags to %s",

@@ -11,20 +11,20 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/federator/federator/internal/kube/sidecarsetup"
+	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )
 
 func TestOmittedSidecarFlagsKeepTheInstalledValuesThatStillApply(t *testing.T) {
-	installed := sidecarsetup.Settings{Enabled: true, Capture: "cni", EnvoyImage: "envoy:1", CNIBinaryDir: "/bin"}
-	for args, want := range map[string]sidecarsetup.Settings{
+	installed := inject.Installation{Enabled: true, Capture: "cni", EnvoyImage: "envoy:1", CNIBinaryDir: "/bin"}
+	for args, want := range map[string]inject.Installation{
 		"":                       installed,
 		"--sidecars=false":       {},
 		"--sidecar-capture init": {Enabled: true, Capture: "init", EnvoyImage: "envoy:1"},
 		"--sidecar-envoy-image=": {Enabled: true, Capture: "cni", CNIBinaryDir: "/bin"},
 	} {
-		var s sidecarsetup.Settings
+		var s inject.Installation
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 		sidecarFlags(flags, &s)
 		if err := flags.Parse(strings.Fields(args)); err != nil {
@@ -37,7 +37,7 @@ func TestOmittedSidecarFlagsKeepTheInstalledValuesThatStillApply(t *testing.T) {
 }
 
 func TestSidecarFlagsThatCannotApplyAreRefused(t *testing.T) {
-	for want, s := range map[string]sidecarsetup.Settings{
+	for want, s := range map[string]inject.Installation{
 		"require --sidecars":            {Capture: "cni"},
 		"expected init or cni":          {Enabled: true, Capture: "ebpf"},
 		"require --sidecar-capture cni": {Enabled: true, CNIConfigDir: "/etc"},
@@ -54,8 +54,8 @@ func TestAJoiningClusterGetsTheSidecarsOfTheMember(t *testing.T) {
 	const namespace = "federator-system"
 	member := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "federator"}}
 	member.Spec.Template.Spec.Containers = []corev1.Container{{Name: "federator", Image: "federator:1", Env: []corev1.EnvVar{
-		{Name: sidecarsetup.EnabledVariable, Value: "true"},
-		{Name: sidecarsetup.EnvoyImageVariable, Value: "mirror.example/envoy:1"},
+		{Name: inject.EnabledVariable, Value: "true"},
+		{Name: inject.EnvoyImageVariable, Value: "mirror.example/envoy:1"},
 	}}}
 	for args, want := range map[string]bool{"": true, "--sidecars=false": false} {
 		var j joinFlags

@@ -19,7 +19,6 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/envoyadmin"
 	"github.com/federator/federator/internal/ingress/ingressxds"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/wait"
@@ -213,7 +212,7 @@ after --wait. Envoy drains until it is restarted.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
 			defer cancel()
-			if err := envoyadmin.Drain(ctx, filepath.Join(dir, adminSocketName)); err != nil {
+			if err := ingress.DrainEnvoy(ctx, filepath.Join(dir, adminSocketName)); err != nil {
 				return fmt.Errorf("%w; run this command on the gateway's machine as Envoy's user, with the --sds-dir of its bootstrap", err)
 			}
 			a.Progress(fmt.Sprintf("Envoy is draining. Waiting %s for its clients to move.", period))

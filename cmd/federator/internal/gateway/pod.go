@@ -19,7 +19,7 @@ import (
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/retry"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
@@ -67,7 +67,7 @@ func (a *app) initializePod(ctx context.Context, log *slog.Logger, pod *identity
 	if err := writePodBootstrap(a.Env, keeper.ID.TrustDomain, dir); err != nil {
 		return err
 	}
-	return retry.Do(ctx, log, "get the first certificate", keeper.Retryable, func() error {
+	return wait.Retry(ctx, log, "get the first certificate", keeper.Retryable, func() error {
 		_, err := keeper.Once(ctx)
 		return err
 	})
@@ -115,19 +115,19 @@ func podGateway(env func(string) string) (g eastwestxds.Gateway, err error) {
 // failing, because a container that exits takes a working Envoy out of its load balancer.
 func (a *app) runPod(ctx context.Context, log *slog.Logger, pod *identity.GatewayPod, dir string) error {
 	var keeper *svid.Keeper
-	err := retry.Do(ctx, log, "read the pod's token", retry.Always, func() (err error) {
+	err := wait.Retry(ctx, log, "read the pod's token", wait.AnyError, func() (err error) {
 		keeper, err = pod.Keeper(a.App, log, filepath.Join(dir, podSVID))
 		return err
 	})
 	if err == nil {
-		keeper.Retryable = retry.Always
+		keeper.Retryable = wait.AnyError
 		if err := keeper.Run(ctx); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainAttempts)
 	defer cancel()
-	err = retry.Do(ctx, log, "start draining", retry.Always, func() error { return tunnel.Drain(ctx, netip.MustParseAddrPort(tunnel.DefaultAdmin)) })
+	err = wait.Retry(ctx, log, "start draining", wait.AnyError, func() error { return tunnel.Drain(ctx, netip.MustParseAddrPort(tunnel.DefaultAdmin)) })
 	if err == nil {
 		log.Info("the gateway is draining")
 	}

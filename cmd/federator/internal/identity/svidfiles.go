@@ -18,7 +18,6 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/host/accounts"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/spiffe/reload"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/svid"
@@ -61,16 +60,16 @@ func (a *app) svidKeeper(s svidFiles) (*svid.Keeper, error) {
 	case s.reload != "" && s.pidFile != "":
 		return nil, usage.Errorf("expected --reload or --reload-pid-file, found both")
 	case s.reload != "":
-		if _, err := os.Stat(reload.Shell); err != nil {
+		if _, err := os.Stat(shellCommand); err != nil {
 			return nil, usage.Errorf("--reload needs a shell: %w; in federator's own image use --reload-pid-file", err)
 		}
 		output := a.Err
 		if s.renew { // a blocked standard error must not block the command
 			output = a.Logs
 		}
-		k.Reload = func(ctx context.Context) error { return reload.Run(ctx, s.reload, output) }
+		k.Reload = func(ctx context.Context) error { return runReloads(ctx, s.reload, output) }
 	case s.pidFile != "":
-		k.Reload = func(context.Context) error { return reload.HangUp(s.pidFile) }
+		k.Reload = func(context.Context) error { return hangUp(s.pidFile) }
 	}
 	if s.renew {
 		// Envoy can watch only a directory that exists. The keeper reports and retries a failure.

@@ -10,7 +10,6 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/spiffe/jwtsvid"
 	"github.com/federator/federator/internal/spiffe/workloadapi"
 	"github.com/federator/federator/internal/wait"
@@ -81,11 +80,11 @@ func writeToken(file string, fetch func() (string, error)) error {
 func (a *app) keepToken(ctx context.Context, file string, fetch func() (string, error)) error {
 	log := a.svidLog().With("file", file)
 	write := func() error { return writeToken(file, fetch) }
-	if err := retry.Do(ctx, log, "get the first token", retryable, write); err != nil {
+	if err := wait.Retry(ctx, log, "get the first token", retryable, write); err != nil {
 		return ignoreStop(ctx, true, err)
 	}
 	for wait.For(ctx, tokenPoll) {
-		_ = retry.Do(ctx, log, "renew the token", retry.Always, write) // fails only when ctx ends
+		_ = wait.Retry(ctx, log, "renew the token", wait.AnyError, write) // fails only when ctx ends
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/spiffe/workloadapi"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/enroll"
 )
 
@@ -23,7 +23,7 @@ type startup struct {
 
 // await runs one step of the start.
 func (s startup) await(ctx context.Context, action string, try func() error) error {
-	return retry.Do(ctx, s.log, action, func(err error) bool { return s.longRunning && retryable(err) }, try)
+	return wait.Retry(ctx, s.log, action, func(err error) bool { return s.longRunning && retryable(err) }, try)
 }
 
 // permanentError is an error that waiting will not fix.

@@ -16,7 +16,6 @@ import (
 	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/machine/program"
 	"github.com/federator/federator/internal/machine/registrar"
-	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/spiffe/machinekey"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/internal/wait"
@@ -73,7 +72,7 @@ func (a *app) newSession(f *sharedFlags, services []definition.Service, log *slo
 
 // enroll waits for the machine's credential until ctx ends.
 func (s *session) enroll(ctx context.Context) error {
-	return explainNoToken(retry.Do(ctx, s.log, "redeem the machine's token", registrar.IsTemporary, func() error {
+	return explainNoToken(wait.Retry(ctx, s.log, "redeem the machine's token", registrar.IsTemporary, func() error {
 		m, err := s.enrollment.Open(ctx)
 		if err == nil {
 			s.machine = m
@@ -105,7 +104,7 @@ func (s *session) verify(ctx context.Context) error {
 func (s *session) address(ctx context.Context, service definition.Service) (address netip.Addr, err error) {
 	scope := s.machine.Scope()
 	mayCome := s.managed && !service.Address.IsValid() && scope.AllowsService(service.Name) == nil
-	err = retry.Do(ctx, s.log, "find the endpoint's address", func(error) bool { return mayCome }, func() error {
+	err = wait.Retry(ctx, s.log, "find the endpoint's address", func(error) bool { return mayCome }, func() error {
 		address, err = registrar.Address(service, scope)
 		if err != nil && mayCome {
 			_ = s.manager.Waiting([]string{"an address in " + strings.Join(scope.CIDRTexts(), ", ")}) // it is only shown

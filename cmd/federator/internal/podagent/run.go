@@ -25,11 +25,11 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/retry"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/capture"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/version"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
@@ -138,14 +138,14 @@ func writeBootstrap(pod *identity.SidecarPod, node sidecar.Node, xds, memoryLimi
 // program fail while this process is not running.
 func (a *app) keepCertificate(ctx context.Context, pod *identity.SidecarPod, log *slog.Logger) error {
 	var keeper *svid.Keeper
-	err := retry.Do(ctx, log, "read the pod's token", retry.Always, func() (err error) {
+	err := wait.Retry(ctx, log, "read the pod's token", wait.AnyError, func() (err error) {
 		keeper, err = pod.Keeper(a.App, log, filepath.Join(inject.Directory, svidDirectory), filepath.Join(inject.Directory, pinsFile))
 		return err
 	})
 	if err != nil {
 		return nil // ctx has ended
 	}
-	keeper.Retryable = retry.Always
+	keeper.Retryable = wait.AnyError
 	return keeper.Run(ctx)
 }
 

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/redact"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -101,7 +100,7 @@ func (a *app) collectBundle(ctx context.Context, to *bytes.Buffer, profile time.
 				a.Progress(fmt.Sprintf("profiling the CPU for %s", part.takes))
 			}
 			if content, err := part.collect(ctx, a.Timeout); err != nil {
-				missing = append(missing, redact.Text(fmt.Sprintf("%s: %v", part.name, a.Connection.Explain(err))))
+				missing = append(missing, redactText(fmt.Sprintf("%s: %v", part.name, a.Connection.Explain(err))))
 			} else if content != nil {
 				add(part.name, content)
 			}

@@ -14,7 +14,6 @@ import (
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/redact"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -34,7 +33,7 @@ func (p bundlePart) collect(ctx context.Context, timeout time.Duration) ([]byte,
 	if err != nil || content == nil || !strings.HasSuffix(p.name, ".json") {
 		return content, err
 	}
-	return redact.JSON(content)
+	return redactJSON(content)
 }
 
 // bundleParts lists everything in a bundle. Of long lists it takes the first page. It must never

@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/inpod"
 	"github.com/federator/federator/internal/host/systemd"
-	"github.com/federator/federator/internal/kube/ingresssetup"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/pod"
@@ -81,7 +81,7 @@ NODE_NAME from the downward API. "federator manifests" prints a complete example
 	kubeconfigFlags(f, &access)
 	agent.register(f, a.App)
 	sidecarFlags(f, &agent.values.Kubernetes.Sidecars, a.Env)
-	f.BoolVar(&agent.values.Kubernetes.Ingress.Enabled, "ingress", a.Env(ingresssetup.EnabledVariable) == "true",
+	f.BoolVar(&agent.values.Kubernetes.Ingress.Enabled, "ingress", a.Env(ingress.EnabledVariable) == "true",
 		"serve the cluster's Gateways (env FEDERATOR_INGRESS=true)")
 	usage.DescribeDefaults(f, map[string]string{
 		"peer-address": "by --expose, port " + pod.PeerPort, "gossip-address": "by --expose, port " + pod.GossipPort,

@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/issuer"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/feature/reconcile"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/spiffe/bundle"
@@ -61,7 +61,7 @@ func (v *fetchState) schedule(now time.Time, interval time.Duration, succeeded b
 // Refresh fetches the bundles that are due, and deletes orphaned ones. It returns when the next fetch
 // is due, or the zero time if there is nothing to fetch.
 func (f *Fetcher) Refresh(ctx context.Context) (again time.Time, err error) {
-	if !reconcile.MayWrite(f.Region.About()) {
+	if !feature.MayWrite(f.Region.About()) {
 		return again, nil
 	}
 	objects, regions := f.Members.Catalog.Objects(), f.Members.Regions()

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/internal/ratelimit/descriptor"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -36,7 +36,7 @@ func RegionalLimitFilter(failClosed bool) string {
 func RegionalLimitFilters() (filters []*hcmv3.HttpFilter) {
 	for _, failClosed := range []bool{false, true} {
 		filter := translate.HTTPFilter(RegionalLimitFilter(failClosed), &ratelimitv3.RateLimit{
-			Domain:                         descriptor.ServiceDomain,
+			Domain:                         traffic.ServiceDomain,
 			RateLimitService:               rateLimitService(),
 			Timeout:                        durationpb.New(regionalLimitTimeout),
 			FailureModeDeny:                failClosed,
@@ -76,8 +76,8 @@ func rateLimitService() *ratelimitconfigv3.RateLimitServiceConfig {
 // NameLimit returns the actions with which the descriptor of a regional limit starts.
 func NameLimit(policy, limit string) []*routev3.RateLimit_Action {
 	var key rateLimitKey
-	key.addConstant(descriptor.Policy, policy)
-	key.addConstant(descriptor.Limit, limit)
+	key.addConstant(traffic.DescriptorPolicy, policy)
+	key.addConstant(traffic.DescriptorLimit, limit)
 	return key.actions
 }
 

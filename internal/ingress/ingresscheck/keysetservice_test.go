@@ -1,4 +1,4 @@
-package keysets
+package ingresscheck
 
 import (
 	"context"
@@ -26,7 +26,7 @@ func TestOnlyCurrentReportsOfAGatewayAboutItsOwnKeySetsCount(t *testing.T) {
 			"shop/other":  {},
 		}
 		var account string
-		s := New(Config{
+		s := NewKeySetReports(KeySetConfig{
 			Gateway:  func(name traffic.Name) *ingress.Gateway { return gateways[name.String()] },
 			Siblings: func() []grpc.ClientConnInterface { return nil },
 			Caller:   func(context.Context) identity.ID { return identity.WorkloadID("example", "shop", account) },

@@ -1,8 +1,4 @@
-// Package logqueue decouples logging from the log's destination. A write to standard error
-// blocks when it is a full pipe, a paused terminal or a file on a hung disk, and with it every
-// goroutine that logs. A [Writer] queues the lines instead, and drops and counts those that do
-// not fit.
-package logqueue
+package cli
 
 import (
 	"bytes"
@@ -20,12 +16,13 @@ const (
 	flushTimeout = 10 * time.Second
 )
 
-// Writer is an [io.Writer] that never blocks. Each call of Write is one line. Lines reach the
+// logQueue is an [io.Writer] that never blocks. Standard error does when it is a full pipe, a paused terminal
+// or a file on a hung disk, and with it every goroutine that logs. Each call of Write is one line. Lines reach the
 // destination whole and in order. When the queue is full the oldest lines are dropped, so
 // that the last lines before an exit are kept.
 //
-// A goroutine runs only while lines are queued, so a Writer needs no Close.
-type Writer struct {
+// A goroutine runs only while lines are queued, so a logQueue needs no Close.
+type logQueue struct {
 	out      io.Writer
 	progress chan struct{} // signaled after each write to out
 
@@ -38,21 +35,21 @@ type Writer struct {
 	onRecovery func(dropped uint64)
 }
 
-// New returns a Writer that writes to out.
-func New(out io.Writer) *Writer {
-	return &Writer{out: out, progress: make(chan struct{}, 1)}
+// newLogQueue returns a Writer that writes to out.
+func newLogQueue(out io.Writer) *logQueue {
+	return &logQueue{out: out, progress: make(chan struct{}, 1)}
 }
 
 // OnRecovery sets a function that is called when the destination has caught up after lines were
 // dropped. It gets the number of lines dropped since its last call, and may write to w.
-func (w *Writer) OnRecovery(report func(dropped uint64)) {
+func (w *logQueue) OnRecovery(report func(dropped uint64)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.onRecovery = report
 }
 
 // Write queues a copy of line. It always succeeds.
-func (w *Writer) Write(line []byte) (int, error) {
+func (w *logQueue) Write(line []byte) (int, error) {
 	if len(line) == 0 {
 		return 0, nil
 	}
@@ -73,7 +70,7 @@ func (w *Writer) Write(line []byte) (int, error) {
 
 // Dropped returns the number of lines that did not fit in the queue or that the destination
 // rejected with an error.
-func (w *Writer) Dropped() uint64 {
+func (w *logQueue) Dropped() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.dropped
@@ -81,7 +78,7 @@ func (w *Writer) Dropped() uint64 {
 
 // Flush waits until the queued lines are written. Call it before the process exits. It gives up
 // when the destination accepts nothing for two seconds, and after ten seconds in any case.
-func (w *Writer) Flush() {
+func (w *logQueue) Flush() {
 	w.mu.Lock()
 	drained := w.drained
 	w.mu.Unlock()
@@ -103,7 +100,7 @@ func (w *Writer) Flush() {
 }
 
 // drain writes lines until the queue is empty.
-func (w *Writer) drain() {
+func (w *logQueue) drain() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.lines) > 0 {
@@ -131,14 +128,14 @@ func (w *Writer) drain() {
 }
 
 // pop removes the oldest line. The caller holds w.mu.
-func (w *Writer) pop() []byte {
+func (w *logQueue) pop() []byte {
 	line := w.lines[0]
 	w.lines[0], w.lines = nil, w.lines[1:]
 	w.size -= len(line)
 	return line
 }
 
-func (w *Writer) countDrop() {
+func (w *logQueue) countDrop() {
 	w.dropped++
 	w.unreported++
 }

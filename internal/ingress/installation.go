@@ -1,4 +1,4 @@
-package ingresssetup
+package ingress
 
 import (
 	"errors"
@@ -7,21 +7,21 @@ import (
 	"unicode"
 )
 
-// Options are the agent's setting kubernetes.ingress.
-type Options struct {
+// InstallationOptions are the agent's setting kubernetes.ingress.
+type InstallationOptions struct {
 	// Enabled makes the replica serve the cluster's Gateways. Default false.
 	Enabled bool `json:"enabled,omitempty"`
 }
 
-// Settings say whether and how an installation provisions Gateways. The zero value provisions none.
-type Settings struct {
+// Installation say whether and how an installation provisions Gateways. The zero value provisions none.
+type Installation struct {
 	Enabled bool
 	// EnvoyImage is empty for the release that federator is tested with.
 	EnvoyImage string
 }
 
 // Validate reports an invalid setting.
-func (s Settings) Validate() error {
+func (s Installation) Validate() error {
 	switch {
 	case !s.Enabled && s.EnvoyImage != "":
 		return errors.New("--ingress-envoy-image requires --ingress")

@@ -1,4 +1,4 @@
-package reload
+package identity
 
 import (
 	"context"
@@ -27,7 +27,7 @@ func TestOnlyAnotherProcessIsNamed(t *testing.T) {
 
 func TestHangUpReachesTheProcessOfTheFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pid")
-	if err := HangUp(path); !errors.Is(err, os.ErrNotExist) {
+	if err := hangUp(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("expected a missing file to be told, found %v", err)
 	}
 	// Under nohup a child would inherit that the signal is ignored.
@@ -37,7 +37,7 @@ func TestHangUpReachesTheProcessOfTheFile(t *testing.T) {
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(os.WriteFile(path, fmt.Appendln(nil, server.Process.Pid), 0o600), HangUp(path)); err != nil {
+	if err := errors.Join(os.WriteFile(path, fmt.Appendln(nil, server.Process.Pid), 0o600), hangUp(path)); err != nil {
 		t.Fatal(err)
 	}
 	if err := server.Wait(); fmt.Sprint(err) != "signal: hangup" {
@@ -47,7 +47,7 @@ func TestHangUpReachesTheProcessOfTheFile(t *testing.T) {
 
 func TestACommandThatFailsIsHeard(t *testing.T) {
 	var said strings.Builder
-	if err := Run(t.Context(), "echo no such unit >&2; exit 3", &said); !strings.Contains(fmt.Sprint(err), "exit status 3") || said.String() != "no such unit\n" {
+	if err := runReloads(t.Context(), "echo no such unit >&2; exit 3", &said); !strings.Contains(fmt.Sprint(err), "exit status 3") || said.String() != "no such unit\n" {
 		t.Errorf("expected its status and its words, found %v and %q", err, &said)
 	}
 }
@@ -61,7 +61,7 @@ func TestACommandEndsWithItsChildren(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		defer w.Close()
-		fmt.Fprint(w, errors.Unwrap(Run(ctx, "(echo; sleep 60; echo survived) & wait", w)))
+		fmt.Fprint(w, errors.Unwrap(runReloads(ctx, "(echo; sleep 60; echo survived) & wait", w)))
 	}()
 	_, _ = r.Read(make([]byte, 1)) // the child runs
 	cancel()
@@ -76,7 +76,7 @@ func TestAServerThatTheCommandStartsCanStillWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, w := io.Pipe()
-	if err := errors.Join(Run(t.Context(), "(read line <"+fifo+"; echo $line) &", w), os.WriteFile(fifo, []byte("alive\n"), 0o600)); err != nil {
+	if err := errors.Join(runReloads(t.Context(), "(read line <"+fifo+"; echo $line) &", w), os.WriteFile(fifo, []byte("alive\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	var said string

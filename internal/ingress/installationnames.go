@@ -1,17 +1,16 @@
-// Package ingresssetup has the settings with which an installation enables ingress, and the names that its parts agree on.
-package ingresssetup
+package ingress
 
 const (
-	// Name is that of the controller's Deployment, Service and service account, and of the replicas' roles for ingress.
-	Name = "federator-ingress"
+	// ComponentName is that of the controller's Deployment, Service and service account, and of the replicas' roles for ingress.
+	ComponentName = "federator-ingress"
 	// ControllerRole names the roles of the controller, and their bindings.
 	ControllerRole = "federator-ingress-controller"
 	// ReportPort is where the replicas read the controller's report.
 	ReportPort = 7449
-	// TokenFile is where a replica finds a token with the audience [Name], which proves that it runs in this cluster.
+	// TokenFile is where a replica finds a token with the audience [ComponentName], which proves that it runs in this cluster.
 	TokenFile = "/var/run/secrets/federator-ingress/token"
 
-	// ManagedByLabel has the value [Name] on the objects that the controller creates for a Gateway.
+	// ManagedByLabel has the value [ComponentName] on the objects that the controller creates for a Gateway.
 	ManagedByLabel = "app.kubernetes.io/managed-by"
 	// FieldManager is the name under which the API server records the writes for ingress.
 	FieldManager = "federator-ingress"

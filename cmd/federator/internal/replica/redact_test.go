@@ -1,4 +1,4 @@
-package redact
+package replica
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ func TestJSON(t *testing.T) {
 		`"alarm https://host/hook/s?token=s failed"`:             `"alarm https://host/REDACTED failed"`,
 		`"HTTP://host?token=s and spiffe://acme/ns/shop/sa/web"`: `"HTTP://host/REDACTED and spiffe://acme/ns/shop/sa/web"`,
 	} {
-		redacted, err := JSON([]byte(document))
+		redacted, err := redactJSON([]byte(document))
 		var got bytes.Buffer
 		if err != nil || json.Compact(&got, redacted) != nil || got.String() != want {
 			t.Errorf("%s: got %s and error %v, want %s", document, &got, err, want)
@@ -39,7 +39,7 @@ func FuzzNothingAfterTheHostOfAURLRemains(f *testing.F) {
 		}
 		failure := &url.Error{Op: "Get", URL: address, Err: io.ErrUnexpectedEOF}
 		document, _ := json.Marshal(map[string]string{"url": address, "prometheus": address, "detail": "alarm a: " + failure.Error()})
-		redacted, err := JSON(document)
+		redacted, err := redactJSON(document)
 		if err != nil || strings.Contains(string(redacted), secret) || !strings.Contains(string(redacted), failure.Err.Error()) {
 			t.Errorf("got %s and error %v, want the reason of the failure without the secret", redacted, err)
 		}
@@ -52,7 +52,7 @@ func TestText(t *testing.T) {
 		`spiffe://acme/web,https://host/s is silent`:       `spiffe://acme/web,https://host/REDACTED is silent`,
 		`found "spiffe://acme/web" at http://[::1]:80: no`: `found "spiffe://acme/web" at http://[::1]:80: no`,
 	} {
-		if got := Text(text); got != want {
+		if got := redactText(text); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

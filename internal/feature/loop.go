@@ -1,6 +1,4 @@
-// Package reconcile has what the tasks that write the region's objects share: their loop, the logging
-// of their errors, and the rule for when they may write.
-package reconcile
+package feature
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package logqueue
+package cli
 
 import (
 	"fmt"
@@ -24,8 +24,8 @@ func (d *destination) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func reportingWriter(d *destination) *Writer {
-	w := New(d)
+func reportingWriter(d *destination) *logQueue {
+	w := newLogQueue(d)
 	w.OnRecovery(func(dropped uint64) { fmt.Fprintln(w, "dropped", dropped) })
 	return w
 }

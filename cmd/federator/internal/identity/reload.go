@@ -1,6 +1,4 @@
-// Package reload tells a server to reload its certificate files, by running a command or sending a
-// signal.
-package reload
+package identity
 
 import (
 	"cmp"
@@ -17,19 +15,19 @@ import (
 )
 
 const (
-	// Shell runs commands.
-	Shell = "/bin/sh"
+	// shellCommand runs commands.
+	shellCommand = "/bin/sh"
 	// timeout limits a command.
 	timeout = time.Minute
 	// maxLine limits what is read of a PID file.
 	maxLine = 64
 )
 
-// Run runs a command line in the shell. If it takes too long, it is killed with its children.
-func Run(ctx context.Context, line string, output io.Writer) error {
+// runReloads runs a command line in the shell. If it takes too long, it is killed with its children.
+func runReloads(ctx context.Context, line string, output io.Writer) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("expected it to finish within %s", timeout))
 	defer cancel()
-	cmd := exec.CommandContext(ctx, Shell, "-c", line)
+	cmd := exec.CommandContext(ctx, shellCommand, "-c", line)
 	file, flush, err := asFile(output)
 	if err != nil {
 		return fmt.Errorf("command %q: %w", line, err)
@@ -70,9 +68,9 @@ func asFile(output io.Writer) (file *os.File, flush func(), err error) {
 	}, nil
 }
 
-// HangUp sends SIGHUP to the process whose id is the first line of a file. A missing file is an
+// hangUp sends SIGHUP to the process whose id is the first line of a file. A missing file is an
 // error: a server that does not run yet cannot be told from a wrong path.
-func HangUp(path string) error {
+func hangUp(path string) error {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // which a named pipe would block
 	if err != nil {
 		return fmt.Errorf("%w; this is harmless if the server has not started yet; otherwise check where the server writes its process id", err)

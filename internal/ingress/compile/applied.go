@@ -1,6 +1,4 @@
-// Package applied gives a [compile.Store] what the catalog has: the objects that operators apply for Gateways, and the
-// ports of federated services.
-package applied
+package compile
 
 import (
 	"cmp"
@@ -15,15 +13,15 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// Follower keeps a store up to date with a catalog.
+// Follower gives a [Store] what the catalog has: the objects that operators apply for Gateways, and the ports of
+// federated services.
 type Follower struct {
-	Store   *compile.Store
+	Store   *Store
 	catalog *catalog.Catalog
 
 	mu sync.Mutex
@@ -33,17 +31,17 @@ type Follower struct {
 	watch *catalog.Watch
 }
 
-// New returns a follower with a new store. cluster is that of [compile.Config].
-func New(c *catalog.Catalog, cluster string) *Follower {
-	imports := func(name traffic.Name) *compile.Service { return describe(c.Service(catalog.ServiceName(name))) }
-	return &Follower{Store: compile.New(compile.Config{Cluster: cluster, Imports: imports}), catalog: c}
+// NewFollower returns a follower with a new store. cluster is that of [Config].
+func NewFollower(c *catalog.Catalog, cluster string) *Follower {
+	imports := func(name traffic.Name) *Service { return describe(c.Service(catalog.ServiceName(name))) }
+	return &Follower{Store: New(Config{Cluster: cluster, Imports: imports}), catalog: c}
 }
 
-func describe(s *catalog.Service) *compile.Service {
+func describe(s *catalog.Service) *Service {
 	if s == nil {
 		return nil
 	}
-	out := &compile.Service{}
+	out := &Service{}
 	for _, p := range s.Ports {
 		if p.Protocol == catalog.TCP {
 			out.Ports = append(out.Ports, traffic.Port{Number: p.Number, Name: p.Name})
@@ -103,7 +101,7 @@ func (f *Follower) Sync() {
 
 func (f *Follower) refreshObjects() {
 	current := f.catalog.Objects()
-	var batch compile.Batch
+	var batch Batch
 	differences(f.seen, current, func(key catalog.ObjectKey, o *catalog.Object) { add(&batch, key, o) })
 	f.seen = current
 	f.Store.Operator().Apply(batch)
@@ -133,13 +131,13 @@ func differences(old, next []*catalog.Object, changed func(catalog.ObjectKey, *c
 func KindOf(storedAs catalog.ObjectKind) (traffic.Kind, bool) {
 	switch storedAs {
 	case "ingressgateway":
-		return compile.Gateway, true
+		return Gateway, true
 	case catalog.KindGateway: // between networks
 		return "", false
 	}
 	kinds := [...]traffic.Kind{
-		traffic.HTTPRoute, traffic.GRPCRoute, compile.TLSRoute, compile.TCPRoute, compile.ListenerSet,
-		traffic.ReferenceGrant, traffic.TrafficPolicy, compile.BackendTLSPolicy, compile.EdgePolicy,
+		traffic.HTTPRoute, traffic.GRPCRoute, TLSRoute, TCPRoute, ListenerSet,
+		traffic.ReferenceGrant, traffic.TrafficPolicy, BackendTLSPolicy, EdgePolicy,
 	}
 	if i := slices.IndexFunc(kinds[:], func(k traffic.Kind) bool { return strings.EqualFold(string(k), string(storedAs)) }); i >= 0 {
 		return kinds[i], true
@@ -148,23 +146,23 @@ func KindOf(storedAs catalog.ObjectKind) (traffic.Kind, bool) {
 }
 
 // add puts the change of one replicated object into a batch. o is nil if it is gone.
-func add(batch *compile.Batch, stored catalog.ObjectKey, o *catalog.Object) {
+func add(batch *Batch, stored catalog.ObjectKey, o *catalog.Object) {
 	kind, ok := KindOf(stored.Kind)
 	if !ok {
 		return
 	}
-	key := compile.Key{Kind: kind}
+	key := Key{Kind: kind}
 	key.Namespace, key.Name.Name, _ = strings.Cut(stored.Name, "/")
 	switch {
 	case o == nil || o.Deleted:
 		batch.Delete = append(batch.Delete, key)
-	case kind == compile.EdgePolicy:
+	case kind == EdgePolicy:
 		batch.Policies = append(batch.Policies, edgePolicy(key, o))
 	case kind == traffic.TrafficPolicy:
 		batch.Policies = append(batch.Policies, decodeTraffic(o))
 	default:
-		if object := gatewayObject(key, o); object != nil {
-			batch.Objects = append(batch.Objects, object)
+		if appliedObject := gatewayObject(key, o); appliedObject != nil {
+			batch.Objects = append(batch.Objects, appliedObject)
 		} else {
 			batch.Delete = append(batch.Delete, key)
 		}
@@ -178,7 +176,7 @@ func decodeTraffic(o *catalog.Object) *traffic.Object {
 }
 
 // edgePolicy makes a policy invalid if it has a field of a later release, which may restrict something.
-func edgePolicy(key compile.Key, o *catalog.Object) *traffic.Object {
+func edgePolicy(key Key, o *catalog.Object) *traffic.Object {
 	spec := &edgepolicy.Policy{}
 	policy := &traffic.Object{
 		Origin:    traffic.Origin{Kind: key.Kind, Namespace: key.Namespace, Name: key.Name.Name},
@@ -198,18 +196,18 @@ func edgePolicy(key compile.Key, o *catalog.Object) *traffic.Object {
 }
 
 // gatewayObject returns nil for a route without a Gateway. The store validates whatever could be decoded.
-func gatewayObject(key compile.Key, o *catalog.Object) metav1.Object {
+func gatewayObject(key Key, o *catalog.Object) metav1.Object {
 	meta := metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name.Name, Generation: int64(o.Version.Generation)}
 	switch key.Kind {
-	case compile.Gateway:
+	case Gateway:
 		return &gateway.Gateway{ObjectMeta: meta, Spec: decode[gateway.GatewaySpec](o)}
-	case compile.ListenerSet:
+	case ListenerSet:
 		return &gateway.ListenerSet{ObjectMeta: meta, Spec: decode[gateway.ListenerSetSpec](o)}
-	case compile.TLSRoute:
+	case TLSRoute:
 		return &gateway.TLSRoute{ObjectMeta: meta, Spec: decode[gateway.TLSRouteSpec](o)}
-	case compile.TCPRoute:
+	case TCPRoute:
 		return &gateway.TCPRoute{ObjectMeta: meta, Spec: decode[gateway.TCPRouteSpec](o)}
-	case compile.BackendTLSPolicy:
+	case BackendTLSPolicy:
 		return &gateway.BackendTLSPolicy{ObjectMeta: meta, Spec: decode[gateway.BackendTLSPolicySpec](o)}
 	case traffic.ReferenceGrant:
 		return &gateway.ReferenceGrant{ObjectMeta: meta, Spec: gatewayapi.ReferenceGrantSpec(new(decode[traffic.Grant](o)))}

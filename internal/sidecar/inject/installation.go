@@ -1,5 +1,4 @@
-// Package sidecarsetup has the settings with which an installation enables sidecars.
-package sidecarsetup
+package inject
 
 import (
 	"cmp"
@@ -8,8 +7,6 @@ import (
 	"path"
 	"strings"
 	"unicode"
-
-	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // The environment variables that pass the settings to the replicas.
@@ -20,7 +17,7 @@ const (
 )
 
 const (
-	// DaemonSetName is that of the DaemonSet for [inject.CaptureCNI], and of its account and role.
+	// DaemonSetName is that of the DaemonSet for [CaptureCNI], and of its account and role.
 	DaemonSetName = "federator-cni"
 	// DaemonSetNamespace admits pods with access to their node, which federator's own namespace does not.
 	DaemonSetNamespace = "kube-system"
@@ -28,10 +25,10 @@ const (
 	ConfigVolume, BinaryVolume = "cni-config", "cni-binaries"
 )
 
-// Settings say whether and how an installation injects sidecars. The zero value injects none.
-type Settings struct {
+// Installation say whether and how an installation injects sidecars. The zero value injects none.
+type Installation struct {
 	Enabled bool
-	// Capture is [inject.CaptureInit], the default, or [inject.CaptureCNI].
+	// Capture is [CaptureInit], the default, or [CaptureCNI].
 	Capture string
 	// EnvoyImage is empty for the release that federator is tested with.
 	EnvoyImage string
@@ -40,15 +37,15 @@ type Settings struct {
 }
 
 // UsesCNI reports whether the installation includes the DaemonSet.
-func (s Settings) UsesCNI() bool { return s.Enabled && s.Capture == inject.CaptureCNI }
+func (s Installation) UsesCNI() bool { return s.Enabled && s.Capture == CaptureCNI }
 
 // Validate reports every invalid setting.
-func (s Settings) Validate() error {
+func (s Installation) Validate() error {
 	var errs []error
-	if !s.Enabled && s != (Settings{}) {
+	if !s.Enabled && s != (Installation{}) {
 		return errors.New("--sidecar-capture, --sidecar-envoy-image, --cni-config-dir and --cni-binary-dir require --sidecars")
 	}
-	if capture := cmp.Or(s.Capture, inject.CaptureInit); capture != inject.CaptureInit && capture != inject.CaptureCNI {
+	if capture := cmp.Or(s.Capture, CaptureInit); capture != CaptureInit && capture != CaptureCNI {
 		errs = append(errs, fmt.Errorf("--sidecar-capture: expected init or cni, found %.80q", capture))
 	}
 	if len(s.EnvoyImage) > 512 || strings.ContainsFunc(s.EnvoyImage, unicode.IsSpace) {

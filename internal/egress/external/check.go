@@ -1,11 +1,9 @@
-// Package externalcheck runs the directory of external services, and examines it for "federator check".
-package externalcheck
+package external
 
 import (
 	"context"
 	"fmt"
 
-	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -17,14 +15,14 @@ import (
 // addresses the sidecars need.
 
 // Feature returns the feature of a directory.
-func Feature(d *external.Directory) feature.Feature {
+func Feature(d *Directory) feature.Feature {
 	return feature.Feature{Run: []func(context.Context) error{d.Run}, Snapshot: func() feature.Snapshot { return Snapshot{d} }}
 }
 
-// Source has the verdicts; see [external.Directory].
+// Source has the verdicts; see [Directory].
 type Source interface {
-	Statuses() []external.Status
-	Unresolved() []external.Unresolved
+	Statuses() []Status
+	Unresolved() []Unresolved
 }
 
 // Snapshot reads its source only when it is examined, because the status does not need it.

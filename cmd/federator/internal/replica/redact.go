@@ -1,5 +1,4 @@
-// Package redact removes the values in which users may have put credentials from JSON documents.
-package redact
+package replica
 
 import (
 	"bytes"
@@ -8,8 +7,8 @@ import (
 	"strings"
 )
 
-// Mark replaces what was removed.
-const Mark = "REDACTED"
+// redactionMark replaces what was removed.
+const redactionMark = "REDACTED"
 
 const scheme = `[a-zA-Z][a-zA-Z0-9+.-]*://`
 
@@ -21,9 +20,9 @@ var (
 	urlParts = regexp.MustCompile(`(?s)^("?` + scheme + `)(?:[^/?#]*@)?((?:\[[^\]]*\]|[\w.-]*)(?::\d+)?)(.*)`)
 )
 
-// JSON returns an indented copy of a document without the values of headers and query parameters,
+// redactJSON returns an indented copy of a document without the values of headers and query parameters,
 // and with every URL cut after its host. SPIFFE IDs are kept.
-func JSON(document []byte) ([]byte, error) {
+func redactJSON(document []byte) ([]byte, error) {
 	var value any
 	decoder := json.NewDecoder(bytes.NewReader(document))
 	decoder.UseNumber()
@@ -40,7 +39,7 @@ func walk(value any, key string) any {
 	case map[string]any:
 		for name, field := range v {
 			if _, isText := field.(string); isText && (name == "value" || key == "headers" && name != "name" && name != "type") {
-				v[name] = Mark
+				v[name] = redactionMark
 			} else {
 				v[name] = walk(field, name)
 			}
@@ -53,24 +52,24 @@ func walk(value any, key string) any {
 		if key == "url" || key == "prometheus" {
 			return cutURL(v)
 		}
-		return Text(v)
+		return redactText(v)
 	}
 	return value
 }
 
-// Text cuts every URL after its host, and removes its user and password.
-func Text(text string) string { return urlInText.ReplaceAllStringFunc(text, cutURL) }
+// redactText cuts every URL after its host, and removes its user and password.
+func redactText(text string) string { return urlInText.ReplaceAllStringFunc(text, cutURL) }
 
 // cutURL takes a text that is one URL, which may follow an opening quote.
 func cutURL(url string) string {
 	parts := urlParts.FindStringSubmatch(url)
 	switch {
 	case parts == nil:
-		return Text(url)
+		return redactText(url)
 	case strings.EqualFold(strings.TrimPrefix(parts[1], `"`), "spiffe://"):
-		return parts[1] + Text(url[len(parts[1]):]) // another URL may follow the ID
+		return parts[1] + redactText(url[len(parts[1]):]) // another URL may follow the ID
 	case len(parts[3]) > 1:
-		return parts[1] + parts[2] + "/" + Mark
+		return parts[1] + parts[2] + "/" + redactionMark
 	}
 	return parts[1] + parts[2] + parts[3]
 }

@@ -1,5 +1,4 @@
-// Package accesslog is the gRPC access log service to which sidecars report plaintext connections.
-package accesslog
+package sidecarxds
 
 import (
 	"errors"
@@ -19,27 +18,26 @@ import (
 	"github.com/federator/federator/internal/machine/machinecatalog"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/plaintext"
-	"github.com/federator/federator/internal/sidecar/sidecarxds"
 )
 
 // A stream that sends more entries than this is read more slowly. Envoy then drops entries, and a caller
 // with so many connections is among the rest.
 const entriesPerSecond = 500
 
-// Log receives the reports of the sidecars of one cluster, and of machines.
-type Log struct {
+// PlaintextLog receives the reports of the sidecars of one cluster, and of machines.
+type PlaintextLog struct {
 	plaintext.Table
 	directory sidecar.Directory
 	machines  *machinecatalog.Catalog
 }
 
-// New returns an empty log. directory is nil if the replica serves no pods.
-func New(directory sidecar.Directory, machines *machinecatalog.Catalog) *Log {
-	return &Log{Table: plaintext.Table{Started: time.Now()}, directory: directory, machines: machines}
+// NewPlaintextLog returns an empty log. directory is nil if the replica serves no pods.
+func NewPlaintextLog(directory sidecar.Directory, machines *machinecatalog.Catalog) *PlaintextLog {
+	return &PlaintextLog{Table: plaintext.Table{Started: time.Now()}, directory: directory, machines: machines}
 }
 
 // Serve reads one stream of an authenticated workload until it ends.
-func (l *Log) Serve(stream alsv3.AccessLogService_StreamAccessLogsServer, sender identity.ID) error {
+func (l *PlaintextLog) Serve(stream alsv3.AccessLogService_StreamAccessLogsServer, sender identity.ID) error {
 	var node *sidecar.Node
 	pace := rate.NewLimiter(entriesPerSecond, entriesPerSecond)
 	for {
@@ -74,7 +72,7 @@ func (l *Log) Serve(stream alsv3.AccessLogService_StreamAccessLogsServer, sender
 }
 
 // reporter returns the pod or the program of a sidecar, or nil. serves tells which connections it may report.
-func (l *Log) reporter(node *sidecar.Node, sender identity.ID) (pod *sidecar.Pod, serves func(netip.AddrPort) bool) {
+func (l *PlaintextLog) reporter(node *sidecar.Node, sender identity.ID) (pod *sidecar.Pod, serves func(netip.AddrPort) bool) {
 	switch {
 	case node.Machine != nil:
 		// Nothing but its registration shows that a machine belongs to a service. That may have an address behind NAT,
@@ -97,7 +95,7 @@ func readIdentifier(id *alsv3.StreamAccessLogsMessage_Identifier) (*sidecar.Node
 	if written == nil {
 		return nil, status.Errorf(codes.InvalidArgument, "expected a node with the metadata %s, found none", sidecar.MetadataKey)
 	}
-	node, err := sidecarxds.ParseNode(written)
+	node, err := ParseNode(written)
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "metadata %s: %.200v", sidecar.MetadataKey, err)
 	}
@@ -105,7 +103,7 @@ func readIdentifier(id *alsv3.StreamAccessLogsMessage_Identifier) (*sidecar.Node
 }
 
 // record notes a connection for every service that leads to its port. Those are in the pod's own namespace.
-func (l *Log) record(pod *sidecar.Pod, serves func(netip.AddrPort) bool, entry *accesslogv3.TCPAccessLogEntry) {
+func (l *PlaintextLog) record(pod *sidecar.Pod, serves func(netip.AddrPort) bool, entry *accesslogv3.TCPAccessLogEntry) {
 	from := addressOf(entry.GetCommonProperties().GetDownstreamRemoteAddress())
 	to := addressOf(entry.GetCommonProperties().GetDownstreamLocalAddress())
 	if !from.IsValid() || !serves(to) {

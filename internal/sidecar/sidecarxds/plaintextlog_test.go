@@ -1,4 +1,4 @@
-package accesslog
+package sidecarxds
 
 import (
 	"context"
@@ -93,7 +93,7 @@ func TestASidecarReportsTheCallersOfItsOwnPodOnly(t *testing.T) {
 		"an invalid node":         {"shop", "cart", "plaintext", "", "10.0.0.2:5", "10.0.0.1:8080", codes.InvalidArgument, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			log := New(directory, nil)
+			log := NewPlaintextLog(directory, nil)
 			err := log.Serve(report(t, c.log, c.pod, c.from, c.to), identity.WorkloadID("td", c.namespace, c.account))
 			found := ""
 			callers, _ := log.Callers(cart, anyPort, time.Time{})

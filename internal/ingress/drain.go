@@ -1,5 +1,4 @@
-// Package envoyadmin calls the admin socket of an ingress gateway's Envoy.
-package envoyadmin
+package ingress
 
 import (
 	"context"
@@ -8,9 +7,9 @@ import (
 	"net/http"
 )
 
-// Drain makes an Envoy report that it is not ready, and returns at once. Envoy keeps serving, and closes each HTTP
+// DrainEnvoy makes an Envoy report that it is not ready, and returns at once. Envoy keeps serving, and closes each HTTP
 // connection after its next response. It drains until it is restarted.
-func Drain(ctx context.Context, socket string) error {
+func DrainEnvoy(ctx context.Context, socket string) error {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}

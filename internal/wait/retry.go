@@ -1,5 +1,4 @@
-// Package retry lets a long-running command wait for something that it needs at start.
-package retry
+package wait
 
 import (
 	"context"
@@ -8,21 +7,19 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-
-	"github.com/federator/federator/internal/wait"
 )
 
 // The pause between attempts doubles from firstPause to maxPause. Jitter adds up to as much again.
 const firstPause, maxPause = 250 * time.Millisecond, 4 * time.Second
 
-// Do calls try until it succeeds, until it fails with an error that retryable rejects, or until
+// Retry calls try until it succeeds, until it fails with an error that retryable rejects, or until
 // ctx ends. It returns the last error of try. A failure is logged as "could not <action>" when
 // its error differs from the last one logged, and otherwise once a minute.
-func Do(ctx context.Context, log *slog.Logger, action string, retryable func(error) bool, try func() error) error {
+func Retry(ctx context.Context, log *slog.Logger, action string, retryable func(error) bool, try func() error) error {
 	var lastError string
 	var lastLogged time.Time
 	changes := rate.NewLimiter(rate.Every(time.Minute), 10) // some errors differ each time
-	for attempt, pause := 1, firstPause; ; attempt, pause = attempt+1, wait.Backoff(pause, firstPause, maxPause) {
+	for attempt, pause := 1, firstPause; ; attempt, pause = attempt+1, Backoff(pause, firstPause, maxPause) {
 		err := try()
 		if err == nil || ctx.Err() != nil || !retryable(err) {
 			return err
@@ -31,11 +28,11 @@ func Do(ctx context.Context, log *slog.Logger, action string, retryable func(err
 			log.Warn("could not "+action+"; trying again", "attempt", attempt, "error", err)
 			lastError, lastLogged = err.Error(), time.Now()
 		}
-		if !wait.For(ctx, pause+rand.N(pause)) {
+		if !For(ctx, pause+rand.N(pause)) {
 			return err
 		}
 	}
 }
 
-// Always treats every error as retryable.
-func Always(error) bool { return true }
+// AnyError treats every error as retryable.
+func AnyError(error) bool { return true }

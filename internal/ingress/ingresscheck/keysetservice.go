@@ -1,8 +1,4 @@
-// Package keysets knows which key sets the region's ingress gateways cannot fetch.
-//
-// An Envoy reports each repeated failure to any replica, which passes it on to the others. Replicas never call a login
-// server themselves, because the author of a route chooses its URL.
-package keysets
+package ingresscheck
 
 import (
 	"cmp"
@@ -34,8 +30,8 @@ const (
 	idLength     = 32
 )
 
-// Config is what a [Service] works with.
-type Config struct {
+// KeySetConfig is what a [KeySetReports] works with.
+type KeySetConfig struct {
 	// Gateway returns an accepted Gateway, or nil.
 	Gateway func(traffic.Name) *ingress.Gateway
 	// Siblings returns connections to the other replicas of the region.
@@ -44,9 +40,12 @@ type Config struct {
 	Caller func(context.Context) identity.ID
 }
 
-// Service collects the reports.
-type Service struct {
-	Config
+// KeySetReports knows which key sets the region's ingress gateways cannot fetch.
+//
+// An Envoy reports each repeated failure to any replica, which passes it on to the others. Replicas never call a login
+// server themselves, because the author of a route chooses its URL.
+type KeySetReports struct {
+	KeySetConfig
 	keysetspb.UnimplementedFetchesServer
 	keysetspb.UnimplementedFailuresServer
 
@@ -65,8 +64,8 @@ type report struct {
 	at      time.Time
 }
 
-// Failure is a key set that some Envoys of a Gateway cannot fetch.
-type Failure struct {
+// KeySetFailure is a key set that some Envoys of a Gateway cannot fetch.
+type KeySetFailure struct {
 	Gateway traffic.Name
 	URL     string
 	// Policy is one of those that use the key set.
@@ -78,13 +77,13 @@ type Failure struct {
 	HasKeys bool
 }
 
-// New returns a service that is ready to be registered.
-func New(c Config) *Service {
-	return &Service{Config: c, reports: map[traffic.Name]map[fetcher]report{}}
+// NewKeySetReports returns a service that is ready to be registered.
+func NewKeySetReports(c KeySetConfig) *KeySetReports {
+	return &KeySetReports{KeySetConfig: c, reports: map[traffic.Name]map[fetcher]report{}}
 }
 
 // Report implements [keysetspb.FetchesServer].
-func (s *Service) Report(ctx context.Context, r *keysetspb.ReportRequest) (*keysetspb.ReportResponse, error) {
+func (s *KeySetReports) Report(ctx context.Context, r *keysetspb.ReportRequest) (*keysetspb.ReportResponse, error) {
 	caller := s.Caller(ctx)
 	name, isGateway := strings.CutSuffix(caller.Name, ingress.Account(""))
 	if !isGateway || s.Gateway(traffic.Name{Namespace: caller.Namespace, Name: name}) == nil {
@@ -105,7 +104,7 @@ func (s *Service) Report(ctx context.Context, r *keysetspb.ReportRequest) (*keys
 }
 
 // Share implements [keysetspb.FailuresServer].
-func (s *Service) Share(_ context.Context, shared *keysetspb.ShareRequest) (*keysetspb.ShareResponse, error) {
+func (s *KeySetReports) Share(_ context.Context, shared *keysetspb.ShareRequest) (*keysetspb.ShareResponse, error) {
 	r := shared.GetReport()
 	envoy, err := netip.ParseAddr(r.GetEnvoy())
 	if err != nil || len(r.GetKeySet()) != idLength {
@@ -127,7 +126,7 @@ func (s *Service) Share(_ context.Context, shared *keysetspb.ShareRequest) (*key
 	return &keysetspb.ShareResponse{}, nil
 }
 
-func (s *Service) expire() {
+func (s *KeySetReports) expire() {
 	oldest := time.Now().Add(-reportValid)
 	for gateway, reports := range s.reports {
 		maps.DeleteFunc(reports, func(_ fetcher, r report) bool { return r.at.Before(oldest) })
@@ -137,7 +136,7 @@ func (s *Service) expire() {
 	}
 }
 
-func (s *Service) current() map[traffic.Name]map[fetcher]report {
+func (s *KeySetReports) current() map[traffic.Name]map[fetcher]report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.expire()
@@ -149,7 +148,7 @@ func (s *Service) current() map[traffic.Name]map[fetcher]report {
 }
 
 // Failures returns those of the key sets that are still in use, in order of their Gateways and URLs.
-func (s *Service) Failures() (failures []Failure) {
+func (s *KeySetReports) Failures() (failures []KeySetFailure) {
 	for gateway, reports := range s.current() {
 		for id, f := range keySetsOf(s.Gateway(gateway)) {
 			f.Gateway = gateway
@@ -167,18 +166,18 @@ func (s *Service) Failures() (failures []Failure) {
 			}
 		}
 	}
-	slices.SortFunc(failures, func(a, b Failure) int {
+	slices.SortFunc(failures, func(a, b KeySetFailure) int {
 		return cmp.Or(a.Gateway.Compare(b.Gateway), cmp.Compare(a.URL, b.URL), a.Policy.Compare(b.Policy))
 	})
 	return failures
 }
 
 // keySetsOf returns the URL and the first policy of each key set of a Gateway, which may be nil.
-func keySetsOf(g *ingress.Gateway) map[string]Failure {
+func keySetsOf(g *ingress.Gateway) map[string]KeySetFailure {
 	if g == nil {
 		return nil
 	}
-	byID, seen := map[string]Failure{}, map[traffic.Origin]bool{}
+	byID, seen := map[string]KeySetFailure{}, map[traffic.Origin]bool{}
 	for e := range g.EdgePolicies {
 		for _, p := range e.Tokens {
 			if seen[p.Origin] {
@@ -187,7 +186,7 @@ func keySetsOf(g *ingress.Gateway) map[string]Failure {
 			seen[p.Origin] = true
 			for _, provider := range p.Spec.JWT.Providers {
 				if id := provider.JWKS.ID(); provider.JWKS.URL != "" && byID[id].URL == "" {
-					byID[id] = Failure{URL: provider.JWKS.URL, Policy: p.Origin}
+					byID[id] = KeySetFailure{URL: provider.JWKS.URL, Policy: p.Origin}
 				}
 			}
 		}
