@@ -14,7 +14,7 @@ const module = "github.com/federator/federator/"
 const (
 	tests     = " docs/... test/... internal/test/... "
 	programs  = " cmd/... deploy/... "
-	utilities = " internal/brief internal/wait internal/host/... internal/yamlinput strictyaml internal/pemfile internal/version identity "
+	utilities = " internal/brief internal/wait internal/host/... internal/yamlinput internal/pemfile identity "
 	replica   = " federation federation/inpod federation/operator federation/internal/... "
 	features  = ` internal/sidecar/... internal/machine/... internal/ingress/... internal/eastwest/... internal/egress/...
 		internal/signals/... internal/rollout/... internal/drillrun internal/ui/... `
@@ -56,7 +56,7 @@ var rules = []rule{
 		reason: "utilities know nothing of services",
 	},
 	{
-		from: values + "federation/catalog/... locality/...", to: "...", exceptTo: utilities + values + "federation/catalog locality",
+		from: values + "federation/catalog/... locality/...", to: "...", exceptTo: utilities + values + "federation/catalog locality strictyaml",
 		reason: "the catalog, resolution and the values that they work with do no I/O",
 	},
 	{

@@ -30,7 +30,7 @@ type Config struct {
 	Listen []string `json:"listen,omitempty"`
 	// NameServers are the names to which the parent zone delegates. They are outside the zone.
 	NameServers []string `json:"nameServers,omitempty"`
-	// TTL of the answers, 1s to 24h in whole seconds. Default 5s.
+	// TTL is the time to live of the answers, 1s to 24h in whole seconds. Default 5s.
 	TTL catalog.Duration `json:"ttl,omitempty"`
 	// Rate limits the UDP answers a second to one /24 or /56. Default 500.
 	Rate int `json:"rate,omitempty"`

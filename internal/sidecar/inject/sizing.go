@@ -27,11 +27,11 @@ type Resources struct {
 
 // Amounts are quantities of Kubernetes. An empty one leaves the default.
 type Amounts struct {
-	// CPU is the request, and also the limit unless CPULimit is set.
+	// CPU is the request, and also the limit unless cpuLimit is set.
 	CPU string `json:"cpu,omitempty"`
 	// CPULimit is only the limit.
 	CPULimit string `json:"cpuLimit,omitempty"`
-	// Memory is the request, and also the limit unless MemoryLimit is set.
+	// Memory is the request, and also the limit unless memoryLimit is set.
 	Memory string `json:"memory,omitempty"`
 	// MemoryLimit is only the limit.
 	MemoryLimit string `json:"memoryLimit,omitempty"`
