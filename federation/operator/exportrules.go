@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -20,7 +21,7 @@ const maxRulesAtOnce = 200
 
 // ListExportRules lists the export rules by name.
 func (s *Server) ListExportRules(ctx context.Context, r *pb.ListExportRulesRequest) (*pb.ListExportRulesResponse, error) {
-	objects, err := s.objectsAs(ctx, r.GetConsistent())
+	objects, err := s.store().AllAs(ctx, r.GetConsistent())
 	if err != nil {
 		return nil, err
 	}
@@ -32,11 +33,11 @@ func (s *Server) ListExportRules(ctx context.Context, r *pb.ListExportRulesReque
 
 // GetExportRule returns one export rule.
 func (s *Server) GetExportRule(ctx context.Context, r *pb.GetExportRuleRequest) (*pb.ExportRuleInfo, error) {
-	objects, err := s.objectsAs(ctx, r.GetConsistent())
+	objects, err := s.store().AllAs(ctx, r.GetConsistent())
 	if err != nil {
 		return nil, err
 	}
-	o, err := find(objects, catalog.KindExportRule, r.GetName())
+	o, err := objectapi.Find(objects, catalog.KindExportRule, r.GetName())
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +126,7 @@ func (s *Server) writeExportRules(ctx context.Context, next exportRules, order [
 			continue
 		}
 		key := catalog.ObjectKey{Kind: catalog.KindExportRule, Name: name}
-		if err := s.follow(ctx, s.unseen(key)); err != nil {
+		if err := s.store().Adopt(ctx, key); err != nil {
 			return err
 		}
 	}
@@ -157,19 +158,6 @@ func (s *Server) mayTakeAway(ctx context.Context, rules []string, taken []export
 	}
 	_, err := s.note(ctx, "force-export-rules", string(catalog.KindExportRule)+"/"+strings.Join(most(rules, maxSuggested), ","), detail)
 	return err
-}
-
-// catchUp waits until this replica has every change that its region has acknowledged. A dry run skips
-// this, so it works without a quorum.
-func (s *Server) catchUp(ctx context.Context, dryRun bool) error {
-	if dryRun {
-		return nil
-	}
-	if err := s.Proposer.CatchUp(ctx); err != nil {
-		return refused(err)
-	}
-	s.settle(ctx)
-	return nil
 }
 
 // DeleteExportRule deletes an export rule, unless an existing export would then be refused.

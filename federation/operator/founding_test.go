@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/kinds/objectapi"
 )
 
 // A replica founds its region once it leads, a moment after it began to answer.
@@ -17,7 +18,7 @@ func TestTheFirstChangeWaitsUntilTheRegionIsFounded(t *testing.T) {
 	w.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: w.node, Proposer: w, Started: time.Now()})
 	changed := make(chan error, 1)
 	go func() {
-		_, err := w.server.note(w.as(), "test", "first", "")
+		_, err := w.server.store().Note(w.as(), "test", "first", "")
 		changed <- err
 	}()
 	select {
@@ -34,8 +35,8 @@ func TestARegionThatIsNotFoundedLongAfterTheStartIsToldOf(t *testing.T) {
 	w := &world{t: t}
 	self := replicaOf("us-west", "a", "west-1")
 	w.openNode(self)
-	w.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: w.node, Proposer: w, Started: time.Now().Add(-foundingTime)})
-	if _, err := w.server.note(w.as(), "test", "first", ""); err == nil || !strings.Contains(err.Error(), "not founded yet") {
+	w.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: w.node, Proposer: w, Started: time.Now().Add(-objectapi.FoundingTime)})
+	if _, err := w.server.store().Note(w.as(), "test", "first", ""); err == nil || !strings.Contains(err.Error(), "not founded yet") {
 		t.Errorf("expected to be told at once, found %v", err)
 	}
 }

@@ -268,7 +268,7 @@ func (o *objectsServer) List(ctx context.Context, r *kindspb.ListRequest) (*kind
 			return nil, err
 		}
 	}
-	objects, err := o.server.objectsAs(ctx, r.GetConsistent())
+	objects, err := o.server.store().AllAs(ctx, r.GetConsistent())
 	if err != nil {
 		return nil, err
 	}

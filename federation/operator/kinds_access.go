@@ -15,7 +15,7 @@ import (
 
 // applyAccessPolicies writes access policies, and warns where they will not be enforced as written.
 func applyAccessPolicies(ctx context.Context, s *Server, changes []*objectChange, r *kindspb.ChangeRequest) error {
-	s.awaitCatalog(ctx) // the same request may have written the services and their mTLS policies
+	s.store().AwaitCatalog(ctx) // the same request may have written the services and their mTLS policies
 	cond, exported, xdsServers := s.Catalog.Conditions(), s.Catalog.Services(), diagnose.XDSServers(s.xdsClients(ctx))
 	return oneByOne(func(ctx context.Context, s *Server, c *objectChange, r *kindspb.ChangeRequest) error {
 		namespace, name, _ := strings.Cut(c.Name, "/")

@@ -29,7 +29,7 @@ func importActiveBackend(ctx context.Context, s *Server, c *objectChange, spec k
 	if err != nil {
 		return invalid("%v", err)
 	}
-	s.awaitCatalog(ctx)
+	s.store().AwaitCatalog(ctx)
 	h, backend := s.Catalog.RolloutsOf(service), traffic.Name{Namespace: service.Namespace, Name: spec.Backend}
 	open := slices.ContainsFunc(h.Rollouts, func(v *canary.View) bool { return !v.State.Ended() })
 	switch {

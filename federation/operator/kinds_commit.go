@@ -117,7 +117,7 @@ func (o *objectsServer) write(
 	// "unchanged" is as durable as a write.
 	for _, b := range batches {
 		for _, c := range b.changes {
-			if err := s.follow(ctx, s.unseen(c.key())); err != nil {
+			if err := s.store().Adopt(ctx, c.key()); err != nil {
 				return reworded(err, "%s: %s", c.label())
 			}
 		}

@@ -35,7 +35,7 @@ func storeEndedRollout(ctx context.Context, s *Server, c *objectChange, _ *kinds
 		return err
 	}
 	namespace, _, _ := strings.Cut(c.Name, "/")
-	s.awaitCatalog(ctx)
+	s.store().AwaitCatalog(ctx)
 	if s.Catalog.RolloutsOf(catalog.ServiceName{Namespace: namespace, Name: spec.Service}).Active.Backend.Name != spec.To {
 		c.warnings = []string{fmt.Sprintf("no rollout starts, because the document's status says that it had ended (%.20s); "+
 			"to start it, run \"federator delete rollout %s\" and apply the document without its status", c.Ended, c.Name)}

@@ -9,7 +9,7 @@ import (
 
 // applyExternalServices writes external services, and warns of those that then have no effect.
 func applyExternalServices(ctx context.Context, s *Server, changes []*objectChange, _ *kindspb.ChangeRequest) error {
-	s.awaitCatalog(ctx)
+	s.store().AwaitCatalog(ctx)
 	written := map[string][]byte{}
 	for _, c := range changes {
 		written[c.Name] = c.Spec

@@ -172,7 +172,7 @@ func (s *Server) addIngressWarnings(ctx context.Context, batches []changeBatch, 
 	if len(keys) == 0 {
 		return
 	}
-	s.awaitCatalog(ctx)
+	s.store().AwaitCatalog(ctx)
 	if slices.ContainsFunc(batches, func(b changeBatch) bool { return b.kind.Name == kinds.KindStaticService }) {
 		s.Ingress.Store.RefreshAllImports()
 	}

@@ -21,7 +21,7 @@ import (
 // applyMaintenance judges the entries of a request together, because only together may they take out the last
 // healthy endpoint.
 func applyMaintenance(ctx context.Context, s *Server, changes []*objectChange, r *kindspb.ChangeRequest) error {
-	s.awaitCatalog(ctx)
+	s.store().AwaitCatalog(ctx)
 	services := maintenancerun.WithVersions(s.Catalog.Services())
 	ends := map[string]time.Time{}
 	for _, e := range s.Catalog.Maintenance() {
@@ -164,7 +164,7 @@ func drained(backends []catalog.Backend, index maintenance.Index) (out []catalog
 
 // deleteMaintenance warns of the endpoints that stay out of service, or return while they are unhealthy.
 func deleteMaintenance(ctx context.Context, s *Server, changes []*objectChange, _ *kindspb.ChangeRequest) error {
-	s.awaitCatalog(ctx)
+	s.store().AwaitCatalog(ctx)
 	deleted := map[string]*objectChange{}
 	for _, c := range changes {
 		c.warnings = nil

@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/wait"
 )
 
 // hasStatus reports whether the catalog judges the objects of a kind.
@@ -104,7 +101,7 @@ func (o *objectsServer) addStatusWarnings(ctx context.Context, batches []changeB
 			continue
 		}
 		if !dryRun {
-			o.server.awaitCatalog(ctx)
+			o.server.store().AwaitCatalog(ctx)
 		}
 		statuses, specs := o.server.statusesOf(b.kind, nil), map[string][]byte{}
 		for _, c := range b.changes {
@@ -139,18 +136,4 @@ func (s *Server) unknownServices(o *traffic.Object, planned *kindspb.ChangeRespo
 		}
 	}
 	return warnings
-}
-
-// awaitCatalog waits briefly until the catalog has the writes that this replica has applied.
-func (s *Server) awaitCatalog(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	var applied catalog.Version
-	s.Raft.Read(func(st *state.State) { applied = st.Version() })
-	behind := func() bool {
-		held := s.Catalog.Version(s.Self.Region)
-		return held.Epoch == applied.Epoch && held.Seq < applied.Seq
-	}
-	for behind() && wait.For(ctx, 2*time.Millisecond) {
-	}
 }

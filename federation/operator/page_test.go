@@ -18,6 +18,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/pages"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -73,7 +74,7 @@ func TestAListMayBeLongerThanAMessage(t *testing.T) {
 	parts := 0
 	w.must(pages.Each(t.Context(), &pb.ServicesRequest{Page: &pb.Page{}}, agent.Services, func(part *pb.ServicesResponse, _ bool) error {
 		parts++
-		if proto.Size(part) > maxPageBytes+64<<10 {
+		if proto.Size(part) > objectapi.MaxPageBytes+64<<10 {
 			t.Errorf("part %d has %d bytes", parts, proto.Size(part))
 		}
 		for _, s := range part.GetServices() {

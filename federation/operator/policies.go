@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )
@@ -31,7 +32,7 @@ const (
 
 // ListPolicies lists the policies by name.
 func (s *Server) ListPolicies(ctx context.Context, r *pb.ListPoliciesRequest) (*pb.ListPoliciesResponse, error) {
-	objects, err := s.objectsAs(ctx, r.GetConsistent())
+	objects, err := s.store().AllAs(ctx, r.GetConsistent())
 	if err != nil {
 		return nil, err
 	}
@@ -120,11 +121,11 @@ func clusterPolicyInfo(p *catalog.PolicyStanding) (*pb.ClusterPolicyInfo, error)
 
 // GetPolicy returns one policy.
 func (s *Server) GetPolicy(ctx context.Context, r *pb.GetPolicyRequest) (*pb.PolicyInfo, error) {
-	objects, err := s.objectsAs(ctx, r.GetConsistent())
+	objects, err := s.store().AllAs(ctx, r.GetConsistent())
 	if err != nil {
 		return nil, err
 	}
-	o, err := find(objects, catalog.KindPolicy, r.GetName())
+	o, err := objectapi.Find(objects, catalog.KindPolicy, r.GetName())
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +166,7 @@ func (s *Server) ApplyPolicy(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb
 	compare()
 	if out.Action == "unchanged" && !r.GetDryRun() {
 		// "Unchanged" acknowledges the write, so it must not rely on a replica that may lag.
-		if err := s.settled(ctx, key); err != nil {
+		if err := s.store().Settle(ctx, key); err != nil {
 			return nil, err
 		}
 		compare()
@@ -185,7 +186,7 @@ func (s *Server) ApplyPolicy(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb
 func (s *Server) DeletePolicy(ctx context.Context, r *pb.DeletePolicyRequest) (*pb.DeletePolicyResponse, error) {
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: r.GetName()}
 	if _, err := s.object(catalog.KindPolicy, r.GetName()); err != nil {
-		if err := s.settled(ctx, key); err != nil { // this replica may lag
+		if err := s.store().Settle(ctx, key); err != nil { // this replica may lag
 			return nil, err
 		}
 		if _, err := s.object(catalog.KindPolicy, r.GetName()); err != nil {

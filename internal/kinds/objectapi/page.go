@@ -1,4 +1,4 @@
-package operator
+package objectapi
 
 import (
 	"fmt"
@@ -10,24 +10,25 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
 
-// maxPageBytes limits the size of a page in bytes, not counting its last entry.
-const maxPageBytes = 1 << 20
+// MaxPageBytes limits the size of a page in bytes, not counting its last entry.
+const MaxPageBytes = 1 << 20
 
-// list returns the requested page of a list, and the cursor of the next page. It converts only the
+// Page returns the requested page of a list, and the cursor of the next page. It converts only the
 // entries of that page. If page is nil, it returns the whole list, or an error if that does not fit
 // into a message.
-func list[S any, T proto.Message](page *pb.Page, all []S, name func(S) string, entry func(S) T) (part []T, next string, err error) {
+func Page[S any, T proto.Message](page *pb.Page, all []S, name func(S) string, entry func(S) T) (part []T, next string, err error) {
 	from, err := begin(page, all, name)
 	if err != nil {
 		return nil, "", err
 	}
 	size := 0
 	for i := from; i < len(all); i++ {
-		if page != nil && (size >= maxPageBytes || page.GetSize() > 0 && len(part) >= int(page.GetSize())) {
+		if page != nil && (size >= MaxPageBytes || page.GetSize() > 0 && len(part) >= int(page.GetSize())) {
 			return part, strconv.Itoa(i-1) + " " + name(all[i-1]), nil
 		}
 		e := entry(all[i])
@@ -49,7 +50,7 @@ func begin[S any](page *pb.Page, all []S, name func(S) string) (int, error) {
 	place, last, ok := strings.Cut(page.GetAfter(), " ")
 	at, err := strconv.Atoi(place)
 	if !ok || err != nil || at < 0 {
-		return 0, invalid("page.after: expected the value of next_page, found %q", page.GetAfter())
+		return 0, apierror.Invalid("page.after: expected the value of next_page, found %q", page.GetAfter())
 	}
 	is := func(s S) bool { return name(s) == last }
 	if at < len(all) && is(all[at]) {
@@ -61,5 +62,5 @@ func begin[S any](page *pb.Page, all []S, name func(S) string) (int, error) {
 	return min(at, len(all)), nil // the entry was deleted, and the next one has its index
 }
 
-// itself is the conversion for lists whose entries are already converted.
-func itself[T proto.Message](entry T) T { return entry }
+// Itself is the conversion for lists whose entries are already converted.
+func Itself[T proto.Message](entry T) T { return entry }
