@@ -46,7 +46,7 @@ func TestARegionsReplicaActsForNoOtherRegion(t *testing.T) {
 	eu := west.admit(t, "eu-central", "a", "")
 	asia := west.admit(t, "asia-east", "a", "")
 	await.True(t, patience, "us-west and asia-east hear eu-central", func() bool {
-		return west.answers("eu-central") && asia.answers("eu-central")
+		return west.reach.answers("eu-central") && asia.reach.answers("eu-central")
 	})
 	ctx, c := deadline(t, patience), asia.federation(t, west)
 	seedOf := func(a *agent) *pb.Replica {

@@ -1,11 +1,9 @@
 package federation
 
 import (
-	"context"
 	"time"
 
 	"github.com/federator/federator/federation/internal/clock"
-	"github.com/federator/federator/internal/wait"
 )
 
 // openClock compares the machine's clock with those that heartbeats report, once gossip is open.
@@ -21,22 +19,4 @@ func (r *Replica) openClock() {
 		}
 		return peers
 	})
-}
-
-// logClock logs when the clock has been in doubt for a while, and when it is trusted again.
-func (r *Replica) logClock(ctx context.Context) error {
-	const warnAfter = 8 // seconds; longer than a starting replica waits for the others
-	doubted := 0
-	for wait.Poll(ctx, time.Second) {
-		err := r.clock.Err()
-		if err == nil {
-			if doubted >= warnAfter {
-				r.log.Info("the clock is trusted again")
-			}
-			doubted = 0
-		} else if doubted++; doubted == warnAfter {
-			r.log.Warn("the clock of this machine may be wrong; while this replica is the leader, key rotations and scheduled drills wait; check NTP on all replicas", "reason", err)
-		}
-	}
-	return nil
 }

@@ -102,7 +102,7 @@ func TestAReplicaThatIsStoppedWhileItLeavesIsMarked(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
-	b.left()
+	b.departure.left()
 	if err := b.stop(); err != nil && !errors.Is(err, ErrLeft) {
 		t.Fatal(err)
 	}

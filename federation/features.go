@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"sync"
 
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/lostclients"
@@ -14,11 +13,13 @@ import (
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/machine/hostendpoints"
 	"github.com/federator/federator/internal/machine/lookup"
 	"github.com/federator/federator/internal/machine/maintenancerun"
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/signals/loadreport"
+	"github.com/federator/federator/peering/port"
 )
 
 // listFeatures connects the features to the replica. A new feature adds one entry here. Check and
@@ -26,26 +27,29 @@ import (
 func (r *Replica) listFeatures() []feature.Feature {
 	region := r.info.Replica.Region
 	callers := provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance}
-	return []feature.Feature{
+	appliedHosts := hostendpoints.NewApplied(r.info.Replica, r.catalog, r.region, lookup.System, r.log)
+	examine := func(ctx context.Context) error { return r.health.Run(ctx, r.operatorServer().Examine) }
+	features := []feature.Feature{
 		eastwest.Feature(r.gatewayRegistrar(), &eastwest.Leader{Monitor: r.gateways, Raft: r.region, Regions: r.members.Regions, Log: r.log}),
 		lanes.Feature(lanes.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Others: r.members.Others, Log: r.log}),
 		r.load.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
+		r.drills.Feature(r.clock.Guard),
 		r.rollouts.Feature(callers.Meta),
 		r.taps(callers.Meta),
 		r.injection(),
-		r.ingressGateways(),
-		r.regionalRateLimits(),
-		r.keySetFailures(),
+	}
+	features = append(features, r.ingressFeatures()...)
+	return append(features,
 		r.plaintextSurveyor().Feature(),
-		r.publicDNSFeature(),
-		r.hostEndpoints(),
-		r.machineLeases(),
+		r.publicZone.Feature(),
+		hostendpoints.Feature(appliedHosts, r.fileHosts),
+		r.leases.Feature(r.port.Listener(port.Lease)),
 		external.Feature(r.external),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
 		lostclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
-		r.healthMonitor(),
-	}
+		feature.Feature{Run: []func(context.Context) error{examine}},
+	)
 }
 
 // openFeatures builds the parts of features that other components use, such as xDS and Kubernetes.
@@ -68,20 +72,4 @@ func (r *Replica) openFeatures() error {
 		r.metrics.Register(errorfailover.NewCollector(r.catalog, r.info.Replica.Region)),
 		r.rollouts.Register(r.metrics),
 	)
-}
-
-// leadFeatures starts what the features do on the leader.
-func (r *Replica) leadFeatures(ctx context.Context, duties *sync.WaitGroup, inputs func() objectInputs) {
-	for _, f := range r.features {
-		if f.Lead != nil {
-			duties.Go(func() { f.Lead(ctx) })
-		}
-		for _, task := range f.Tasks {
-			do := task.Do
-			if task.OnlyAfterChange {
-				do = onChange(inputs, withoutDeadline(do))
-			}
-			duties.Go(func() { r.every(ctx, task.Every, task.Name, do) })
-		}
-	}
 }

@@ -1,10 +1,7 @@
 package federation
 
 import (
-	"cmp"
-
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/reachability"
 	"github.com/federator/federator/internal/eastwest"
 )
@@ -30,12 +27,4 @@ func (r *Replica) gatewayRegistrar() *eastwest.Registrar {
 			return r.kube.GatewayBalancer()
 		},
 	}
-}
-
-// gatewayNamespace returns the namespace in the SPIFFE ID of this replica's gateways.
-func (r *Replica) gatewayNamespace() string {
-	if r.pod != nil {
-		return r.pod.Namespace
-	}
-	return cmp.Or(r.cfg.Kubernetes.Namespace, kubecluster.DefaultNamespace)
 }

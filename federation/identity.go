@@ -27,6 +27,7 @@ import (
 // them.
 func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	self := r.info.Replica
+	r.names = namesOf(r.cfg, self, r.pod)
 	r.log = log.With("region", self.Region, "replica", self.Name)
 	if r.unsaved != nil {
 		r.log.Warn("the new address of this replica could not be written to its data directory", "error", r.unsaved)
@@ -41,7 +42,7 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	if r.keys, err = r.dir.Keys(); err != nil {
 		return err
 	}
-	if err := r.checkConsistent(); err != nil {
+	if err := r.dir.CheckConsistent(r.info, r.keys); err != nil {
 		return err
 	}
 	if err := r.dir.RemoveFoundingKey(); err != nil {
@@ -67,15 +68,16 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	}
 	r.addrs.Members, r.addrs.Peers, r.addrs.Log = r.members, r.peers, r.log
 	r.region = consensus.New(r.members, r.peers, r.log)
+	r.departure = &departure{dir: r.dir, region: r.region, members: r.members, log: r.log, leaving: make(chan struct{})}
 	r.ready = &readiness.Readiness{Region: r.region, Where: &r.addrs, Log: r.log}
 	r.certs = &issuer.Issuer{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Source: r.keys.Source, Verifier: r.verifier, Dir: r.dir, Clock: r.clock,
 		Founded: r.founded, Log: r.log, LeafLifetime: time.Duration(r.cfg.LeafLifetime), WorkloadLifetime: time.Duration(r.cfg.Kubernetes.SVIDLifetime),
-		SharedName: r.xdsName(), XDSAddress: r.xdsAddress(), WebhookName: r.webhookName(),
-		GatewayNamespace: r.gatewayNamespace(), GatewayLifetime: r.cfg.Kubernetes.Sidecars.Lifetime(),
+		SharedName: r.names.xds, XDSAddress: r.names.xdsAddress, WebhookName: r.names.webhook,
+		GatewayNamespace: r.names.namespace, GatewayLifetime: r.cfg.Kubernetes.Sidecars.Lifetime(),
 	}
 	r.authority = &registry.Registry{
-		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs, Answers: r.answers, Silent: r.silent, Log: r.log,
+		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs, Answers: r.reach.answers, Silent: r.reach.silent, Log: r.log,
 	}
 	r.rotator = &rotator.Rotator{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Certs: r.certs, Authority: r.authority, Seal: r.keys.Seal, Founded: r.founded, Log: r.log,

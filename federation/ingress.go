@@ -1,63 +1,91 @@
 package federation
 
 import (
-	"context"
-	"time"
+	"google.golang.org/grpc"
 
+	"github.com/federator/federator/dns"
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
-	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/ingress/publicdns"
+	"github.com/federator/federator/internal/ingress/ratelimit"
+	"github.com/federator/federator/internal/xds"
 )
 
-// openIngress creates the store of the Gateways that this replica serves.
+// openIngress creates the store of the Gateways that this replica serves, and its part in public DNS.
 func (r *Replica) openIngress() error {
-	r.applied = compile.NewFollower(r.catalog, r.ingressCluster())
-	r.ingress = r.applied.Store
+	cluster := ""
+	if r.cfg.Kubernetes.Ingress.Enabled {
+		cluster = r.info.Replica.Cluster
+	}
+	r.ingress = compile.NewFollower(r.catalog, cluster)
+	replicas := publicdns.Replicas{
+		Self:    r.info.Replica,
+		All:     r.members.All,
+		Connect: r.peers.Client,
+		Own:     func() []publicdns.Connection { return publicdns.Connections(r.xds.Ingresses()) },
+	}
+	r.publicZone = publicdns.NewZone(r.cfg.PublicDNS, replicas, r.ingress.Store, r.catalog, r.log)
 	return nil
 }
 
-// ingressCluster returns the Kubernetes cluster whose Gateways this replica serves, or "".
-func (r *Replica) ingressCluster() string {
-	if !r.cfg.Kubernetes.Ingress.Enabled {
-		return ""
-	}
-	return r.info.Replica.Cluster
-}
-
-// ingressGateways is the feature that compiles the operators' Gateways, and explains all of them.
-func (r *Replica) ingressGateways() feature.Feature {
-	follow := func(ctx context.Context) error {
-		for !r.ready.Loaded() {
-			if !wait.For(ctx, 20*time.Millisecond) {
-				return nil
-			}
-		}
-		r.applied.Run(ctx)
-		return nil
-	}
+// ingressFeatures connects the checks of Gateways, regional rate limits and the reports on key sets.
+func (r *Replica) ingressFeatures() []feature.Feature {
+	gateways := &ingresscheck.Gateways{Follower: r.ingress, Faults: r.xds.IngressFaults}
 	expiries := &ingresscheck.ExpiryWatch{
 		Self:    r.info.Replica,
 		Catalog: r.catalog,
-		Store:   r.applied.Store,
-		Envoys:  r.clusterEnvoys,
+		Store:   r.ingress.Store,
+		Envoys:  r.publicZone.Replicas.Envoys,
 		Raft:    r.region,
 		Log:     r.log,
 	}
-	return feature.Feature{
-		Run: []func(context.Context) error{follow, expiries.Run},
-		Snapshot: func() feature.Snapshot {
-			return ingresscheck.FederationSnapshot{
-				Snapshot: ingresscheck.Snapshot{Source: r.ingress, Faults: r.xds.IngressFaults},
-				Expiries: func() []ingresscheck.ClusterExpiries { return ingresscheck.StoredExpiries(r.catalog) },
+	limits := ratelimit.New(ratelimit.Config{
+		Self:         r.info.Replica.Name,
+		Region:       ratelimit.Region{Siblings: r.members.Siblings, Dial: r.peers.Dial},
+		Gateways:     r.ingress.Store,
+		ServerLimits: r.xds.RateLimitsOf,
+		Caller:       xds.CallerOf,
+		Metrics:      r.metrics,
+	})
+	siblings := func() (conns []grpc.ClientConnInterface) {
+		for _, sibling := range r.members.Siblings() {
+			if conn, err := r.peers.Client(sibling); err == nil {
+				conns = append(conns, conn)
 			}
-		},
+		}
+		return conns
+	}
+	keySets := ingresscheck.KeySetConfig{Gateway: r.ingress.Store.Gateway, Siblings: siblings, Caller: xds.CallerOf}
+	return []feature.Feature{
+		ingresscheck.Feature(gateways, expiries, r.ready.Loaded),
+		limits.Feature(),
+		ingresscheck.NewKeySetReports(keySets).Feature(),
 	}
 }
 
-func (r *Replica) clusterEnvoys(ctx context.Context) (envoys []ingresscheck.Envoy) {
-	for _, e := range r.public.replicas.Envoys(ctx) {
-		envoys = append(envoys, ingresscheck.Envoy{Gateway: e.Gateway, Status: e.Status})
+// openPublicDNS creates the server of the public zone, if this replica has one.
+func (r *Replica) openPublicDNS() (err error) {
+	if len(r.cfg.PublicDNS.Listen) == 0 {
+		return nil
 	}
-	return envoys
+	refused := func(refusals []dns.Refusal) {
+		var obstacles []string
+		for _, refusal := range refusals {
+			obstacle := addresses.Obstacle("public DNS", refusal.Address.String(), "choose another address", refusal.Err, interfaces.HolderOf)
+			obstacles = append(obstacles, "waiting for "+obstacle)
+		}
+		r.publicZone.SetObstacles(obstacles)
+	}
+	base := dns.Config{
+		Own:        catalog.Locality{Region: r.info.Replica.Region},
+		Refused:    refused,
+		Logger:     r.log.With("zone", r.cfg.PublicDNS.Zone),
+		Registerer: r.metrics,
+	}
+	r.publicDNS, err = dns.NewPublic(r.cfg.PublicDNS, base, r.catalog)
+	return err
 }

@@ -268,7 +268,7 @@ func TestSilentRegionsAreRemovedAndPassedOver(t *testing.T) {
 	_, _ = south.stop(), north.stop()
 	await.Until(t, 2*patience, "two of three that agree by themselves", func() error { return remove(east, "north", false) })
 	_ = east.stop()
-	await.True(t, patience, "both are silent", func() bool { return west.silent("east") && west.silent("south") })
+	await.True(t, patience, "both are silent", func() bool { return west.reach.silent("east") && west.reach.silent("south") })
 	refusedWith(t, remove(west, "south", false), "east cannot be reached")
 	await.Until(t, 2*patience, "a removal without the silent one", func() error { return remove(west, "south", true) })
 }

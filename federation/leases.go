@@ -6,9 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/machine/leases"
-	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/source/probe"
 )
 
@@ -21,7 +19,7 @@ func (r *Replica) openLeases(c *publisher.Config, once func(context.Context, pro
 		Owner:     func() string { return r.publisher.Owner() },
 		Upgraded:  func() bool { return r.region.Understands(state.MachineProtocol) },
 		HasLeader: c.HaveLeader,
-		CatchUp:   r.catchUp,
+		CatchUp:   r.follower.catchUp,
 		Probe:     once,
 		TTL:       time.Duration(*r.cfg.DNS.TTL),
 		Log:       r.log,
@@ -29,8 +27,4 @@ func (r *Replica) openLeases(c *publisher.Config, once func(context.Context, pro
 	c.Machines = r.leases
 	c.MergeKubernetes = r.cfg.Kubernetes.MergeWithServicesFile
 	return r.metrics.Register(r.leases.Collector())
-}
-
-func (r *Replica) machineLeases() feature.Feature {
-	return r.leases.Feature(r.port.Listener(port.Lease))
 }

@@ -3,9 +3,13 @@ package federation
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"sync"
 	"time"
 
+	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -16,44 +20,55 @@ var ErrLeft = errors.New("this replica has left its region")
 // until they have committed its removal.
 const leaveWithin = 30 * time.Second
 
+// departure follows the end of this replica's membership: it leaves its region, or is removed from it.
+type departure struct {
+	dir     datadir.Dir
+	region  *consensus.Region
+	members *membership.Members
+	log     *slog.Logger
+
+	leaving  chan struct{} // closed when the replica has left
+	leftOnce sync.Once
+}
+
 // markLeft records in the data directory that the replica is no longer a member.
-func (r *Replica) markLeft() {
-	if err := r.dir.MarkLeft(); err != nil { // leave tries again
-		r.log.Error("could not record in the data directory that this replica has left; do not start it again", "error", err)
+func (d *departure) markLeft() {
+	if err := d.dir.MarkLeft(); err != nil { // leave tries again
+		d.log.Error("could not record in the data directory that this replica has left; do not start it again", "error", err)
 	}
 }
 
 // left marks the data directory, and signals leave to end the run.
-func (r *Replica) left() {
-	r.leftOnce.Do(func() {
-		r.markLeft()
-		close(r.leaving)
+func (d *departure) left() {
+	d.leftOnce.Do(func() {
+		d.markLeft()
+		close(d.leaving)
 	})
 }
 
 // leave stops a replica that has left, once its region no longer needs it.
-func (r *Replica) leave(ctx context.Context) error {
+func (d *departure) leave(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-r.leaving:
+	case <-d.leaving:
 	}
-	for end := time.Now().Add(leaveWithin); time.Now().Before(end) && !r.removalCommitted(); {
+	for end := time.Now().Add(leaveWithin); time.Now().Before(end) && !d.removalCommitted(); {
 		if !wait.For(ctx, consensus.AnnounceEvery) {
 			break
 		}
 	}
-	return errors.Join(ErrLeft, r.dir.MarkLeft())
+	return errors.Join(ErrLeft, d.dir.MarkLeft())
 }
 
 // isRemoved reports whether this replica knows that it is no longer a member, and so gets no more changes.
-func (r *Replica) isRemoved() bool {
-	unknown, _, _ := r.region.Standing()
-	return unknown || r.members.IsRemoved()
+func (d *departure) isRemoved() bool {
+	unknown, _, _ := d.region.Standing()
+	return unknown || d.members.IsRemoved()
 }
 
 // removalCommitted reports whether the region no longer needs this replica's vote, or has no other replicas.
-func (r *Replica) removalCommitted() bool {
-	unknown, _, _ := r.region.Standing()
-	return unknown || len(r.members.Siblings()) == 0
+func (d *departure) removalCommitted() bool {
+	unknown, _, _ := d.region.Standing()
+	return unknown || len(d.members.Siblings()) == 0
 }

@@ -15,7 +15,7 @@ func (r *Replica) openLive(operators *operator.Server, access *rpc.Access) {
 	c := live.Config{
 		Catalog: r.catalog, Operator: operators, TrustDomain: r.info.TrustDomain,
 		Ramp: operators.Ramp, RequireRole: access.RequireRole, StaleReason: r.region.StaleReason,
-		Zone: r.cfg.Zone, Health: r.health, Ingress: r.ingress, External: r.external, Plaintext: r.plaintextCalls,
+		Zone: r.cfg.Zone, Health: r.health, Ingress: r.ingress.Store, External: r.external, Plaintext: r.load.PlaintextCalls,
 		PlaintextCallers: r.plaintextSurveyor().Callers,
 		XDSServers: func(ctx context.Context) []*pb.XDSServer {
 			return r.xds.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})

@@ -1,14 +1,12 @@
 package federation
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"time"
 
 	"google.golang.org/grpc"
@@ -30,10 +28,12 @@ import (
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/machine/hostendpoints"
 	"github.com/federator/federator/internal/machine/lookup"
+	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/kube"
 	kubeexports "github.com/federator/federator/kube/exports"
@@ -66,7 +66,7 @@ func (r *Replica) openImports() (err error) {
 		Region: self.Region, Sink: r.tee, Dial: r.peers.Dial,
 		PeerAddress: self.PeerAddress, GossipAddress: self.GossipAddress, Protocol: state.Protocol,
 		Epoch:     func() uint64 { return r.catalog.Version(self.Region).Epoch },
-		Directory: r.imports, Changed: r.changed, Removed: r.members.Removed,
+		Directory: r.follower.imports, Changed: r.follower.changed, Removed: r.members.Removed,
 		Logger: r.log.WithGroup("link"), Registerer: r.metrics,
 	})
 	return err
@@ -104,6 +104,7 @@ func (r *Replica) openGossip(ctx context.Context) error {
 		_ = conn.Close()
 	}
 	r.addrs.Gossip = r.gossip
+	r.reach = reach{members: r.members, gossip: r.gossip, importer: r.importer}
 	r.clocks.Store(r.gossip)
 	return err
 }
@@ -125,14 +126,14 @@ func (r *Replica) openHealth() error {
 	checker := probe.NewChecker()
 	checker.Dial = r.addrs.MarkOffline(checker.Dial)
 	once := r.probeFault.watch(ignoreInterrupted(checker.Once, r.addrs.AddressLost))
-	r.observer = reachability.New(r.catalog, gossipView{r}, r.drills.UnlessCutOff(once), r.log)
+	r.observer = reachability.New(r.catalog, &r.reach, r.drills.UnlessCutOff(once), r.log)
 	r.observer.Tunnels = r.tunnelTo
 	c := publisher.Config{
 		Self: r.info.Replica, Catalog: r.catalog, Ledger: publisher.NewRaftLedger(r.info.Replica.Name, r.region.Write), Gossip: r.gossip,
 		Alive:       r.gossip.Alive,
 		HaveLeader:  func() bool { _, ok := r.region.Leader(); return ok },
 		Understands: r.region.Understands,
-		CatchUp:     r.catchUp,
+		CatchUp:     r.follower.catchUp,
 		Log:         r.log,
 	}
 	if r.cfg.Services != "" {
@@ -148,7 +149,7 @@ func (r *Replica) openHealth() error {
 		var err error
 		r.kube, err = kubecluster.Open(kubecluster.Config{
 			Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace, Rights: r.rights, Sidecars: k.Sidecars.Enabled,
-			Ingress: r.ingress, External: r.external, TLS: r.tls(),
+			Ingress: r.ingress.Store, External: r.external, TLS: r.tls(),
 			Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded, PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		})
 		if err != nil {
@@ -157,7 +158,9 @@ func (r *Replica) openHealth() error {
 		r.rights = r.kube.Rights
 		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: kubeexports.Origin, Source: r.kube.Exports})
 	}
-	c.Feeds = append(c.Feeds, r.publicFeeds()...)
+	if r.cfg.PublicDNS.Zone != "" {
+		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: publiczone.Source, Source: &r.publicZone.Source})
+	}
 	if err := r.openLeases(&c, once); err != nil {
 		return err
 	}
@@ -165,53 +168,17 @@ func (r *Replica) openHealth() error {
 	return nil
 }
 
-// gossipView is what the observer needs of gossip.
-type gossipView struct{ r *Replica }
-
-func (v gossipView) Reach() (map[string]bool, bool) { return v.r.gossip.Reach() }
-
-func (v gossipView) RTTs() map[string]time.Duration {
-	out := map[string]time.Duration{}
-	for _, region := range v.r.members.Others() {
-		if rtt := v.r.gossip.RTT(region); rtt > 0 {
-			out[region] = rtt
-		}
-	}
-	return out
-}
-
-func (r *Replica) xdsPort() int {
-	return xdsserver.Number(r.cfg.Listen.XDSPort, cmp.Or(r.cfg.Listen.Peer, r.info.Replica.PeerAddress))
-}
-
-// xdsName returns the name that xDS clients dial to reach any replica, or "" if this replica does not serve
-// xDS.
-func (r *Replica) xdsName() string {
-	switch {
-	case r.xdsPort() == 0:
-		return ""
-	case r.pod != nil: // the headless Service, which is called alike in every cluster
-		return "federator-peers." + r.pod.Namespace + ".svc"
-	}
-	return "xds." + r.cfg.Zone
-}
-
-// xdsAddress returns the address that xDS clients use instead of the peer address, if one is configured.
-func (r *Replica) xdsAddress() netip.Addr {
-	address, _ := netip.ParseAddr(r.cfg.Advertise.XDS)
-	return address.Unmap()
-}
-
 func (r *Replica) openXDS() error {
 	host, _, err := net.SplitHostPort(r.port.Addr().String())
 	r.xds = &xdsserver.Server{
 		Server: xds.New(xds.Config{
-			Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics, Reported: r.receiveLoad,
-			GatewayNamespace: r.gatewayNamespace(), Local: r.kube.Directory(), Ingress: r.ingress, External: r.external, Signals: r.receiveGolden,
-			SyncIngress: r.applied.Sync,
+			Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics,
+			Reported:         func(report lrs.Report) { report.CountIn(r.load) },
+			GatewayNamespace: r.names.namespace, Local: r.kube.Directory(), Ingress: r.ingress.Store, External: r.external, Signals: r.load.ReceiveGolden,
+			SyncIngress: r.ingress.Sync,
 		}),
-		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.xdsPort(), SharedName: r.xdsName(), InPod: r.pod != nil,
-		Advertised: r.xdsAddress(), Removed: r.isRemoved,
+		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.names.xdsPort, SharedName: r.names.xds, InPod: r.pod != nil,
+		Advertised: r.names.xdsAddress, Removed: r.departure.isRemoved,
 	}
 	if r.kube != nil {
 		r.xds.Refused = r.kube.TellRefusal
@@ -225,15 +192,15 @@ func (r *Replica) openXDS() error {
 const callWorkers = 24
 
 func (r *Replica) openServers() (err error) {
-	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.role, Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
-	intercept := grpc.ChainUnaryInterceptor(r.markStaleReads, hide.FromViewers(access.RequireRole))
+	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.members.OperatorRole, Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
+	intercept := grpc.ChainUnaryInterceptor(r.region.MarkStaleReads, hide.FromViewers(access.RequireRole))
 	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept}
 	if r.servers, err = rpc.NewServersWith(access, r.metrics, options...); err != nil {
 		return err
 	}
 	server, err := replication.NewServer(replication.ServerConfig{
 		Region: r.info.Replica.Region, Replica: r.info.Replica.Name,
-		Exports: exports{Feed: r.feed, region: r.info.Replica.Region, publishes: r.publishes},
+		Exports: exports{Feed: r.feed, name: r.info.Replica.Region, region: r.region},
 		Caller:  callerOf, Removed: r.members.Removed, Heard: func(c replication.Caller, peerAddress, gossipAddress string) {
 			r.members.Heard(catalog.Replica{Name: c.Replica, Region: c.Region, PeerAddress: peerAddress, GossipAddress: gossipAddress})
 		},
@@ -253,6 +220,9 @@ func (r *Replica) openServers() (err error) {
 	for _, f := range r.features {
 		if f.Register != nil {
 			f.Register(r.servers.Main)
+		}
+		if f.RegisterForEnvoys != nil {
+			r.xds.Register = append(r.xds.Register, f.RegisterForEnvoys)
 		}
 	}
 	operators := r.operatorServer()
@@ -290,14 +260,10 @@ func callerOf(ctx context.Context) (replication.Caller, error) {
 	return replication.Caller{Region: id.Region, Replica: id.Name}, nil
 }
 
-func (r *Replica) publishes() (ok bool) {
-	r.region.Read(func(s *state.State) { ok = s.Publishes() })
-	return ok
-}
-
 // openListeners opens the listeners for operators and clients: the Unix socket, HTTP and DNS.
 func (r *Replica) openListeners(ctx context.Context) (err error) {
-	if err := r.openSocket(); err != nil {
+	r.socket = localSocket{path: r.cfg.Listen.Socket, log: r.log}
+	if err := r.socket.open(); err != nil {
 		return err
 	}
 	if r.cfg.Listen.HTTP != "off" {
@@ -307,8 +273,8 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 		return err
 	}
 	var servers drillrun.Tallies
-	if r.public.server != nil {
-		servers = append(servers, r.public.server)
+	if r.publicDNS != nil {
+		servers = append(servers, r.publicDNS)
 	}
 	listen := r.cfg.Listen.DNS
 	if len(listen) == 0 && r.info.Replica.DNSAddress != "" {

@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"context"
 	"net"
 	"slices"
 	"strings"
@@ -33,12 +32,12 @@ func (r *Replica) operatorServer() *operator.Server {
 		Diagnostics: &diagnose.Diagnostics{Members: r.members, Peers: r.peers, Alive: r.gossip.Alive, Publisher: r.publisher, Panics: &r.panics, Features: r.features},
 
 		Health:   r.health,
-		Traffic:  r.measuredTraffic,
+		Traffic:  r.load.Store.Traffic,
 		Rollouts: r.rollouts,
 		Sidecars: r.plaintextSurveyor(),
-		Ingress:  &ingresscheck.Gateways{Follower: r.applied, Local: r.kube.Directory(), Faults: r.xds.IngressFaults},
+		Ingress:  &ingresscheck.Gateways{Follower: r.ingress, Local: r.kube.Directory(), Faults: r.xds.IngressFaults},
 
-		MarkLeft: r.markLeft, Left: r.left,
+		MarkLeft: r.departure.markLeft, Left: r.departure.left,
 		Now: r.clock.Now, Log: r.log,
 	}
 	c.Ramp = func(service catalog.ServiceName) locality.Factors {
@@ -61,11 +60,6 @@ func (r *Replica) operatorServer() *operator.Server {
 		c.MissingRights = r.missingPermissions
 	}
 	return operator.New(c)
-}
-
-// watchPanics records for check since when each service has been in panic mode.
-func (r *Replica) watchPanics(ctx context.Context) error {
-	return r.panics.Run(ctx, r.members.Self, r.catalog)
 }
 
 // missingPermissions returns the permissions that the Kubernetes API server denies to this replica.

@@ -6,13 +6,11 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/internal/region/membership"
-	"github.com/federator/federator/internal/wait"
 )
 
 // Process connects a replica to the process that runs it. All fields are optional.
@@ -99,23 +97,6 @@ func (r *Replica) applyReloads(ctx context.Context) error {
 				r.moved = a
 				return addresses.ErrMoved
 			}
-		}
-	}
-}
-
-// reportReadiness reports the replica's readiness to the process.
-func (r *Replica) reportReadiness(ctx context.Context) error {
-	if r.process.Waiting == nil {
-		return nil
-	}
-	told := []string{"to be told"}
-	for {
-		if now := r.ready.WaitingFor(); !slices.Equal(now, told) {
-			r.process.Waiting(now)
-			told = now
-		}
-		if !wait.Poll(ctx, 100*time.Millisecond) {
-			return nil
 		}
 	}
 }

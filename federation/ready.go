@@ -39,7 +39,7 @@ func (r *Replica) answer(ctx context.Context) error {
 		if since.IsZero() {
 			since = time.Now()
 		}
-		if r.region.IsCurrent() && r.importsKnown() && r.observer.Knows(r.members.Others()) && r.gateways.Settled() && r.vipsKnown() && r.sourceKnown() || time.Since(since) > startupWait {
+		if r.region.IsCurrent() && r.members.AllImported() && r.observer.Knows(r.members.Others()) && r.gateways.Settled() && r.vipsKnown() && r.sourceKnown() || time.Since(since) > startupWait {
 			break
 		}
 	}
@@ -48,8 +48,8 @@ func (r *Replica) answer(ctx context.Context) error {
 	if r.dns != nil {
 		g.Go(func() error { return r.dns.Run(ctx) })
 	}
-	if r.public.server != nil {
-		g.Go(func() error { return r.public.server.Run(ctx) })
+	if r.publicDNS != nil {
+		g.Go(func() error { return r.publicDNS.Run(ctx) })
 	}
 	g.Go(func() error { return r.drills.Sampler.Run(ctx) })
 	return g.Wait()
@@ -66,38 +66,14 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 	}
 	patience, cancel := context.WithTimeout(ctx, xdsStartupWait)
 	defer cancel()
-	for r.catchUp(patience) != nil && wait.For(patience, time.Second) {
+	for r.follower.catchUp(patience) != nil && wait.For(patience, time.Second) {
 	}
-	for !r.importsKnown() && wait.For(patience, 20*time.Millisecond) {
+	for !r.members.AllImported() && wait.For(patience, 20*time.Millisecond) {
 	}
 	for start := time.Now(); !r.gateways.Settled() && time.Since(start) < startupWait && wait.For(ctx, 20*time.Millisecond); {
 	}
-	r.applied.Sync()
+	r.ingress.Sync()
 	return r.xds.Run(ctx)
-}
-
-// catchUp waits until the catalog has every change that the local region has committed.
-func (r *Replica) catchUp(ctx context.Context) error {
-	if err := r.region.CatchUp(ctx); err != nil {
-		return err
-	}
-	var agreed catalog.Version
-	r.region.Read(func(s *state.State) { agreed = s.Version() })
-	for r.catalog.Version(r.info.Replica.Region).Compare(agreed) < 0 {
-		if !wait.For(ctx, 10*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-func (r *Replica) importsKnown() bool {
-	for _, region := range r.members.Others() {
-		if r.catalog.Version(region) == (catalog.Version{}) {
-			return false
-		}
-	}
-	return true
 }
 
 // sourceKnown reports whether the services of the local cluster are loaded, if the replica has a source. After

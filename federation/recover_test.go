@@ -50,7 +50,7 @@ func TestARestoredAuthorityPublishesATrustListThatOthersTake(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
-	await.True(t, patience, "eu trusts", func() bool { return eu.importsKnown() })
+	await.True(t, patience, "eu trusts", func() bool { return eu.members.AllImported() })
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +40,7 @@ import (
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/ingress/publicdns"
 	"github.com/federator/federator/internal/machine/hostendpoints"
 	"github.com/federator/federator/internal/machine/leases"
 	"github.com/federator/federator/internal/region/consensus"
@@ -61,6 +61,7 @@ type Replica struct {
 	cfg     Config
 	info    datadir.ReplicaInfo
 	dir     datadir.Dir
+	names   names
 	log     *slog.Logger
 	metrics *prometheus.Registry
 	started time.Time
@@ -91,10 +92,13 @@ type Replica struct {
 	guard     *identity.Guard
 	gate      *port.Gate
 	port      *port.Port
-	socket    net.Listener
+	socket    localSocket
 	http      net.Listener
 	peers     *membership.Peers
 	region    *consensus.Region
+	departure *departure
+	follower  *follower
+	reach     reach
 	importer  *replication.Importer
 	gossip    *gossip.Gossip
 	clocks    atomic.Pointer[gossip.Gossip] // the same, for handshakes: Raft dials before it is open
@@ -122,20 +126,17 @@ type Replica struct {
 	ready  *readiness.Readiness
 
 	// A feature has a field of its own only if other components use it; see features.go.
-	features []feature.Feature
-	gateways *eastwest.Monitor
-	leases   *leases.Keeper
-	load     *loadreport.Exchange
-	rollouts *rolloutrun.Runner
-	ingress  *compile.Store
-	external *external.Directory
-	applied  *compile.Follower
-	public   publicZone
+	features   []feature.Feature
+	gateways   *eastwest.Monitor
+	leases     *leases.Keeper
+	load       *loadreport.Exchange
+	rollouts   *rolloutrun.Runner
+	ingress    *compile.Follower
+	external   *external.Directory
+	publicZone *publicdns.Zone
+	publicDNS  *dns.Server // nil unless the replica serves that zone
 
-	changed  chan struct{} // tells the importer that the directory changed
-	founded  chan struct{} // closed when the founding commands are written, if any
-	leaving  chan struct{} // closed when the replica has left
-	leftOnce sync.Once
+	founded chan struct{} // closed when the founding commands are written, if any
 }
 
 // Pod describes the StatefulSet pod that a replica runs in.
@@ -167,7 +168,7 @@ func RunIn(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, process 
 func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, process Process, look func() (interfaces.Machine, error)) error {
 	previous := &addresses.Tracker{}
 	for {
-		r := &Replica{cfg: cfg, pod: pod, process: process, dir: datadir.Dir(cfg.DataDir), started: time.Now(), changed: make(chan struct{}, 1), leaving: make(chan struct{}), founded: make(chan struct{})}
+		r := &Replica{cfg: cfg, pod: pod, process: process, dir: datadir.Dir(cfg.DataDir), started: time.Now(), founded: make(chan struct{})}
 		r.addrs.Look = look
 		r.addrs.Resume(previous)
 		if pod != nil {
@@ -209,7 +210,7 @@ func (r *Replica) close() error {
 	if r.peers != nil {
 		r.peers.Close()
 	}
-	for _, l := range []net.Listener{r.socket, r.http} {
+	for _, l := range []net.Listener{r.socket.listener, r.http} {
 		if l != nil {
 			_ = l.Close() // a server that ran has closed it already
 		}

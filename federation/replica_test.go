@@ -111,7 +111,7 @@ func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time)
 	socket := filepath.Join(t.TempDir(), "s")
 	cfg.DataDir, cfg.Listen.HTTP, cfg.Listen.Socket = p.DataDir, "off", socket
 	cfg = cfg.WithDefaults()
-	r := &Replica{cfg: cfg, wallClock: wallClock, dir: datadir.Dir(cfg.DataDir), started: time.Now(), changed: make(chan struct{}, 1), leaving: make(chan struct{}), founded: make(chan struct{})}
+	r := &Replica{cfg: cfg, wallClock: wallClock, dir: datadir.Dir(cfg.DataDir), started: time.Now(), founded: make(chan struct{})}
 	if err := r.open(t.Context(), log); err != nil {
 		_ = r.close()
 		t.Fatal(err)
@@ -367,7 +367,7 @@ func TestTheGossipKeyIsRotatedEverywhere(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
-	await.True(t, patience, "they know each other", func() bool { return west.importsKnown() && eu.importsKnown() })
+	await.True(t, patience, "they know each other", func() bool { return west.members.AllImported() && eu.members.AllImported() })
 	old := west.keystore.Ring.List()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

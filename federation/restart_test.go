@@ -31,7 +31,7 @@ func reopen(t *testing.T, a *agent) *Replica {
 	if err := a.stop(); err != nil {
 		t.Fatal(err)
 	}
-	r := &Replica{cfg: a.cfg, dir: datadir.Dir(a.cfg.DataDir), started: time.Now(), changed: make(chan struct{}, 1)}
+	r := &Replica{cfg: a.cfg, dir: datadir.Dir(a.cfg.DataDir), started: time.Now()}
 	t.Cleanup(func() { _ = r.close() })
 	if err := r.openDirectory(); err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func TestACatalogThatIsAheadDoesNotCopyTheRaftState(t *testing.T) {
 	if err := r.tee.Reset(ahead); err != nil {
 		t.Fatal(err)
 	}
-	pull := testing.AllocsPerRun(1000, func() { _ = r.pull() })
+	pull := testing.AllocsPerRun(1000, func() { _ = r.follower.pull() })
 	if copying := testing.AllocsPerRun(1000, func() { r.region.Own() }); pull > copying/2 {
 		t.Errorf("an update of the catalog makes %v allocations, and a copy of the state %v", pull, copying)
 	}

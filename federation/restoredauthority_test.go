@@ -19,7 +19,7 @@ func TestARestoredAuthorityForgetsNothingThatTheOthersKnow(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
-	await.True(t, patience, "eu trusts", func() bool { return eu.importsKnown() })
+	await.True(t, patience, "eu trusts", func() bool { return eu.members.AllImported() })
 	key, err := identity.NewSealKey()
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestARestoredAuthorityAdmitsARegionThatOnlyItsCertificateProves(t *testing.
 		t.Fatal(err)
 	}
 	eu := west.admit(t, "eu-central", "a", "")
-	await.True(t, patience, "eu knows west", func() bool { return eu.importsKnown() })
+	await.True(t, patience, "eu knows west", func() bool { return eu.members.AllImported() })
 	_ = west.stop()
 	p := place(t, "us-west", "a")
 	p.PeerAddress, p.GossipAddress = west.info.Replica.PeerAddress, west.info.Replica.GossipAddress

@@ -12,14 +12,6 @@ import (
 	"github.com/federator/federator/internal/sidecar/webhook"
 )
 
-// webhookName returns the name that the API server dials to reach any replica, or "" without sidecars.
-func (r *Replica) webhookName() string {
-	if !r.cfg.Kubernetes.Sidecars.Enabled {
-		return ""
-	}
-	return inject.ServerName(r.gatewayNamespace())
-}
-
 // injection is the feature that adds sidecars to the cluster's pods, and gives them long certificates.
 func (r *Replica) injection() feature.Feature {
 	if !r.cfg.Kubernetes.Sidecars.Enabled {
@@ -29,7 +21,7 @@ func (r *Replica) injection() feature.Feature {
 	self := r.info.Replica
 	core := r.kube.API.CoreInformers.Core().V1()
 	server := &webhook.Server{
-		Options: r.cfg.Kubernetes.Sidecars, Core: r.kube.API.Core, Namespace: r.gatewayNamespace(),
+		Options: r.cfg.Kubernetes.Sidecars, Core: r.kube.API.Core, Namespace: r.names.namespace,
 		Services: core.Services().Lister(), Namespaces: core.Namespaces().Lister(), LimitRanges: core.LimitRanges().Lister(),
 		Region: self.Region, Cluster: self.Cluster, Release: self.Build, TLS: r.tls(), Log: r.log,
 	}

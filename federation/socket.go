@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"syscall"
@@ -16,36 +17,42 @@ import (
 // socketEvery is how often the replica checks that its socket exists.
 const socketEvery = 2 * time.Second
 
-// openSocket opens the Unix socket for the command line. An obstacle that may pass, such as a
+// localSocket is the Unix socket for the command line.
+type localSocket struct {
+	path     string
+	log      *slog.Logger
+	listener net.Listener // nil while it cannot be opened
+}
+
+// open opens the socket. An obstacle that may pass, such as a
 // missing directory or a full disk, does not keep DNS and health checks from starting.
-func (r *Replica) openSocket() (err error) {
-	r.socket, err = port.ListenLocal(r.cfg.Listen.Socket)
+func (s *localSocket) open() (err error) {
+	s.listener, err = port.ListenLocal(s.path)
 	if errno := syscall.Errno(0); errors.As(err, &errno) {
-		r.log.Error("the socket for the command line cannot be opened; trying again while everything else runs", "error", err)
+		s.log.Error("the socket for the command line cannot be opened; trying again while everything else runs", "error", err)
 		return nil
 	}
 	return err
 }
 
-// keepSocket opens the socket again whenever it is missing, for example after a cleanup of /run
+// keep opens the socket again whenever it is missing, for example after a cleanup of /run
 // or /tmp. It closes the listeners that it replaces.
-func (r *Replica) keepSocket(ctx context.Context, serve func(net.Listener)) {
-	path := r.cfg.Listen.Socket
-	if r.socket != nil {
-		serve(r.socket)
+func (s *localSocket) keep(ctx context.Context, serve func(net.Listener)) {
+	if s.listener != nil {
+		serve(s.listener)
 	}
 	for wait.Poll(ctx, socketEvery) {
-		if r.socket != nil {
-			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		if s.listener != nil {
+			if _, err := os.Lstat(s.path); !errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
-			r.log.Warn("the socket for the command line was deleted; creating it again", "path", path)
-			_ = r.socket.Close()
+			s.log.Warn("the socket for the command line was deleted; creating it again", "path", s.path)
+			_ = s.listener.Close()
 		}
 		var err error
-		if r.socket, err = port.ListenLocal(path); err == nil {
-			r.log.Info("the socket for the command line is open", "path", path)
-			serve(r.socket)
+		if s.listener, err = port.ListenLocal(s.path); err == nil {
+			s.log.Info("the socket for the command line is open", "path", s.path)
+			serve(s.listener)
 		}
 	}
 }

@@ -1,10 +1,8 @@
 package federation
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"time"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/host/fileaccess"
 	"github.com/federator/federator/internal/region/membership"
@@ -34,7 +31,7 @@ func (r *Replica) openDirectory() (err error) {
 	if err := r.dir.Restored(); err != nil {
 		return err
 	}
-	if err := errors.Join(r.dir.FollowKey(&r.info.Replica), r.adoptDiskID()); err != nil {
+	if err := errors.Join(r.dir.FollowKey(&r.info.Replica), r.dir.AdoptDiskID(&r.info)); err != nil {
 		return err
 	}
 	if err := r.moveTo(r.cfg.Advertise); fileaccess.NoRoom(err) {
@@ -62,35 +59,6 @@ func (r *Replica) openDirectory() (err error) {
 	}
 	r.founding, err = r.dir.Founding()
 	return err
-}
-
-// checkConsistent rejects a data directory that mixes the files of several replicas. The key, the certificate
-// and the disk ID must match replica.json.
-func (r *Replica) checkConsistent() error {
-	self := r.info.Replica
-	mixed := func(what, found string) error {
-		return fmt.Errorf("data directory %s: %s is %s, but replica.json describes replica %s of region %s of %s; check that the right directory or volume is mounted here; if replica.json was edited, undo that (only its addresses and zone can change); if parts of another replica were copied, restore the whole directory; only if there is no copy, move it away and join again",
-			r.dir, what, found, self.Name, self.Region, r.info.TrustDomain)
-	}
-	spki, err := r.keys.Source.SPKI()
-	if err != nil {
-		return err
-	}
-	want := identity.ReplicaID(r.info.TrustDomain, self.Region, self.Name)
-	if id, err := r.keys.Source.ID(); err == nil && id != want {
-		return mixed("the certificate in identity/", "of "+id.String())
-	}
-	if !bytes.Equal(spki, self.PublicKey) {
-		return mixed("the key in identity/", "another replica's")
-	}
-	disk, err := r.dir.DiskID()
-	if err != nil {
-		return err
-	}
-	if disk != self.DiskID {
-		return mixed("disk-id", disk)
-	}
-	return nil
 }
 
 // openStorage starts Raft and loads the cached catalog. At a restart it reads both files at the same time, and
@@ -138,6 +106,16 @@ func (r *Replica) openCatalog() (err error) {
 		return err
 	}
 	r.tee = &replication.Tee{View: r.catalog, Feed: r.feed, Cache: r.cache, Now: time.Now}
+	r.follower = &follower{
+		region:         r.region,
+		members:        r.members,
+		catalog:        r.catalog,
+		tee:            r.tee,
+		log:            r.log,
+		loaded:         r.ready.SetLoaded,
+		membersChanged: func() { r.gateways.Notify() },
+		changed:        make(chan struct{}, 1),
+	}
 	loader := &replication.Tee{View: sharingView{r.catalog, r}, Feed: r.feed, Cache: r.cache, Now: time.Now}
 	regions, err := loader.Restore()
 	if err != nil {
@@ -186,15 +164,5 @@ func (r *Replica) openRaft() (err error) {
 	if err != nil {
 		return err
 	}
-	return r.checkRegion()
-}
-
-// checkRegion rejects a Raft log that belongs to another region than replica.json names.
-func (r *Replica) checkRegion() error {
-	about := r.region.About()
-	if about.Epoch != 0 && (about.Region != r.info.Replica.Region || about.TrustDomain != r.info.TrustDomain) {
-		return fmt.Errorf("data directory %s: the Raft log is of region %s of %s, but the replica belongs to region %s of %s; check that the right directory or volume is mounted here; if one of them was copied, restore the whole directory; only if there is no copy, move it away and join again",
-			r.dir, about.Region, about.TrustDomain, r.info.Replica.Region, r.info.TrustDomain)
-	}
-	return nil
+	return r.dir.CheckRegion(r.info, r.region.About())
 }

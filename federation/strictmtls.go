@@ -8,7 +8,7 @@ func (r *Replica) plaintextSurveyor() *strictmtls.Surveyor {
 	if r.xds.Local != nil {
 		s.Cluster = &strictmtls.Cluster{
 			Directory: r.xds.Local,
-			Namespace: r.gatewayNamespace(),
+			Namespace: r.names.namespace,
 			Describe:  r.kube.DescribePod,
 		}
 	}

@@ -81,3 +81,14 @@ const (
 	// FilesUnusable means that the Envoy cannot load a certificate.
 	FilesUnusable
 )
+
+// Envoy is one Envoy of a Gateway that is connected to a replica. It is never changed.
+type Envoy struct {
+	Gateway  traffic.Name
+	Identity string
+	Node     Node
+	// Zone is the one in its bootstrap. It may be empty.
+	Zone string
+	// UnloadedSecrets are the names of the secrets that it has rejected, or has yet to accept.
+	UnloadedSecrets []string
+}

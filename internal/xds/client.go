@@ -11,18 +11,11 @@ import (
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/eastwest/eastwestxds"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
-	"github.com/federator/federator/internal/xds/translate/envoy"
-	"github.com/federator/federator/internal/xds/translate/grpc"
 )
 
 // client is one stream. Several may have the same node: gRPC opens one for each target.
@@ -34,8 +27,8 @@ type client struct {
 	delta  bool
 	inbox  *inbox
 	issuer string // the region whose CA has signed its certificate
-	// listed is set once the stream belongs to an ingress gateway that has accepted its configuration.
-	listed atomic.Pointer[Ingress]
+	// ingress repeats the role of an ingress gateway, so that listing those, twice a second, locks no other client.
+	ingress atomic.Pointer[ingressRole]
 	// runtime is its subscription to the layer of taps.
 	runtime runtimeLayer
 
@@ -43,21 +36,17 @@ type client struct {
 	translate.Client
 	translator       translate.Translator // nil before its first request
 	traits           translate.Traits
-	gateway          *eastwestxds.Node // nil unless it is an east-west gateway
-	sidecar          *sidecar.Node     // nil unless it is a sidecar
-	ingress          *ingressRole      // nil unless it is an ingress gateway
-	destinations     map[string]bool   // the names of the addresses that a sidecar has
+	role             role
 	node, userAgent  string
 	declaredLocality catalog.Locality    // in its bootstrap
 	locatedWith      *catalog.Conditions // nil before its first request
 	placedBy         string
 	subscriptions    [translate.Kinds]subscription
 	revocations      revocations
-	resumeDeadline   time.Time    // see [resumeTimeout]; zero if the listeners do not wait
-	timer            *time.Timer  // set while the [sequencer] holds an update back
-	charged          int          // see [quota]
-	lastAsked        time.Time    // when it last sent a request about listeners or clusters
-	replicaList      *replicaList // set if the stream only resolves the replicas
+	resumeDeadline   time.Time   // see [resumeTimeout]; zero if the listeners do not wait
+	timer            *time.Timer // set while the [sequencer] holds an update back
+	charged          int         // see [quota]
+	lastAsked        time.Time   // when it last sent a request about listeners or clusters
 	closed           bool
 }
 
@@ -86,62 +75,51 @@ func (c *client) handle(r request) (routine bool, err error) {
 		return c.runtime.subscribe(r), nil
 	}
 	k, served := translate.KindOf(r.url)
-	if !served || c.closed || k >= translate.SDS && c.ingress == nil { // an error would end the kinds that work
+	if !served || c.closed || !c.role.serves(k) { // an error would end the kinds that work
 		return false, nil
 	}
 	if err := r.withinBounds(); err != nil {
 		return false, err
 	}
-	if c.replicaList != nil {
-		if c.replicaList.subscribe(k, r.names) {
-			c.inbox.wake()
-		}
-		return false, nil
-	}
+	return c.role.handle(k, r)
+}
+
+// takeReply records what a request says about earlier responses, and reports whether that reply was expected.
+func (c *client) takeReply(k translate.Kind, r request) (expected bool) {
 	if k.Complete() {
 		c.lastAsked = time.Now()
 	}
-	defer c.noteGatewayProgress()
 	s := &c.subscriptions[k]
-	expected := s.reply(r.nonce, r.reason)
+	expected = s.reply(r.nonce, r.reason)
 	if expected && r.reason != "" {
 		c.server.refused(c, k, r.reason)
 	}
 	if k == translate.LDS && !s.asked {
 		c.resume(r)
 	}
-	if c.ingress != nil {
-		defer c.noteIngressRequest(k, r, !s.asked)
-	}
 	if c.timer != nil { // an update may have waited for this request
-		defer c.inbox.wake()
+		c.inbox.wake()
 	}
-	added, dropped := c.difference(k, r)
-	if c.traits.OnDemand {
-		added = c.noteDestinations(k, added, r)
-		defer c.watchDestinations()
-	}
-	if len(added)+len(dropped) == 0 {
-		s.asked = true
-		return expected, nil
-	}
-	defer c.inbox.wake()
-	return false, c.subscribe(k, added, dropped, r)
+	return expected
 }
 
 // readFirst learns from the first request what kind of stream this is.
-func (c *client) readFirst(r request) (err error) {
-	if asksForReplicas(r) {
-		if c.replicaList, err = newReplicaList(r.node); err != nil {
-			return err
-		}
-		c.warnOfMissingFallback(r.node)
+func (c *client) readFirst(r request) error {
+	if !asksForReplicas(r) {
+		return c.readNode(r.node)
 	}
-	return c.readNode(r.node)
+	list, err := newReplicaList(c, r.node)
+	if err != nil {
+		return err
+	}
+	c.warnOfMissingFallback(r.node)
+	err = c.readNode(r.node)
+	c.role = list
+	return err
 }
 
 // readNode reads the node, which only the first request must have.
-func (c *client) readNode(node *corev3.Node) (err error) {
+func (c *client) readNode(node *corev3.Node) error {
 	version := node.GetUserAgentVersion()
 	if v := node.GetUserAgentBuildVersion().GetVersion(); v != nil {
 		version = fmt.Sprintf("%d.%d.%d", v.GetMajorNumber(), v.GetMinorNumber(), v.GetPatch())
@@ -149,32 +127,15 @@ func (c *client) readNode(node *corev3.Node) (err error) {
 	c.node, c.userAgent = brief.Clip(node.GetId(), 128, ""), brief.Clip(strings.TrimSpace(node.GetUserAgentName()+" "+version), 80, "")
 	c.declaredLocality = catalog.Locality{Region: brief.Clip(node.GetLocality().GetRegion(), 64, ""), Zone: brief.Clip(node.GetLocality().GetZone(), 64, "")}
 	c.Signals = node.GetMetadata().GetFields()[ir.SignalsMetadataKey].GetBoolValue()
-	if c.translator, err = c.chooseTranslator(node); err != nil {
+	role, translator, err := c.chooseRole(node)
+	if err != nil {
 		return err
 	}
-	c.traits = c.translator.Traits()
+	c.role = role
+	c.translator = translator
+	c.traits = translator.Traits()
 	c.locate()
 	return nil
-}
-
-// chooseTranslator tells the kinds of clients apart.
-func (c *client) chooseTranslator(node *corev3.Node) (translate.Translator, error) {
-	metadata := node.GetMetadata().GetFields()
-	switch {
-	case metadata[eastwestxds.MetadataKey] != nil:
-		return c.becomeGateway(metadata[eastwestxds.MetadataKey])
-	case metadata[ingress.MetadataKey] != nil:
-		return c.becomeIngress(metadata[ingress.MetadataKey])
-	case metadata[sidecar.MetadataKey] != nil:
-		return c.becomeSidecar(metadata[sidecar.MetadataKey])
-	case metadata[ir.MetadataKey] == nil && node.GetUserAgentName() != "envoy":
-		return grpc.New(c.userAgent), nil
-	}
-	t, err := envoy.New(metadata[ir.MetadataKey])
-	if err != nil {
-		return nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator xds bootstrap --envoy\" writes it", ir.MetadataKey, err)
-	}
-	return t, nil
 }
 
 // locate finds the client's locality: by its address as DNS does, or else from its bootstrap, or
@@ -251,6 +212,11 @@ func (c *client) difference(k translate.Kind, r request) (added, dropped []strin
 // has its current version, because Envoy's clusters wait for one after a reconnect.
 func (c *client) subscribe(k translate.Kind, added, dropped []string, r request) error {
 	s := &c.subscriptions[k]
+	if len(added)+len(dropped) == 0 {
+		s.asked = true
+		return nil
+	}
+	defer c.inbox.wake()
 	for _, name := range dropped {
 		if e := s.watched[name]; e != nil {
 			c.server.cache.unwatch(e, c.inbox)
@@ -290,23 +256,24 @@ func (c *client) subscribe(k translate.Kind, added, dropped []string, r request)
 }
 
 // due returns what the client has to be sent now.
-func (c *client) due() (out []response, err error) {
+func (c *client) due() ([]response, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.locatedWith == nil {
 		return nil, nil
 	}
-	if c.replicaList != nil {
-		return c.replicaList.responses(c.Address.String(), c.server.regionFacts().Replicas), nil
-	}
+	return c.role.due()
+}
+
+// newRound starts a round of responses.
+func (c *client) newRound() *sequencer {
 	c.locate()
-	order := &sequencer{client: c, now: time.Now()}
-	if c.ingress != nil {
-		c.refreshIngress(order.now)
-		order.switchCredentials()
-		defer c.noteIngressProgress()
-	}
-	for _, k := range order.kinds() {
+	return &sequencer{client: c, now: time.Now()}
+}
+
+// finishRound returns the responses of a round, for these kinds in this order.
+func (c *client) finishRound(order *sequencer, kinds []translate.Kind) (out []response, err error) {
+	for _, k := range kinds {
 		s := &c.subscriptions[k]
 		if stale := c.inbox.take(k); len(stale)+len(s.delayed)+len(s.kept) > 0 || s.responseDue {
 			out = append(out, c.responses(k, stale, order)...)
@@ -379,8 +346,8 @@ func (c *client) close() {
 	defer c.mu.Unlock()
 	c.closed = true
 	c.stopTimer()
-	if c.ingress != nil && c.ingress.plan != nil {
-		c.server.cache.unwatch(c.ingress.plan, c.inbox)
+	if c.role != nil {
+		c.role.close()
 	}
 	for k := range translate.Kinds {
 		for _, e := range c.subscriptions[k].watched {

@@ -10,7 +10,8 @@
 // watcher rebuilds the resource, and all others send the same bytes. The catalog therefore never
 // waits for a client, and a client that does not read causes no work.
 //
-// A client (client.go) gets its translator with its first request. A subscription (subscription.go)
+// A client (client.go) gets its translator and its role (role.go) with its first request. The role has all
+// that differs for sidecars, ingress gateways and east-west gateways. A subscription (subscription.go)
 // tracks what the client has, and computes the difference. The sequencer (order.go) delays a change
 // until the client has its dependencies. revocation.go changes a listener when its open connections
 // are no longer allowed.

@@ -14,28 +14,44 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/peering/pb"
 )
 
+// gatewayRole is that of an east-west gateway.
+type gatewayRole struct {
+	basicRole
+	node *eastwestxds.Node
+}
+
 // becomeGateway gives a stream the role of a gateway, if its identity has that right.
-func (c *client) becomeGateway(metadata *structpb.Value) (translate.Translator, error) {
+func (c *client) becomeGateway(metadata *structpb.Value) (role, translate.Translator, error) {
 	s := c.server
 	if s.GatewayNamespace == "" {
-		return nil, status.Errorf(codes.FailedPrecondition, "replica %s does not serve gateways", s.Self.Name)
+		return nil, nil, status.Errorf(codes.FailedPrecondition, "replica %s does not serve gateways", s.Self.Name)
 	}
 	if want := s.GatewayIdentity(); c.Identity != want {
-		return nil, status.Errorf(codes.PermissionDenied, "a gateway must have the identity %s, but this Envoy has %s; issue its certificate with \"federator svid issue %s/%s\"",
+		return nil, nil, status.Errorf(codes.PermissionDenied, "a gateway must have the identity %s, but this Envoy has %s; issue its certificate with \"federator svid issue %s/%s\"",
 			want, c.Identity, s.GatewayNamespace, catalog.GatewayAccount)
 	}
 	g, err := eastwestxds.ParseNode(metadata)
 	if err != nil {
-		return nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator gateway bootstrap --ip IP\" writes it", eastwestxds.MetadataKey, err)
+		return nil, nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; \"federator gateway bootstrap --ip IP\" writes it", eastwestxds.MetadataKey, err)
 	}
 	g.Cluster = cmp.Or(g.Cluster, s.Self.Cluster)
 	if region := s.Catalog.Conditions().ClusterRegion[g.Cluster]; g.Cluster != s.Self.Cluster && region != s.Self.Region {
-		return nil, status.Errorf(codes.FailedPrecondition, "the gateway's cluster %s is not in region %s; connect it to the replicas of its own region", g.Cluster, s.Self.Region)
+		return nil, nil, status.Errorf(codes.FailedPrecondition, "the gateway's cluster %s is not in region %s; connect it to the replicas of its own region", g.Cluster, s.Self.Region)
 	}
-	c.gateway = g
-	return eastwestxds.New(g), nil
+	return &gatewayRole{basicRole{c}, g}, eastwestxds.New(g), nil
+}
+
+func (c *gatewayRole) handle(k translate.Kind, r request) (routine bool, err error) {
+	// A gateway that has its status listener was configured on an earlier stream, and must stay ready.
+	if k == translate.LDS && !c.subscriptions[k].asked && r.versions[eastwestxds.StatusName] != "" {
+		c.Configured = true
+		c.server.gatewayEvents.wake()
+	}
+	defer c.noteProgress()
+	return c.basicRole.handle(k, r)
 }
 
 // Gateways returns the gateways that have an open stream to this replica and have accepted their
@@ -44,8 +60,8 @@ func (s *Server) Gateways() []catalog.Gateway {
 	byName := map[string]catalog.Gateway{}
 	for _, c := range s.gatewayClients() {
 		c.mu.Lock()
-		g := c.gateway
-		if c.Configured {
+		if role, ok := c.role.(*gatewayRole); ok && c.Configured {
+			g := role.node
 			byName[g.Name] = catalog.Gateway{Name: g.Name, Cluster: g.Cluster, Identity: c.Identity, Address: g.Address, Advertise: slices.Clone(g.Advertise)}
 		}
 		c.mu.Unlock()
@@ -78,11 +94,11 @@ func (s *Server) gatewayClients() (out []*client) {
 	return out
 }
 
-// noteGatewayProgress adds the status listener once the gateway has accepted everything else. So a
+// noteProgress adds the status listener once the gateway has accepted everything else. So a
 // gateway never reports that it is ready with a part of its configuration. A later rejection does
 // not take it out of service, because all gateways of a pool might reject the same update.
-func (c *client) noteGatewayProgress() {
-	if c.gateway == nil || c.Configured || c.closed {
+func (c *gatewayRole) noteProgress() {
+	if c.Configured || c.closed {
 		return
 	}
 	for _, k := range []translate.Kind{translate.CDS, translate.EDS, translate.LDS, translate.RDS} {
@@ -95,4 +111,13 @@ func (c *client) noteGatewayProgress() {
 	c.watchAgain(translate.LDS)
 	c.inbox.wake()
 	c.server.gatewayEvents.wake()
+}
+
+// describe lists the regions that a gateway opens tunnels to as its targets.
+func (c *gatewayRole) describe(out *pb.XDSClient) {
+	peers, _ := c.server.view.Gateways.Current()
+	out.Role, out.Tls, out.TargetCount = "gateway", translate.TLSMode(true), uint32(len(peers.Remote))
+	for _, region := range slices.Sorted(maps.Keys(peers.Remote))[:min(len(peers.Remote), shownTargets)] {
+		out.Targets = append(out.Targets, &pb.XDSTarget{Name: region, Role: out.GetRole(), Tls: out.GetTls()})
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/peering/pb"
 )
 
 // All resources of an ingress gateway, except its endpoints, are parts of one plan. A cache entry of its own builds
@@ -27,49 +28,83 @@ const planName = "plan"
 // free, or the file may exist by then.
 const firstResendPause, longestResendPause = time.Second, 30 * time.Second
 
-// ingressRole is the state of a stream of an ingress gateway.
+// ingressRole is that of an Envoy of a Gateway.
 type ingressRole struct {
-	Ingress
-	*ingressxds.Translator
-	plan *entry
+	basicRole
+	envoy   ingress.Envoy
+	planner *ingressxds.Translator
+	plan    *entry
 	// unloaded are the secrets that it has not accepted on an earlier stream.
 	unloaded    []string
 	resendAt    time.Time // zero if nothing is rejected
 	resendPause time.Duration
 	credentials credentialSwitch
+	// waitingStreams is true if a TLSRoute or a TCPRoute lacks a cluster. Each round computes it on first use.
+	waitingStreams *bool
 }
 
 // becomeIngress gives a stream the role of a Gateway's Envoy, if its identity is that of the Gateway.
-func (c *client) becomeIngress(metadata *structpb.Value) (translate.Translator, error) {
+func (c *client) becomeIngress(metadata *structpb.Value) (role, translate.Translator, error) {
 	s := c.server
 	node, err := ingressxds.ParseNode(metadata)
 	if err != nil {
-		return nil, status.Errorf(codes.InvalidArgument,
+		return nil, nil, status.Errorf(codes.InvalidArgument,
 			"node.metadata.%s: %.300s; \"federator ingress bootstrap NAMESPACE/GATEWAY --ip IP\" writes it", ingress.MetadataKey, err)
 	}
 	_, namespace := ir.WorkloadName(c.Identity)
 	name, account := traffic.Name{Namespace: namespace, Name: node.Gateway}, ingress.Account(node.Gateway)
 	switch want := identity.WorkloadID(s.TrustDomain, namespace, account).String(); {
 	case c.Identity != want:
-		return nil, status.Errorf(codes.PermissionDenied,
+		return nil, nil, status.Errorf(codes.PermissionDenied,
 			"the Envoys of Gateway %s must have the identity %s, but this one has %s; issue its certificate with \"federator svid issue %s/%s\"",
 			name, want, c.Identity, namespace, account)
 	case c.issuer != s.Self.Region: // the same account in another region must not get this region's keys
-		return nil, status.Errorf(codes.PermissionDenied,
+		return nil, nil, status.Errorf(codes.PermissionDenied,
 			"the Envoys of Gateway %s need a certificate from region %s, but this one is from %q; connect it to the replicas of its own region",
 			name, s.Self.Region, c.issuer)
 	case s.Ingress == nil:
-		return nil, status.Errorf(codes.FailedPrecondition, "replica %s does not serve ingress gateways", s.Self.Name)
+		return nil, nil, status.Errorf(codes.FailedPrecondition, "replica %s does not serve ingress gateways", s.Self.Name)
 	case !s.Ingress.Ready():
-		return nil, status.Errorf(codes.Unavailable, "replica %s has not read its Gateways and their Secrets yet", s.Self.Name)
+		return nil, nil, status.Errorf(codes.Unavailable, "replica %s has not read its Gateways and their Secrets yet", s.Self.Name)
 	case s.Local != nil && !s.Local.Ready():
-		return nil, status.Errorf(codes.Unavailable, "replica %s has not listed the Services of its cluster yet", s.Self.Name)
+		return nil, nil, status.Errorf(codes.Unavailable, "replica %s has not listed the Services of its cluster yet", s.Self.Name)
 	}
-	c.ingress = &ingressRole{
-		Ingress:    Ingress{Gateway: name, Identity: c.Identity, Node: *node, Zone: c.declaredLocality.Zone},
-		Translator: ingressxds.New(s.gateways, name, node),
+	role := &ingressRole{
+		basicRole: basicRole{c},
+		envoy:     ingress.Envoy{Gateway: name, Identity: c.Identity, Node: *node, Zone: c.declaredLocality.Zone},
+		planner:   ingressxds.New(s.gateways, name, node),
 	}
-	return c.ingress.Translator, nil
+	c.ingress.Store(role)
+	return role, role.planner, nil
+}
+
+func (*ingressRole) serves(translate.Kind) bool { return true }
+
+func (c *ingressRole) handle(k translate.Kind, r request) (routine bool, err error) {
+	defer c.noteRequest(k, r, !c.subscriptions[k].asked)
+	return c.basicRole.handle(k, r)
+}
+
+func (c *ingressRole) due() ([]response, error) {
+	order := c.newRound()
+	c.waitingStreams = nil
+	c.refreshPlan(order.now)
+	ingressOrder{order, c}.switchCredentials()
+	defer c.noteProgress()
+	kinds := []translate.Kind{translate.SDS, translate.CDS, translate.EDS, translate.ECDS, translate.SRDS, translate.RDS, translate.LDS}
+	return c.finishRound(order, kinds)
+}
+
+func (c *ingressRole) describe(out *pb.XDSClient) {
+	c.describeTargets(out, nil)
+	c.describeLoadReports(out)
+	out.Role = "ingress"
+}
+
+func (c *ingressRole) close() {
+	if c.plan != nil {
+		c.server.cache.unwatch(c.plan, c.inbox)
+	}
 }
 
 func ingressTopics(changes ingress.Changes) map[ir.Topic]bool {
@@ -83,34 +118,33 @@ func ingressTopics(changes ingress.Changes) map[ir.Topic]bool {
 	return topics
 }
 
-// noteIngressRequest is called after each request. first is true for the first one of its kind.
-func (c *client) noteIngressRequest(k translate.Kind, r request, first bool) {
+// noteRequest is called after each request. first is true for the first one of its kind.
+func (c *ingressRole) noteRequest(k translate.Kind, r request, first bool) {
 	if first && k == translate.CDS && r.versions[ir.ReadyCluster] != "" { // it must stay ready
-		c.markIngressConfigured()
+		c.markConfigured()
 	}
 	if first && k == translate.SDS && c.Configured {
-		c.ingress.unloaded = slices.DeleteFunc(slices.Clone(r.names), func(name string) bool { return r.versions[name] != "" })
+		c.unloaded = slices.DeleteFunc(slices.Clone(r.names), func(name string) bool { return r.versions[name] != "" })
 	}
 	c.inbox.wake() // most updates wait for a reply
 }
 
-// refreshIngress builds the plan if it is stale, and then marks its resources as stale.
-func (c *client) refreshIngress(now time.Time) {
-	role := c.ingress
-	if builder := role.Planner(c.Client); role.plan == nil || role.plan.builder != builder {
-		if role.plan != nil {
-			c.server.cache.unwatch(role.plan, c.inbox)
+// refreshPlan builds the plan if it is stale, and then marks its resources as stale.
+func (c *ingressRole) refreshPlan(now time.Time) {
+	if builder := c.planner.Planner(c.Client); c.plan == nil || c.plan.builder != builder {
+		if c.plan != nil {
+			c.server.cache.unwatch(c.plan, c.inbox)
 		}
-		role.plan = c.server.cache.watch(translate.LDS, planName, builder, c.inbox)
+		c.plan = c.server.cache.watch(translate.LDS, planName, builder, c.inbox)
 	}
 	c.resendRejected(now)
-	before := role.Plan()
+	before := c.planner.Plan()
 	if !before.Expires.IsZero() && !now.Before(before.Expires) {
-		role.plan.fresh.Store(false)
+		c.plan.fresh.Store(false)
 	}
-	role.plan.get()
+	c.plan.get()
 	for k := range translate.Kinds {
-		if k == translate.EDS || role.Plan() == before {
+		if k == translate.EDS || c.planner.Plan() == before {
 			continue
 		}
 		for name, e := range c.subscriptions[k].watched {
@@ -120,40 +154,41 @@ func (c *client) refreshIngress(now time.Time) {
 	}
 }
 
-func (c *client) resendRejected(now time.Time) {
-	role, listeners, secrets := c.ingress, &c.subscriptions[translate.LDS], &c.subscriptions[translate.SDS]
+func (c *ingressRole) resendRejected(now time.Time) {
+	listeners := &c.subscriptions[translate.LDS]
+	secrets := &c.subscriptions[translate.SDS]
 	switch {
-	case len(listeners.refused)+len(secrets.refused)+len(role.unloaded) == 0:
-		role.resendAt = time.Time{}
+	case len(listeners.refused)+len(secrets.refused)+len(c.unloaded) == 0:
+		c.resendAt = time.Time{}
 		if !listeners.unanswered() && !secrets.unanswered() {
-			role.resendPause = 0
+			c.resendPause = 0
 		}
-	case role.resendAt.IsZero():
-		role.resendPause = min(max(2*role.resendPause, firstResendPause), longestResendPause)
-		role.resendAt = now.Add(role.resendPause)
-	case !now.Before(role.resendAt):
+	case c.resendAt.IsZero():
+		c.resendPause = min(max(2*c.resendPause, firstResendPause), longestResendPause)
+		c.resendAt = now.Add(c.resendPause)
+	case !now.Before(c.resendAt):
 		for name := range listeners.refused {
 			listeners.held[name] = sentVersion{resource: listeners.held[name].resource}
 		}
-		role.ReloadFiles(slices.AppendSeq(role.unloaded, maps.Keys(secrets.refused)))
-		role.plan.fresh.Store(false)
-		role.resendAt, role.unloaded = time.Time{}, nil
+		c.planner.ReloadFiles(slices.AppendSeq(c.unloaded, maps.Keys(secrets.refused)))
+		c.plan.fresh.Store(false)
+		c.resendAt = time.Time{}
+		c.unloaded = nil
 	}
 }
 
-// deadline returns when the stream has something to do although nothing has changed, or zero.
-func (role *ingressRole) deadline() time.Time {
-	expires := role.Plan().Expires
-	if expires.IsZero() || !role.resendAt.IsZero() && role.resendAt.Before(expires) {
-		return role.resendAt
+func (c *ingressRole) deadline() time.Time {
+	expires := c.planner.Plan().Expires
+	if expires.IsZero() || !c.resendAt.IsZero() && c.resendAt.Before(expires) {
+		return c.resendAt
 	}
 	return expires
 }
 
-// noteIngressProgress adds [ir.ReadyCluster] once the gateway has accepted everything else. A later rejection does
+// noteProgress adds [ir.ReadyCluster] once the gateway has accepted everything else. A later rejection does
 // not take it out of service, because all Envoys of a Gateway might reject the same update.
-func (c *client) noteIngressProgress() {
-	if c.Configured || !c.ingress.Plan().Exists || c.subscriptions[translate.LDS].sent == 0 {
+func (c *ingressRole) noteProgress() {
+	if c.Configured || !c.planner.Plan().Exists || c.subscriptions[translate.LDS].sent == 0 {
 		return
 	}
 	for k := range translate.Kinds {
@@ -168,16 +203,15 @@ func (c *client) noteIngressProgress() {
 			}
 		}
 	}
-	c.markIngressConfigured()
+	c.markConfigured()
 	c.inbox.wake()
 }
 
-func (c *client) markIngressConfigured() {
+func (c *ingressRole) markConfigured() {
 	if c.closed {
 		return
 	}
 	c.Configured = true
 	c.watchAgain(translate.CDS)
-	c.listed.Store(&c.ingress.Ingress)
 	c.server.ingressEvents.wake()
 }

@@ -124,7 +124,7 @@ func TestAGatewayThatIsAheadOfTheViewIsNotServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.directory.gateway = tcpGateway("created", false)
-	r.envoy.ingress.plan.fresh.Store(false) // as after any earlier change
+	r.envoy.ingress.Load().plan.fresh.Store(false) // as after any earlier change
 	if filters := r.rounds(); len(filters) > 0 {
 		t.Errorf("the route was sent before its service was known: %s", heldJSON(r.envoy, translate.ECDS, tcpFilter))
 	}

@@ -41,9 +41,9 @@ func (s *credentialSwitch) labelOf(table *translate.Resource) string {
 }
 
 // switchCredentials takes the next step. It runs at the start of a round.
-func (q *sequencer) switchCredentials() {
+func (q ingressOrder) switchCredentials() {
 	s := &q.ingress.credentials
-	latest, exists := q.ingress.Plan().Credentials()
+	latest, exists := q.ingress.planner.Plan().Credentials()
 	if !exists || !s.switching() && latest.Label == s.plain.Label {
 		return
 	}
@@ -86,19 +86,19 @@ func (q *sequencer) switchCredentials() {
 	}
 }
 
-func (q *sequencer) noteWatched(k translate.Kind, name string) {
+func (q ingressOrder) noteWatched(k translate.Kind, name string) {
 	if q.subscriptions[k].watched[name] != nil {
 		q.inbox.note(k, name)
 	}
 }
 
 // holdsOutdatedCredentials reports whether requests can reach an outdated table that has the plain names of credentials.
-func (q *sequencer) holdsOutdatedCredentials() bool {
+func (q ingressOrder) holdsOutdatedCredentials() bool {
 	for name, held := range q.subscriptions[translate.RDS].held {
 		if held.resource == nil {
 			continue
 		}
-		latest := q.ingress.Plan().Resource(translate.RDS, name)
+		latest := q.ingress.planner.Plan().Resource(translate.RDS, name)
 		outdated := latest == nil && q.mayLeadTo(name) || latest != nil && latest.Version != held.resource.Version
 		if outdated && q.ingress.credentials.labelOf(held.resource) == "" && ingressxds.MayUseCredentials(held.resource) {
 			return true

@@ -12,41 +12,39 @@ import (
 	"github.com/federator/federator/internal/xds/translate"
 )
 
-// Ingress is one Envoy of an ingress gateway. It is never changed.
-type Ingress struct {
-	Gateway  traffic.Name
-	Identity string
-	Node     ingress.Node
-	// Zone is the one in its bootstrap. It may be empty.
-	Zone string
-	// UnloadedSecrets are the names of the secrets that it has rejected, or has yet to accept.
-	UnloadedSecrets []string
-}
-
 // Ingresses returns the Envoys of ingress gateways that have an open stream to this replica and have accepted their
 // configuration, in order of their Gateways and addresses. Their Gateway may have been deleted since.
-func (s *Server) Ingresses() []Ingress {
+func (s *Server) Ingresses() []ingress.Envoy {
 	type place struct {
 		gateway traffic.Name
 		status  netip.AddrPort
 	}
-	newest := map[place]Ingress{}
-	for _, c := range s.connected() {
-		if in := c.listed.Load(); in != nil {
-			current := *in
-			current.UnloadedSecrets = c.unloadedSecrets()
-			newest[place{in.Gateway, netip.AddrPortFrom(in.Node.Address, in.Node.StatusPort)}] = current
+	newest := map[place]ingress.Envoy{}
+	s.eachIngress(func(c *ingressRole) {
+		if c.Configured {
+			e := c.envoy
+			e.UnloadedSecrets = c.unloadedSecrets()
+			newest[place{e.Gateway, netip.AddrPortFrom(e.Node.Address, e.Node.StatusPort)}] = e
 		}
-	}
-	return slices.SortedFunc(maps.Values(newest), func(a, b Ingress) int {
+	})
+	return slices.SortedFunc(maps.Values(newest), func(a, b ingress.Envoy) int {
 		return cmp.Or(a.Gateway.Compare(b.Gateway), a.Node.Address.Compare(b.Node.Address), cmp.Compare(a.Node.StatusPort, b.Node.StatusPort))
 	})
 }
 
-func (c *client) unloadedSecrets() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	names := slices.Clone(c.ingress.unloaded)
+// eachIngress visits the streams of ingress gateways, the oldest first, each with its lock held.
+func (s *Server) eachIngress(visit func(*ingressRole)) {
+	for _, c := range s.connected() {
+		if role := c.ingress.Load(); role != nil {
+			c.mu.Lock()
+			visit(role)
+			c.mu.Unlock()
+		}
+	}
+}
+
+func (c *ingressRole) unloadedSecrets() []string {
+	names := slices.Clone(c.unloaded)
 	secrets := &c.subscriptions[translate.SDS]
 	for name, have := range secrets.held {
 		if secrets.refused[name] != "" || have.version != "" && !secrets.repliedTo(name) {
@@ -59,19 +57,13 @@ func (c *client) unloadedSecrets() []string {
 
 // IngressFaults returns those of the Envoys that have an open stream to this replica.
 func (s *Server) IngressFaults() (faults []ingress.Fault) {
-	for _, c := range s.connected() {
-		faults = append(faults, c.ingressFaults()...)
-	}
+	s.eachIngress(func(c *ingressRole) { faults = append(faults, c.faults()...) })
 	return faults
 }
 
-func (c *client) ingressFaults() (faults []ingress.Fault) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.ingress == nil {
-		return nil
-	}
-	name, node := c.ingress.Gateway, c.ingress.Node
+func (c *ingressRole) faults() (faults []ingress.Fault) {
+	name := c.envoy.Gateway
+	node := c.envoy.Node
 	add := func(cause ingress.Cause, format string, args ...any) {
 		message := fmt.Sprintf("the Envoy at %s %s", node.Address, fmt.Sprintf(format, args...))
 		faults = append(faults, ingress.Fault{Gateway: name, Cause: cause, Message: message})

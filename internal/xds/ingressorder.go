@@ -23,8 +23,28 @@ const (
 	firstAckTimeout = time.Hour
 )
 
+// ingressOrder is a round of responses to an ingress gateway.
+type ingressOrder struct {
+	*sequencer
+	ingress *ingressRole
+}
+
+func (c *ingressRole) stage(q *sequencer, k translate.Kind, name string, latest *translate.Resource) staged {
+	held := q.subscriptions[k].held[name].resource
+	switch {
+	case latest == nil && (k == translate.RDS || k == translate.ECDS): // until Envoy unsubscribes
+		current := cmp.Or(held, keepInherited)
+		return staged{interim: current, final: current}
+	case k == translate.EDS && q.awaitsOtherRoutes(held, latest):
+		return staged{held, latest, ackTimeout}
+	}
+	latest = c.credentials.variant(k, latest, held)
+	interim, timeout := ingressOrder{q, c}.stageIngress(k, name, latest)
+	return staged{interim, latest, timeout}
+}
+
 // stageIngress returns the version that the gateway should hold now, and how long the latest one may wait.
-func (q *sequencer) stageIngress(k translate.Kind, name string, latest *translate.Resource) (*translate.Resource, time.Duration) {
+func (q ingressOrder) stageIngress(k translate.Kind, name string, latest *translate.Resource) (*translate.Resource, time.Duration) {
 	held := q.subscriptions[k].held[name]
 	current := cmp.Or(held.resource, keepInherited)
 	switch {
@@ -49,26 +69,26 @@ func (q *sequencer) stageIngress(k translate.Kind, name string, latest *translat
 
 // streamsWait reports whether the address lists of TLSRoutes and TCPRoutes change while one of those routes lacks a
 // cluster. All of them then wait, so that no list applies to the backends of another version.
-func (q *sequencer) streamsWait() bool {
+func (q ingressOrder) streamsWait() bool {
 	filters := &q.subscriptions[translate.ECDS]
-	plan := q.ingress.Plan()
+	plan := q.ingress.planner.Plan()
 	lists := plan.Resource(translate.ECDS, ingressxds.AddressListsFilter())
 	if lists == nil || filters.held[lists.Name].resource == nil || filters.held[lists.Name].version == lists.Version {
 		return false
 	}
-	if q.waitingStreams == nil {
-		q.waitingStreams = new(false)
+	if q.ingress.waitingStreams == nil {
+		q.ingress.waitingStreams = new(false)
 		for name := range filters.watched {
 			if r := plan.Resource(translate.ECDS, name); r != nil && slices.ContainsFunc(r.Clusters, q.lacksCluster) {
-				*q.waitingStreams = true
+				*q.ingress.waitingStreams = true
 			}
 		}
 	}
-	return *q.waitingStreams
+	return *q.ingress.waitingStreams
 }
 
 // lacksCluster reports whether the gateway has yet to reply to a cluster, or to its endpoints or its listener.
-func (q *sequencer) lacksCluster(name string) bool {
+func (q ingressOrder) lacksCluster(name string) bool {
 	clusters := &q.subscriptions[translate.CDS]
 	switch cluster := clusters.held[name].resource; {
 	case clusters.kept[name]:
@@ -86,13 +106,13 @@ func (q *sequencer) lacksCluster(name string) bool {
 }
 
 // lacksTable reports whether the gateway has yet to reply to a route table. Any version will do.
-func (q *sequencer) lacksTable(name string) bool {
+func (q ingressOrder) lacksTable(name string) bool {
 	tables := &q.subscriptions[translate.RDS]
 	return !tables.kept[name] && !tables.repliedTo(name)
 }
 
 // mayLeadTo reports whether anything that the gateway holds may lead to a cluster, an internal listener or a table.
-func (q *sequencer) mayLeadTo(name string) bool {
+func (q ingressOrder) mayLeadTo(name string) bool {
 	if q.routed == nil {
 		q.routed = map[string]bool{}
 		for _, k := range []translate.Kind{translate.LDS, translate.RDS, translate.ECDS} {

@@ -44,6 +44,7 @@ func (s loadReporting) StreamLoadStats(stream lrsv3.LoadReportingService_StreamL
 	if err := c.readNode(first.GetNode()); err != nil {
 		return err
 	}
+	_, isIngress := c.role.(*ingressRole)
 	return s.loads.Serve(stream, lrs.Sender{
 		Identity:   c.Identity,
 		From:       from,
@@ -51,7 +52,7 @@ func (s loadReporting) StreamLoadStats(stream lrsv3.LoadReportingService_StreamL
 		Envoy:      c.traits.Wildcards,
 		TCPTargets: c.traits.TCPTargets,
 		Sidecar:    c.traits.OnDemand,
-		Ingress:    c.ingress != nil,
+		Ingress:    isIngress,
 		Signals:    c.Signals,
 		Region:     c.currentRegion,
 	}, &s.readers)

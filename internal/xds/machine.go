@@ -17,8 +17,8 @@ import (
 	"github.com/federator/federator/internal/xds/translate"
 )
 
-// becomeMachine gives a stream the role of the sidecar of a program on a machine. Its namespace is that of its identity.
-func (c *client) becomeMachine(node *sidecar.Node) translate.Translator {
+// machineTranslator returns the translator for the sidecar of a program on a machine. Its namespace is that of its identity.
+func (c *client) machineTranslator(node *sidecar.Node) translate.Translator {
 	s := c.server
 	workload, namespace := ir.WorkloadName(c.Identity)
 	account := strings.TrimSuffix(workload, "."+namespace)
@@ -28,7 +28,6 @@ func (c *client) becomeMachine(node *sidecar.Node) translate.Translator {
 	if region, known := cond.ClusterRegion[cluster]; known && region != s.Self.Region {
 		cluster = s.Self.Cluster
 	}
-	c.sidecar, c.destinations = node, map[string]bool{}
 	return sidecarxds.NewMachine(node, namespace, cluster, s.machines.Machine(node.Machine, namespace, account))
 }
 

@@ -1,7 +1,6 @@
 package xds
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -49,8 +48,6 @@ type sequencer struct {
 	// These are computed on first use.
 	routed  map[string]bool   // the base names of the clusters that the client's routes name
 	aliases map[string]string // a cluster that the client watches, by its base name
-	// waitingStreams is true if a TLSRoute or a TCPRoute of an ingress gateway lacks a cluster.
-	waitingStreams *bool
 }
 
 // stage returns the version of a resource that the client should hold now, given the latest
@@ -62,42 +59,44 @@ func (q *sequencer) stage(k translate.Kind, name string, latest *translate.Resou
 		delete(s.delayed, name)
 		return keepInherited
 	}
-	interim, timeout := latest, ackTimeout
-	switch held := s.held[name].resource; {
-	case q.ingress != nil && latest == nil && (k == translate.RDS || k == translate.ECDS): // until Envoy unsubscribes
-		latest = cmp.Or(held, keepInherited)
-		interim = latest
-	case k == translate.EDS && q.awaitsOtherRoutes(held, latest):
-		interim = held
-	case q.ingress != nil:
-		latest = q.ingress.credentials.variant(k, latest, held)
-		interim, timeout = q.stageIngress(k, name, latest)
-	case held == nil && s.held[name].inherited && q.needsInherited(k, name, latest):
-		interim = keepInherited
-		if k != translate.RDS {
-			timeout = ir.RemovalTimeout
-		}
-	case q.traits.OnDemand && k == translate.CDS && latest != nil && ir.IsDestination(name):
-		interim = q.beforeDialing(name, latest)
-	case q.traits.OnDemand && k == translate.LDS && latest == nil && ir.IsDestination(name):
-		interim, timeout = q.beforeClosing(name), ir.RemovalTimeout
-	case k == translate.EDS && q.awaitsIdentities(held, latest):
-		interim = held
-	case k == translate.CDS || k == translate.EDS || k == translate.LDS && latest == nil && (envoy.IsObserved(name) || ir.IsExternal(name)):
-		interim, timeout = q.beforeRemoval(held, latest), ir.RemovalTimeout
-	case latest != nil:
-		latest = q.revocations.apply(latest)
-		interim = q.beforeRouting(s, latest)
-	}
+	next := q.role.stage(q, k, name, latest)
 	deadline, waiting := s.delayed[name]
 	switch {
-	case interim == latest || waiting && !q.now.Before(deadline):
+	case next.interim == next.final || waiting && !q.now.Before(deadline):
 		delete(s.delayed, name)
-		return latest
+		return next.final
 	case !waiting: // later changes do not extend the deadline
-		s.delayed[name] = q.now.Add(timeout)
+		s.delayed[name] = q.now.Add(next.timeout)
 	}
-	return interim
+	return next.interim
+}
+
+// staged says that a client should hold interim for now, and final after the timeout at the latest.
+type staged struct {
+	interim, final *translate.Resource
+	timeout        time.Duration
+}
+
+// makeBeforeBreak applies steps 1 to 3.
+func (q *sequencer) makeBeforeBreak(k translate.Kind, name string, latest *translate.Resource) staged {
+	s := &q.subscriptions[k]
+	switch held := s.held[name].resource; {
+	case k == translate.EDS && q.awaitsOtherRoutes(held, latest):
+		return staged{held, latest, ackTimeout}
+	case held == nil && s.held[name].inherited && q.needsInherited(k, name, latest):
+		if k == translate.RDS {
+			return staged{keepInherited, latest, ackTimeout}
+		}
+		return staged{keepInherited, latest, ir.RemovalTimeout}
+	case k == translate.EDS && q.awaitsIdentities(held, latest):
+		return staged{held, latest, ackTimeout}
+	case k == translate.CDS || k == translate.EDS || k == translate.LDS && latest == nil && (envoy.IsObserved(name) || ir.IsExternal(name)):
+		return staged{q.beforeRemoval(held, latest), latest, ir.RemovalTimeout}
+	case latest == nil:
+		return staged{}
+	}
+	latest = q.revocations.apply(latest)
+	return staged{q.beforeRouting(s, latest), latest, ackTimeout}
 }
 
 // needsInherited applies steps 2 and 3 to the clusters of rules, for a client whose routes changed
@@ -264,11 +263,6 @@ func (q *sequencer) presumedRoutes(latest *translate.Resource) *translate.Resour
 
 // resume takes over what the first listener request of a stream says about an earlier stream.
 func (c *client) resume(r request) {
-	// A gateway that has its status listener was configured on an earlier stream, and must stay ready.
-	if c.gateway != nil && r.versions[eastwestxds.StatusName] != "" {
-		c.Configured = true
-		c.server.gatewayEvents.wake()
-	}
 	listeners := len(r.names)
 	if c.traits.Wildcards {
 		listeners = c.traits.Ports
@@ -286,8 +280,6 @@ func (q *sequencer) kinds() []translate.Kind {
 		q.resumeDeadline = time.Time{}
 	}
 	switch {
-	case q.ingress != nil:
-		return []translate.Kind{translate.SDS, translate.CDS, translate.EDS, translate.ECDS, translate.SRDS, translate.RDS, translate.LDS}
 	case q.traits.Wildcards:
 		return []translate.Kind{translate.CDS, translate.EDS, translate.LDS, translate.RDS}
 	case !q.resumeDeadline.IsZero():
@@ -299,10 +291,7 @@ func (q *sequencer) kinds() []translate.Kind {
 
 // wakeAtDeadline starts another round when the first wait times out.
 func (q *sequencer) wakeAtDeadline() {
-	first := q.resumeDeadline
-	if q.ingress != nil {
-		first = q.ingress.deadline()
-	}
+	first := q.role.deadline()
 	for k := range translate.Kinds {
 		for _, deadline := range q.subscriptions[k].delayed {
 			if first.IsZero() || deadline.Before(first) {

@@ -24,14 +24,15 @@ import (
 
 const maxListedReplicas = 64
 
-// replicaList is the state of a stream that resolves the replicas.
+// replicaList is the role of a stream that only resolves the replicas.
 type replicaList struct {
+	basicRole
 	// printed are the addresses in the client's bootstrap, and sent are those in the last response.
 	printed, sent []string
 	// unsolicited is true for grpc-go, which gets the clusters even without a subscription.
 	unsolicited bool
 	watched     [translate.Kinds][]string
-	due         [translate.Kinds]bool
+	pending     [translate.Kinds]bool
 	nonce       uint64
 }
 
@@ -39,8 +40,8 @@ func asksForReplicas(r request) bool {
 	return len(r.names) > 0 && strings.HasPrefix(r.names[0], grpc.ReplicasPrefix)
 }
 
-func newReplicaList(node *corev3.Node) (*replicaList, error) {
-	list := &replicaList{unsolicited: node.GetUserAgentName() == "gRPC Go"}
+func newReplicaList(c *client, node *corev3.Node) (*replicaList, error) {
+	list := &replicaList{basicRole: basicRole{c}, unsolicited: node.GetUserAgentName() == "gRPC Go"}
 	values := node.GetMetadata().GetFields()[grpc.ReplicasMetadataKey].GetListValue().GetValues()
 	for _, value := range values[:min(len(values), maxListedReplicas)] {
 		if address := value.GetStringValue(); ir.IsHostPort(address) && !slices.Contains(list.printed, address) {
@@ -68,34 +69,33 @@ func (c *client) warnOfMissingFallback(node *corev3.Node) {
 	})
 }
 
-// subscribe reports whether a request needs a response.
-func (l *replicaList) subscribe(k translate.Kind, names []string) bool {
-	names = slices.Sorted(slices.Values(names[:min(len(names), 2*maxListedReplicas)]))
+func (l *replicaList) handle(k translate.Kind, r request) (routine bool, err error) {
+	names := slices.Sorted(slices.Values(r.names[:min(len(r.names), 2*maxListedReplicas)]))
 	if !k.Complete() || slices.Equal(names, l.watched[k]) {
-		return false
+		return false, nil
 	}
 	l.watched[k] = names
-	l.due[k] = true
-	l.due[translate.CDS] = l.due[translate.CDS] || l.unsolicited
-	return true
+	l.pending[k] = true
+	l.pending[translate.CDS] = l.pending[translate.CDS] || l.unsolicited
+	l.inbox.wake()
+	return false, nil
 }
 
-// responses returns what is due. known are the addresses of the replicas that the region has now.
-func (l *replicaList) responses(client string, known []string) (out []response) {
-	addresses := replicaOrder(client, l.printed, known)
+func (l *replicaList) due() (out []response, err error) {
+	addresses := replicaOrder(l.Address.String(), l.printed, l.server.regionFacts().Replicas)
 	respond := func(k translate.Kind, resources []*translate.Resource) {
 		l.nonce++
 		out = append(out, response{kind: k, nonce: l.nonce, resources: resources})
 	}
-	if l.due[translate.LDS] && len(l.watched[translate.LDS]) > 0 {
+	if l.pending[translate.LDS] && len(l.watched[translate.LDS]) > 0 {
 		respond(translate.LDS, []*translate.Resource{grpc.ReplicasListener(l.watched[translate.LDS][0])})
 	}
-	if (l.due[translate.CDS] || !slices.Equal(addresses, l.sent)) && (l.unsolicited || len(l.watched[translate.CDS]) > 0) {
+	if (l.pending[translate.CDS] || !slices.Equal(addresses, l.sent)) && (l.unsolicited || len(l.watched[translate.CDS]) > 0) {
 		l.sent = addresses
 		respond(translate.CDS, grpc.ReplicaClusters(addresses))
 	}
-	l.due = [translate.Kinds]bool{}
-	return out
+	l.pending = [translate.Kinds]bool{}
+	return out, nil
 }
 
 // replicaOrder returns the order in which a client tries the replicas. It differs between clients, which

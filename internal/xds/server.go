@@ -66,8 +66,8 @@ type Config struct {
 	Ingress ingress.Directory
 	// SyncIngress returns when Ingress has what the catalog had before the call. It may be nil.
 	SyncIngress func()
-	// Register adds further gRPC services to the port; see [CallerOf]. It may be nil.
-	Register func(grpc.ServiceRegistrar)
+	// Register adds further gRPC services to the port; see [CallerOf].
+	Register []func(grpc.ServiceRegistrar)
 	// Refused is called for each rejection that is logged. It may be nil, and must not block.
 	Refused func(client identity.ID, message string)
 	// Reported is called for each load report that has entries. It may be nil, and must not block.
@@ -206,8 +206,8 @@ func (s *Server) newGRPC() *grpc.Server {
 	server.RegisterService(s.signalsService(), nil)
 	server.RegisterService(s.tapService(), nil)
 	meshpb.RegisterNamesServer(server, newNameService(s))
-	if s.Register != nil {
-		s.Register(server)
+	for _, register := range s.Register {
+		register(server)
 	}
 	return server
 }
@@ -236,6 +236,7 @@ func (s *Server) admit(conn Conn, delta bool) (*client, error) {
 		server: s, from: from, since: time.Now(), delta: delta, inbox: newInbox(), issuer: issuerOf(conn), revocations: revocations{},
 		Client: translate.Client{Zone: s.Zone, Identity: id.String(), Address: from.Addr().Unmap()},
 	}
+	c.role = basicRole{c}
 	c.runtime.due = newInbox()
 	for k := range translate.Kinds {
 		c.subscriptions[k] = newSubscription()
@@ -263,7 +264,7 @@ func (s *Server) removeClient(c *client) {
 	if c.Identity == s.GatewayIdentity() {
 		s.gatewayEvents.wake()
 	}
-	if c.listed.Load() != nil {
+	if c.ingress.Load() != nil {
 		s.ingressEvents.wake()
 	}
 }

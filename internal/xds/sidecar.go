@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/peering/pb"
 )
 
 // A sidecar requests the cluster dst/ADDRESS:PORT when its program first dials that address, and holds the
@@ -21,34 +22,71 @@ import (
 // every name, answers each with a cluster whatever the address is, and sends another one when the address changes
 // its owner. The same name stands for the address's listener, and for the clusters of its service.
 
+// sidecarRole is that of the sidecar of a pod or of a machine.
+type sidecarRole struct {
+	basicRole
+	node *sidecar.Node
+	// destinations are the names of the addresses that it has.
+	destinations map[string]bool
+}
+
+func newSidecarRole(c *client, node *sidecar.Node) *sidecarRole {
+	return &sidecarRole{basicRole: basicRole{c}, node: node, destinations: map[string]bool{}}
+}
+
 // becomeSidecar gives a stream the role of the sidecar of a pod.
-func (c *client) becomeSidecar(metadata *structpb.Value) (translate.Translator, error) {
+func (c *client) becomeSidecar(metadata *structpb.Value) (role, translate.Translator, error) {
 	s := c.server
 	node, err := sidecarxds.ParseNode(metadata)
 	switch {
 	case err != nil:
-		return nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; restart the pod to get a new bootstrap", sidecar.MetadataKey, err)
+		return nil, nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; restart the pod to get a new bootstrap", sidecar.MetadataKey, err)
 	case node.Machine != nil:
-		return c.becomeMachine(node), nil
+		return newSidecarRole(c, node), c.machineTranslator(node), nil
 	case s.Local == nil:
-		return nil, status.Errorf(codes.FailedPrecondition, "replica %s does not serve sidecars; enable them with \"federator install --context CLUSTER --sidecars\"", s.Self.Name)
+		return nil, nil, status.Errorf(codes.FailedPrecondition, "replica %s does not serve sidecars; enable them with \"federator install --context CLUSTER --sidecars\"", s.Self.Name)
 	case !s.Local.Ready():
-		return nil, status.Errorf(codes.Unavailable, "replica %s has not listed the Services and pods of its cluster yet", s.Self.Name)
+		return nil, nil, status.Errorf(codes.Unavailable, "replica %s has not listed the Services and pods of its cluster yet", s.Self.Name)
 	}
 	_, namespace := ir.WorkloadName(c.Identity)
 	pod := s.Local.Pod(namespace, node.Pod)
 	if pod == nil {
-		return nil, status.Errorf(codes.Unavailable, "replica %s knows no pod %s/%s with a sidecar yet", s.Self.Name, namespace, node.Pod)
+		return nil, nil, status.Errorf(codes.Unavailable, "replica %s knows no pod %s/%s with a sidecar yet", s.Self.Name, namespace, node.Pod)
 	}
 	if want := identity.WorkloadID(s.TrustDomain, namespace, pod.Account).String(); c.Identity != want {
-		return nil, status.Errorf(codes.PermissionDenied, "the sidecar of pod %s/%s must have the identity %s, but has %s", namespace, node.Pod, want, c.Identity)
+		return nil, nil, status.Errorf(codes.PermissionDenied, "the sidecar of pod %s/%s must have the identity %s, but has %s", namespace, node.Pod, want, c.Identity)
 	}
-	c.sidecar, c.destinations = node, map[string]bool{}
-	return sidecarxds.New(node, namespace, s.Self.Cluster), nil
+	return newSidecarRole(c, node), sidecarxds.New(node, namespace, s.Self.Cluster), nil
+}
+
+func (c *sidecarRole) handle(k translate.Kind, r request) (routine bool, err error) {
+	expected := c.takeReply(k, r)
+	added, dropped := c.difference(k, r)
+	added = c.noteDestinations(k, added, r)
+	defer c.watchDestinations()
+	return expected && len(added)+len(dropped) == 0, c.subscribe(k, added, dropped, r)
+}
+
+func (*sidecarRole) stage(q *sequencer, k translate.Kind, name string, latest *translate.Resource) staged {
+	switch {
+	case k == translate.CDS && latest != nil && ir.IsDestination(name):
+		return staged{q.beforeDialing(name, latest), latest, ackTimeout}
+	case k == translate.LDS && latest == nil && ir.IsDestination(name):
+		return staged{q.beforeClosing(name), nil, ir.RemovalTimeout}
+	}
+	return q.makeBeforeBreak(k, name, latest)
+}
+
+func (c *sidecarRole) hasDialed(name string) bool { return c.destinations[name] }
+
+func (c *sidecarRole) describe(out *pb.XDSClient) {
+	c.describeTargets(out, func(name string, r *translate.Resource) bool { return !sidecarxds.LeadsToServer(name, r) })
+	c.describeLoadReports(out)
+	out.Role = "sidecar"
 }
 
 // noteDestinations takes over the addresses in a request, and returns the added names without those beyond the limit.
-func (c *client) noteDestinations(k translate.Kind, added []string, r request) []string {
+func (c *sidecarRole) noteDestinations(k translate.Kind, added []string, r request) []string {
 	if !k.Complete() {
 		return added
 	}
@@ -59,7 +97,7 @@ func (c *client) noteDestinations(k translate.Kind, added []string, r request) [
 		}
 	}
 	added = slices.DeleteFunc(slices.Clone(added), func(name string) bool { return name != ir.Wildcard && !c.addDestination(name) })
-	if c.sidecar.Machine != nil { // no other sidecar has its virtual addresses
+	if c.node.Machine != nil { // no other sidecar has its virtual addresses
 		return added
 	}
 	if k == translate.CDS {
@@ -73,7 +111,7 @@ func (c *client) noteDestinations(k translate.Kind, added []string, r request) [
 	return added
 }
 
-func (c *client) addDestination(name string) bool {
+func (c *sidecarRole) addDestination(name string) bool {
 	if ir.IsDestination(name) && len(c.destinations) < maxDestinations {
 		c.destinations[name] = true
 	}
@@ -82,7 +120,7 @@ func (c *client) addDestination(name string) bool {
 
 // watchDestinations watches the clusters and the listener of every address. Envoy would not reply to a
 // response of a kind that it has not asked for.
-func (c *client) watchDestinations() {
+func (c *sidecarRole) watchDestinations() {
 	for _, k := range []translate.Kind{translate.CDS, translate.LDS} {
 		watched := c.subscriptions[k].watched
 		if watched[ir.Wildcard] == nil || len(watched) > len(c.destinations) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress/ingressxds"
-	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -42,7 +41,8 @@ func (s *Server) Clients() (out []*pb.XDSClient) {
 func (c *client) resolvesReplicas() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.replicaList != nil
+	_, resolves := c.role.(*replicaList)
+	return resolves
 }
 
 func (c *client) describe() *pb.XDSClient {
@@ -52,23 +52,7 @@ func (c *client) describe() *pb.XDSClient {
 		Id: c.id(), Identity: c.Identity, Address: c.from.String(), Node: c.node, UserAgent: c.userAgent,
 		Locality: c.Place.String(), PlacedBy: c.placedBy, Delta: c.delta, Since: timestamppb.New(c.since),
 	}
-	if c.gateway != nil {
-		c.describeGateway(out)
-	} else {
-		c.describeTargets(out)
-	}
-	if c.sidecar != nil {
-		out.Role = "sidecar"
-	}
-	if c.ingress != nil {
-		out.Role = "ingress"
-	}
-	if c.sidecar != nil || c.ingress != nil || strings.Contains(out.GetRole(), "client") {
-		out.LoadReports = "no"
-		if c.traits.ReportsLoad {
-			out.LoadReports = "yes"
-		}
-	}
+	c.role.describe(out)
 	unsubscribed := c.unsubscribed(time.Now())
 	for _, k := range shownKinds() {
 		s := &c.subscriptions[k]
@@ -92,9 +76,16 @@ func (c *client) describe() *pb.XDSClient {
 	return out
 }
 
+func (c *client) describeLoadReports(out *pb.XDSClient) {
+	out.LoadReports = "no"
+	if c.traits.ReportsLoad {
+		out.LoadReports = "yes"
+	}
+}
+
 // describeTargets adds what the client calls and serves, according to the resources that it was
-// sent. The targets of Envoy are its clusters.
-func (c *client) describeTargets(out *pb.XDSClient) {
+// sent. The targets of Envoy are its clusters, except those that are a hop inside it. isHop may be nil.
+func (c *client) describeTargets(out *pb.XDSClient, isHop func(string, *translate.Resource) bool) {
 	roles, modes := map[string]bool{}, map[string]bool{}
 	add := func(name, role string, r *translate.Resource) {
 		target := &pb.XDSTarget{Name: name, Role: role}
@@ -115,7 +106,7 @@ func (c *client) describeTargets(out *pb.XDSClient) {
 	}
 	if c.traits.Wildcards {
 		for name, have := range c.subscriptions[translate.CDS].held {
-			if envoy.IsObserved(name) || name == ir.ReadyCluster || c.sidecar != nil && !sidecarxds.LeadsToServer(name, have.resource) { // a hop inside Envoy
+			if envoy.IsObserved(name) || name == ir.ReadyCluster || isHop != nil && isHop(name, have.resource) {
 				continue
 			}
 			add(name, "client", have.resource)
@@ -133,15 +124,6 @@ func (c *client) describeTargets(out *pb.XDSClient) {
 	}
 }
 
-// describeGateway lists the regions that a gateway opens tunnels to as its targets.
-func (c *client) describeGateway(out *pb.XDSClient) {
-	peers, _ := c.server.view.Gateways.Current()
-	out.Role, out.Tls, out.TargetCount = "gateway", translate.TLSMode(true), uint32(len(peers.Remote))
-	for _, region := range slices.Sorted(maps.Keys(peers.Remote))[:min(len(peers.Remote), shownTargets)] {
-		out.Targets = append(out.Targets, &pb.XDSTarget{Name: region, Role: out.GetRole(), Tls: out.GetTls()})
-	}
-}
-
 func serversFirst(a, b *pb.XDSTarget) int {
 	return cmp.Or(strings.Compare(b.GetRole(), a.GetRole()), strings.Compare(a.GetName(), b.GetName()))
 }
@@ -150,7 +132,7 @@ func serversFirst(a, b *pb.XDSTarget) int {
 func (c *client) unknown(k translate.Kind) (names []string) {
 	s := &c.subscriptions[k]
 	for name := range s.watched {
-		if _, ok := s.held[name]; !ok && name != ir.Wildcard && !c.destinations[name] {
+		if _, ok := s.held[name]; !ok && name != ir.Wildcard && !c.role.hasDialed(name) {
 			names = append(names, name)
 		}
 	}
@@ -194,7 +176,7 @@ func (s *Server) Configs(who, text string) iter.Seq[*pb.XDSConfig] {
 func (c *client) resourcesIf(who string) (out []*translate.Resource, is bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.replicaList != nil {
+	if _, resolves := c.role.(*replicaList); resolves {
 		return nil, false
 	}
 	if id, _ := catalog.SPIFFEID(c.server.TrustDomain, who); id != c.Identity && !slices.Contains([]string{c.id(), c.node, c.from.String(), c.Address.String()}, who) {

@@ -77,7 +77,8 @@ func (s *Server) tapsChanged() {
 func (s *Server) countTappable() (current, old uint32) {
 	for _, c := range s.connected() {
 		c.mu.Lock()
-		isEnvoy := strings.HasPrefix(c.userAgent, "envoy") && c.gateway == nil
+		_, isGateway := c.role.(*gatewayRole)
+		isEnvoy := strings.HasPrefix(c.userAgent, "envoy") && !isGateway
 		c.mu.Unlock()
 		switch {
 		case c.runtime.wanted.Load():

@@ -36,12 +36,12 @@ type guarded struct {
 }
 
 func withRateLimits(c *xds.Config) {
-	c.Register = ratelimit.New(ratelimit.Config{
+	c.Register = append(c.Register, ratelimit.New(ratelimit.Config{
 		Region:   ratelimit.Region{Siblings: func() []catalog.Replica { return nil }},
 		Gateways: c.Ingress,
 		Caller:   xds.CallerOf,
 		Metrics:  c.Metrics,
-	}).RegisterForEnvoys
+	}).RegisterForEnvoys)
 }
 
 func newGuarded(t *testing.T, moreRoutes string, hosts ...string) *guarded {

@@ -95,14 +95,14 @@ func (w *site) startCluster(domain *xdsserver.Domain, in string) {
 				(*receive)(r)
 			}
 		}
-		c.Register = ratelimit.New(ratelimit.Config{
+		c.Register = append(c.Register, ratelimit.New(ratelimit.Config{
 			Region: ratelimit.Region{Siblings: func() []catalog.Replica { return nil }},
 			ServerLimits: func(service traffic.Name, server identity.ID) []traffic.RateLimit {
 				return w.replica.Load().RateLimitsOf(service, server)
 			},
 			Caller:  xds.CallerOf,
 			Metrics: c.Metrics,
-		}).RegisterForEnvoys
+		}).RegisterForEnvoys)
 	})
 	w.Object(catalog.KindPolicy, catalog.DefaultPolicy, catalog.Policy{Ramp: new(catalog.Duration)})
 	w.replica.Store(w.Server)

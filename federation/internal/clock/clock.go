@@ -8,11 +8,13 @@ package clock
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -126,4 +128,22 @@ func (c *Clock) compare(wall time.Time, uptime time.Duration) (time.Duration, er
 		return 0, errUnconfirmed
 	}
 	return 0, nil
+}
+
+// Report logs when the clock has been in doubt for a while, and when it is trusted again.
+func (c *Clock) Report(ctx context.Context, log *slog.Logger) error {
+	const warnAfter = 8 // seconds; longer than a starting replica waits for the others
+	doubted := 0
+	for wait.Poll(ctx, time.Second) {
+		err := c.Err()
+		if err == nil {
+			if doubted >= warnAfter {
+				log.Info("the clock is trusted again")
+			}
+			doubted = 0
+		} else if doubted++; doubted == warnAfter {
+			log.Warn("the clock of this machine may be wrong; while this replica is the leader, key rotations and scheduled drills wait; check NTP on all replicas", "reason", err)
+		}
+	}
+	return nil
 }

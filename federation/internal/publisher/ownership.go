@@ -1,10 +1,13 @@
 package publisher
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
 )
 
 // termStep is the distance between the terms of two leases of a cluster's
@@ -59,4 +62,29 @@ func candidates(cluster string, replicas []catalog.Replica) []string {
 	}
 	slices.SortFunc(names, strings.Compare)
 	return names
+}
+
+// Raft is the state of the region.
+type Raft interface {
+	Read(func(*state.State))
+	Meta() state.Meta
+	Propose(context.Context, state.Meta, state.Command) (state.Result, error)
+}
+
+// GrantLeases assigns a new health owner to each cluster whose owner is gone.
+func GrantLeases(ctx context.Context, raft Raft, replicas []catalog.Replica, alive func(string) bool) error {
+	var clusters []*catalog.Cluster
+	raft.Read(func(s *state.State) { clusters = s.Clusters() })
+	var errs []error
+	for _, c := range clusters {
+		next := Successor(*c, replicas, alive)
+		if next == "" || next == c.HealthOwner {
+			continue
+		}
+		_, err := raft.Propose(ctx, raft.Meta(), &state.GrantLease{Cluster: c.Name, Owner: next, Expect: &c.HealthTerm})
+		if err != nil && !errors.Is(err, state.ErrConflict) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
 }

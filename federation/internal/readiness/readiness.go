@@ -3,6 +3,7 @@
 package readiness
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/wait"
 )
 
 // Readiness collects what a replica waits for. Set its fields before the replica runs.
@@ -105,4 +107,18 @@ func (r *Readiness) WaitingFor() []string {
 		list = append(list, r.noHTTP)
 	}
 	return list
+}
+
+// Report calls waiting with the conditions that keep the replica from being ready, at once and at every change.
+func (r *Readiness) Report(ctx context.Context, waiting func([]string)) error {
+	told := []string{"to be told"}
+	for {
+		if now := r.WaitingFor(); !slices.Equal(now, told) {
+			waiting(now)
+			told = now
+		}
+		if !wait.Poll(ctx, 100*time.Millisecond) {
+			return nil
+		}
+	}
 }

@@ -2,6 +2,7 @@ package lanes
 
 import (
 	"context"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
@@ -12,6 +13,7 @@ import (
 func Feature(r Runner) feature.Feature {
 	return feature.Feature{
 		Lead:     func(ctx context.Context) { new(r).Lead(ctx) },
+		Tasks:    []feature.Task{{Name: "assign slots to the region's endpoints", Every: time.Second, Do: r.enableSlots}},
 		Snapshot: func() feature.Snapshot { return NewSnapshot(r.Catalog.LaneTable()) },
 	}
 }

@@ -202,3 +202,12 @@ func (r *Runner) store(ctx context.Context, number int, lanes []catalog.Lane) er
 	defer cancel()
 	return r.Raft.Write(ctx, &state.PutObject{ObjectKey: catalog.LanePageKey(r.Region, number), Spec: spec, Seen: &seen})
 }
+
+// enableSlots gives the region's endpoints their slots once the federation has a second network. That
+// also puts the protocol of networks in force, so that the region admits no older release.
+func (r *Runner) enableSlots(ctx context.Context) error {
+	if !r.Catalog.Conditions().Topology.Separate() || r.Raft.About().Slots {
+		return nil
+	}
+	return r.Raft.Write(ctx, &state.EnableSlots{})
+}

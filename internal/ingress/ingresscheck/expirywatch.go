@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/ingress/publicdns"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -48,12 +49,6 @@ type expiringSpec struct {
 	Certificates []Expiring `json:"certificates"`
 }
 
-// Envoy is the status port of a connected Envoy.
-type Envoy struct {
-	Gateway traffic.Name
-	Status  netip.AddrPort
-}
-
 // ExpiryWatch tells all regions which certificates of a cluster's gateways expire soon. Only the replica that owns the
 // cluster's health does so.
 type ExpiryWatch struct {
@@ -61,7 +56,7 @@ type ExpiryWatch struct {
 	Catalog *catalog.Catalog
 	Store   *compile.Store
 	// Envoys returns those that are connected to a replica of the cluster.
-	Envoys func(context.Context) []Envoy
+	Envoys func(context.Context) []publicdns.Connection
 	Raft   interface {
 		Read(func(*state.State))
 		Meta() state.Meta
@@ -69,7 +64,7 @@ type ExpiryWatch struct {
 	}
 	Log *slog.Logger
 
-	readings map[Envoy]reading
+	readings map[publicdns.Envoy]reading
 }
 
 // reading is what an Envoy has said last.
@@ -131,7 +126,7 @@ func (w *ExpiryWatch) readEnvoys(ctx context.Context, now time.Time) {
 		w.readings = nil
 		return
 	}
-	next := map[Envoy]reading{}
+	next := map[publicdns.Envoy]reading{}
 	var mu sync.Mutex
 	var reads sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentReads)
@@ -142,10 +137,10 @@ func (w *ExpiryWatch) readEnvoys(ctx context.Context, now time.Time) {
 		slots <- struct{}{}
 		reads.Go(func() {
 			defer func() { <-slots }()
-			r := w.readings[e].renewed(ctx, e, files[e.Gateway], now)
+			r := w.readings[e.Envoy].renewed(ctx, e.Envoy, files[e.Gateway], now)
 			mu.Lock()
 			defer mu.Unlock()
-			next[e] = r
+			next[e.Envoy] = r
 		})
 	}
 	reads.Wait()
@@ -153,7 +148,7 @@ func (w *ExpiryWatch) readEnvoys(ctx context.Context, now time.Time) {
 }
 
 // renewed returns the next reading. An Envoy that does not answer keeps its last one.
-func (r reading) renewed(ctx context.Context, e Envoy, certificates []ingress.Certificate, now time.Time) reading {
+func (r reading) renewed(ctx context.Context, e publicdns.Envoy, certificates []ingress.Certificate, now time.Time) reading {
 	if now.Before(r.next) && slices.Equal(r.certificates, certificates) {
 		return r
 	}

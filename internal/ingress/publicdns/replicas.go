@@ -1,6 +1,7 @@
 package publicdns
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/publicdnspb"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -107,4 +109,20 @@ func optional(a netip.Addr) string {
 		return ""
 	}
 	return a.String()
+}
+
+// Connections returns what public DNS needs to know of Envoys.
+func Connections(connected []ingress.Envoy) (envoys []Connection) {
+	for _, e := range connected {
+		envoy := Envoy{
+			Gateway:       e.Gateway,
+			Status:        netip.AddrPortFrom(e.Node.Address, e.Node.StatusPort),
+			Address:       cmp.Or(e.Node.Advertise, e.Node.Address),
+			SecondAddress: e.Node.AdvertiseSecond,
+			Advertised:    e.Node.Advertise.IsValid(),
+			Listeners:     e.Node.ListenersAddress(),
+		}
+		envoys = append(envoys, Connection{Envoy: envoy, UnloadedSecrets: e.UnloadedSecrets})
+	}
+	return envoys
 }

@@ -4,6 +4,7 @@ package membership
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -216,4 +217,24 @@ func (m *Members) InnerAddress(region, name string) string {
 		return ""
 	}
 	return strings.ReplaceAll(m.Nearby, SiblingName, name)
+}
+
+// OperatorRole returns the current role of an operator, as granted by a trusted region.
+func (m *Members) OperatorRole(name string) (catalog.Role, bool) {
+	var op catalog.Operator
+	o := m.Catalog.Object(catalog.ObjectKey{Kind: catalog.KindOperator, Name: name})
+	if o == nil || o.Deleted || json.Unmarshal(o.Spec, &op) != nil {
+		return "", false
+	}
+	return op.Role, true
+}
+
+// AllImported reports whether the catalog has a copy of every other region.
+func (m *Members) AllImported() bool {
+	for _, region := range m.Others() {
+		if m.Catalog.Version(region) == (catalog.Version{}) {
+			return false
+		}
+	}
+	return true
 }

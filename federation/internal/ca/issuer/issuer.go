@@ -227,3 +227,9 @@ func (c *Issuer) certified() bool {
 	names, ips := c.names()
 	return slices.Equal(leaf.DNSNames, names) && slices.EqualFunc(leaf.IPAddresses, ips, net.IP.Equal)
 }
+
+// UntaintedSigner is like [Issuer.Signer], but returns no CA that is tainted.
+func (i *Issuer) UntaintedSigner() (*identity.Intermediate, bool) {
+	ca, ok := i.Signer()
+	return ca, ok && !i.Plan().IsTainted(ca.KeyID())
+}

@@ -1,4 +1,4 @@
-package federation
+package loadreport
 
 import (
 	"math"
@@ -8,17 +8,16 @@ import (
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/signals"
-	"github.com/federator/federator/internal/signals/loadreport"
 )
 
-// measuredTraffic returns the recent traffic to each destination. The calls to a service's cluster IP and to
+// Traffic returns the recent traffic to each destination. The calls to a service's cluster IP and to
 // its clusterset name count together.
-func (r *Replica) measuredTraffic() map[health.Destination]health.Traffic {
-	merged := map[health.Destination]*loadreport.Rates{}
-	for to, rates := range r.load.Store.Totals() {
+func (s *Store) Traffic() map[health.Destination]health.Traffic {
+	merged := map[health.Destination]*Rates{}
+	for to, rates := range s.Totals() {
 		key := health.Destination{Name: to.Service, External: to.Kind == signals.External}
 		if other := merged[key]; other != nil {
-			sum := &loadreport.Rates{} // the totals are shared
+			sum := &Rates{} // the totals are shared
 			sum.Add(other)
 			sum.Add(rates)
 			rates = sum
@@ -27,7 +26,7 @@ func (r *Replica) measuredTraffic() map[health.Destination]health.Traffic {
 	}
 	all := make(map[health.Destination]health.Traffic, len(merged))
 	for to, rates := range merged {
-		seconds := loadreport.TotalsWindow.Seconds()
+		seconds := TotalsWindow.Seconds()
 		if rates.Counted > 0 { // the periods of regions differ
 			seconds = float64(rates.Counted) / (rates.Requests + rates.Connections)
 		}
@@ -37,7 +36,8 @@ func (r *Replica) measuredTraffic() map[health.Destination]health.Traffic {
 			Requests: count(rates.Requests), Errors: count(rates.Errors),
 			Connections: count(rates.Connections), Failures: count(rates.Failures),
 		}
-		t.ProxylessRequests, t.ProxylessErrors = count(rates.ProxylessRequests), count(rates.ProxylessErrors)
+		t.ProxylessRequests = count(rates.ProxylessRequests)
+		t.ProxylessErrors = count(rates.ProxylessErrors)
 		t.P50, _ = rates.Quantile(0.5)
 		t.P95, _ = rates.Quantile(0.95)
 		t.P99, _ = rates.Quantile(0.99)
@@ -46,9 +46,9 @@ func (r *Replica) measuredTraffic() map[health.Destination]health.Traffic {
 	return all
 }
 
-// plaintextCalls returns the calls that Envoys have made in plaintext, and which reports are missing.
-func (r *Replica) plaintextCalls() (calls []*livepb.PlaintextCall, gaps []string) {
-	for edge, rates := range r.load.Store.Plaintext() {
+// PlaintextCalls returns the calls that Envoys have made in plaintext, and which reports are missing.
+func (x *Exchange) PlaintextCalls() (calls []*livepb.PlaintextCall, gaps []string) {
+	for edge, rates := range x.Store.Plaintext() {
 		if edge.Kind == signals.External { // calls to the outside never use mTLS
 			continue
 		}
@@ -61,7 +61,7 @@ func (r *Replica) plaintextCalls() (calls []*livepb.PlaintextCall, gaps []string
 		}
 		calls = append(calls, call)
 	}
-	for _, gap := range r.load.Gaps() {
+	for _, gap := range x.Gaps() {
 		source := "region " + gap.GetRegion()
 		if gap.GetReplica() != "" {
 			source = "replica " + gap.GetReplica()

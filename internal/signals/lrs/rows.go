@@ -1,16 +1,14 @@
-package federation
+package lrs
 
 import (
 	"math"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/loadreport"
-	"github.com/federator/federator/internal/signals/lrs"
 )
 
-// receiveLoad counts the report of one of this replica's xDS clients.
-func (r *Replica) receiveLoad(report lrs.Report) {
+// CountIn gives the report to the replica's store, from which it reaches the region.
+func (report Report) CountIn(exchange *loadreport.Exchange) {
 	kind := loadreport.GRPC
 	if report.Envoy {
 		kind = loadreport.Envoy
@@ -28,19 +26,18 @@ func (r *Replica) receiveLoad(report lrs.Report) {
 			rows[i].Kind = loadreport.External
 		}
 		if l.Mirrored {
-			rows[i].Kind, rows[i].Service = loadreport.Mirror, l.Version
+			rows[i].Kind = loadreport.Mirror
+			rows[i].Service = l.Version
 		} else if report.Signals {
 			rows[i].Cover()
 		}
 	}
-	r.load.Receive(rows, report.Ignored)
-	r.load.ReceiveSignals(signalsOf(report))
+	exchange.Receive(rows, report.Ignored)
+	exchange.ReceiveSignals(signalsOf(report))
 }
 
-func (r *Replica) receiveGolden(report signals.Report) { r.load.ReceiveGolden(report) }
-
 // signalsOf returns what a report says about the requests that have had no answer.
-func signalsOf(report lrs.Report) (rows loadreport.Rows) {
+func signalsOf(report Report) (rows loadreport.Rows) {
 	add := func(kind loadreport.ClientKind, service, version catalog.ServiceName, count uint64) {
 		key := loadreport.Key{Caller: report.Caller, Kind: kind, ClientRegion: report.ClientRegion, Service: service, Version: version}
 		rows = append(rows, loadreport.Row{Key: key, Counts: loadreport.Counts{Requests: count}})

@@ -1,0 +1,144 @@
+package federation
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/region/membership"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/peering/replication"
+)
+
+// follower keeps the catalog current with the local region's Raft state, and with the list of regions.
+type follower struct {
+	region  *consensus.Region
+	members *membership.Members
+	catalog *catalog.Catalog
+	tee     *replication.Tee
+	log     *slog.Logger
+
+	// loaded is called when the catalog has the local region, and membersChanged when a replica or region may have changed.
+	loaded, membersChanged func()
+	// changed tells the importer that the result of imports has changed.
+	changed chan struct{}
+}
+
+// run copies the local region's Raft state into the catalog, and notifies the importer and the
+// monitor of gateways when their inputs change.
+func (f *follower) run(ctx context.Context) error {
+	changed, stop := f.region.Subscribe()
+	defer stop()
+	watch := f.catalog.Watch()
+	defer watch.Close()
+	var known []catalog.Replica
+	var conditions *catalog.Conditions
+	tick := wait.NextPoll(ctx, time.Second)
+	members := true // may have changed; flips and sets are most of what comes, and change none
+	for {
+		if err := f.pull(); err != nil {
+			f.log.Error("could not apply the region's state to the catalog", "error", err)
+		}
+		if members {
+			known = f.followMembers(known)
+			f.membersChanged()
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+			members = false // if it did, the catalog says so
+		case <-watch.Changed():
+			watch.Take()
+			before := conditions
+			conditions = f.catalog.Conditions() // a change of a replica or region replaces them
+			members = conditions != before
+		case <-tick:
+			tick, members = wait.NextPoll(ctx, time.Second), true
+		}
+	}
+}
+
+// followMembers handles changes of members and their addresses. known is the result of the previous call.
+func (f *follower) followMembers(known []catalog.Replica) []catalog.Replica {
+	f.forgetRemoved()
+	f.region.NoteAddresses()
+	all := f.members.All()
+	if !slices.EqualFunc(all, known, membership.SameAddress) {
+		select {
+		case f.changed <- struct{}{}:
+		default:
+		}
+	}
+	return all
+}
+
+// forgetRemoved drops the state of removed regions.
+func (f *follower) forgetRemoved() {
+	for _, region := range f.members.Registry() {
+		held := f.catalog.Version(region.Name)
+		if region.Removed && region.Name != f.members.Self.Region && held != (catalog.Version{}) && held.Epoch <= region.Epoch {
+			f.log.Info("forgetting a removed region", "peer", region.Name, "epoch", held.Epoch)
+			f.tee.Forget(region.Name)
+		}
+	}
+}
+
+// pull applies the local region's changes since the catalog's version.
+func (f *follower) pull() error {
+	region := f.members.Self.Region
+	held := f.catalog.Version(region)
+	var stored catalog.Version
+	f.region.Read(func(s *state.State) { stored = s.Version() })
+	if deltas, ok := f.region.DeltasSince(held); ok {
+		for _, d := range deltas {
+			if err := f.tee.Apply(d); err != nil {
+				return err
+			}
+		}
+	} else if stored.Compare(held) > 0 { // during the replay of the log, the cached catalog is newer
+		if err := f.tee.Reset(f.region.Own()); err != nil {
+			return err
+		}
+	}
+	if f.catalog.Version(region) != (catalog.Version{}) {
+		f.loaded()
+	}
+	return nil
+}
+
+// tick advances the catalog's clock.
+func (f *follower) tick(ctx context.Context) error {
+	for wait.Poll(ctx, 200*time.Millisecond) {
+		f.catalog.Advance(time.Now())
+	}
+	return nil
+}
+
+// catchUp waits until the catalog has every change that the local region has committed.
+func (f *follower) catchUp(ctx context.Context) error {
+	if err := f.region.CatchUp(ctx); err != nil {
+		return err
+	}
+	var agreed catalog.Version
+	f.region.Read(func(s *state.State) { agreed = s.Version() })
+	for f.catalog.Version(f.members.Self.Region).Compare(agreed) < 0 {
+		if !wait.For(ctx, 10*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// imports returns the regions to replicate, and the replicas to stream them from.
+func (f *follower) imports() replication.Directory {
+	d := replication.Directory{Regions: map[string][]catalog.Replica{}, Siblings: f.members.Siblings()}
+	for _, region := range f.members.Others() {
+		d.Regions[region] = f.members.Of(region)
+	}
+	return d
+}

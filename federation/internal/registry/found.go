@@ -1,0 +1,52 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/federator/federator/federation/internal/datadir"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/region/consensus"
+)
+
+// Found writes a region's initial commands, at the first start of its first replica.
+func (r *Registry) Found(ctx context.Context, founding *datadir.Founding) error {
+	commands := []state.Command{&founding.Found, founding.Secrets}
+	switch {
+	case founding.Secrets == nil: // restored beside its keys; any command shows that the log is in use
+		commands = []state.Command{&state.Audit{Action: "start", Target: r.Members.Self.Region, Detail: "from a backup"}}
+	case founding.Restored:
+		r.expectPresent(founding.Secrets)
+		commands = commands[1:]
+	}
+	if founding.Trust != nil {
+		commands = append(commands, founding.Trust)
+	}
+	for _, cmd := range commands {
+		_, err := r.Region.Propose(ctx, r.Region.Meta(), cmd)
+		for consensus.IsTransient(err) && ctx.Err() == nil {
+			r.Log.Warn("the region is not founded yet; trying again", "error", err)
+			_, err = r.Region.Propose(ctx, r.Region.Meta(), cmd)
+		}
+		if err != nil && !errors.Is(err, state.ErrConflict) { // a conflict: done by an earlier try
+			return fmt.Errorf("create the region: %w", err)
+		}
+	}
+	// Unseal the secrets now, so that they are available for the first join.
+	if err := r.Keystore.Refresh(r.Region.Secrets()); err != nil {
+		return fmt.Errorf("create the region: %w", err)
+	}
+	r.Log.Info("the region is founded", "restored", founding.Restored)
+	return nil
+}
+
+// expectPresent makes the writes replace the secrets that the state holds now.
+func (r *Registry) expectPresent(p *state.PutSecrets) {
+	r.Region.Read(func(s *state.State) {
+		for i := range p.Secrets {
+			old, _ := s.Secret(p.Secrets[i].Name)
+			p.Secrets[i].Expect = old.Generation
+		}
+	})
+}

@@ -1,0 +1,45 @@
+package federation
+
+import (
+	"cmp"
+	"net/netip"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/kubecluster"
+	"github.com/federator/federator/federation/internal/xdsserver"
+	"github.com/federator/federator/internal/sidecar/inject"
+)
+
+// names say how clients and the cluster's API server reach any replica. They follow from the configuration.
+type names struct {
+	// namespace is federator's own, which is also in the SPIFFE ID of east-west gateways.
+	namespace string
+	// xdsPort is 0, and xds is empty, if this replica does not serve xDS.
+	xdsPort int
+	xds     string
+	// xdsAddress replaces the host of the peer address for xDS clients, if it is configured.
+	xdsAddress netip.Addr
+	// webhook is empty without sidecars.
+	webhook string
+}
+
+func namesOf(cfg Config, self catalog.Replica, pod *Pod) names {
+	address, _ := netip.ParseAddr(cfg.Advertise.XDS)
+	n := names{
+		namespace:  cmp.Or(cfg.Kubernetes.Namespace, kubecluster.DefaultNamespace),
+		xdsPort:    xdsserver.Number(cfg.Listen.XDSPort, cmp.Or(cfg.Listen.Peer, self.PeerAddress)),
+		xds:        "xds." + cfg.Zone,
+		xdsAddress: address.Unmap(),
+	}
+	if pod != nil {
+		n.namespace = pod.Namespace
+		n.xds = "federator-peers." + pod.Namespace + ".svc" // the headless Service, which has this name in every cluster
+	}
+	if n.xdsPort == 0 {
+		n.xds = ""
+	}
+	if cfg.Kubernetes.Sidecars.Enabled {
+		n.webhook = inject.ServerName(n.namespace)
+	}
+	return n
+}
