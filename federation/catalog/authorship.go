@@ -26,10 +26,10 @@ type Signers struct {
 func (c *Catalog) SetSigners(s Signers) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.signers.Verify != nil && maps.Equal(s.CAs, c.signers.CAs) && maps.Equal(s.Tainted, c.signers.Tainted) {
+	if c.objects.signers.Verify != nil && maps.Equal(s.CAs, c.objects.signers.CAs) && maps.Equal(s.Tainted, c.objects.signers.Tainted) {
 		return
 	}
-	c.signers, c.signatures = s, map[ObjectKey]*signed{}
+	c.objects.signers, c.objects.signatures = s, map[ObjectKey]*signed{}
 	d := newDirty()
 	d.conditions, d.everyObject = true, true
 	c.settle(d)
@@ -50,46 +50,39 @@ const (
 func (c *Catalog) Verdict(holder string, o *Object) Verdict {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.verdict(holder, o)
+	return c.objects.verdict(holder, o)
 }
 
-func (c *Catalog) verdict(holder string, o *Object) Verdict {
+func (a *acceptedObjects) verdict(holder string, o *Object) Verdict {
 	switch {
-	case c.signers.Verify == nil:
-	case !c.authentic(holder, o):
+	case a.signers.Verify == nil:
+	case !a.authentic(holder, o):
 		return Unsigned
-	case o.Kind.NeedsTrust() && !c.trusts(o.Version.Region):
+	case o.Kind.NeedsTrust() && !a.records.trusts(o.Version.Region):
 		return Untrusted
 	}
 	return Counts
 }
 
-func (c *Catalog) authentic(holder string, o *Object) bool {
+func (a *acceptedObjects) authentic(holder string, o *Object) bool {
 	writer := o.Version.Region
 	switch {
 	case o.Kind == KindSignature:
-		return c.verified(o) != nil
+		return a.verified(o) != nil
 	case (o.Kind == KindRegionTrust || o.Kind == KindRemoval) && o.Name != writer:
 		return false
-	case c.needsNoSignature(holder, o), c.signatures[SignatureKey(writer, o.part())].lists(o):
+	case a.needsNoSignature(holder, o), a.signatures[SignatureKey(writer, o.part())].lists(o):
 		return true
 	}
 	// Release 0.1 signs nothing, and a lost region may not have signed its last write.
-	return c.registered(writer) != nil && !c.signs(writer) && !c.signers.Tainted[writer] && c.trusts(holder)
+	return a.records.registered(writer) != nil && !a.signs(writer) && !a.signers.Tainted[writer] && a.records.trusts(holder)
 }
 
 // needsNoSignature reports whether a copy needs no signature. That is so if it came on the writer's
 // own stream, or if the local region verified it when adopting it. After a taint, that
 // verification may have relied on a stolen key.
-func (c *Catalog) needsNoSignature(holder string, o *Object) bool {
-	return holder == o.Version.Region || holder == c.region && !c.signers.Tainted[o.Version.Region]
-}
-
-func (c *Catalog) registered(region string) *Region {
-	if r := c.regions[c.authority].record(key(RecordRegion, region)); r != nil {
-		return r.Region
-	}
-	return nil
+func (a *acceptedObjects) needsNoSignature(holder string, o *Object) bool {
+	return holder == o.Version.Region || holder == a.records.region && !a.signers.Tainted[o.Version.Region]
 }
 
 // Signs reports whether a region is a member that has signed in its current epoch. Until then,
@@ -97,16 +90,16 @@ func (c *Catalog) registered(region string) *Region {
 func (c *Catalog) Signs(region string) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.signs(region)
+	return c.objects.signs(region)
 }
 
-func (c *Catalog) signs(region string) bool {
-	first, entry := c.signatures[SignatureKey(region, 0)], c.registered(region)
+func (a *acceptedObjects) signs(region string) bool {
+	first, entry := a.signatures[SignatureKey(region, 0)], a.records.registered(region)
 	if first == nil || entry == nil || entry.Removed {
 		return false
 	}
 	epoch := entry.Epoch
-	if st := c.regions[region]; st != nil {
+	if st := a.records.regions[region]; st != nil {
 		epoch = max(epoch, st.version.Epoch)
 	}
 	return first.epoch == epoch
@@ -117,12 +110,12 @@ func (c *Catalog) signs(region string) bool {
 func (c *Catalog) Void() (void []*Object) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if c.regions[c.region] == nil {
+	if c.records.regions[c.region] == nil {
 		return nil
 	}
-	for _, r := range c.regions[c.region].facts[RecordObject] {
+	for _, r := range c.records.regions[c.region].facts[RecordObject] {
 		// The key of another signature may merely not have arrived here.
-		if o := r.Object; c.wouldChangeWinner(o) && (o.Kind != KindSignature || c.signers.Tainted[o.Version.Region]) {
+		if o := r.Object; c.objects.wouldChangeWinner(o) && (o.Kind != KindSignature || c.objects.signers.Tainted[o.Version.Region]) {
 			void = append(void, o)
 		}
 	}
@@ -130,8 +123,8 @@ func (c *Catalog) Void() (void []*Object) {
 }
 
 // wouldChangeWinner reports whether accepting a copy would change the effective object.
-func (c *Catalog) wouldChangeWinner(o *Object) bool {
-	best := c.objects.find(o.ObjectKey)
+func (a *acceptedObjects) wouldChangeWinner(o *Object) bool {
+	best := a.objects.find(o.ObjectKey)
 	return o.newer(best) && (best != nil || !o.Deleted)
 }
 
@@ -147,8 +140,8 @@ func (c *Catalog) UnsignedCopies() (all []Copy) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for k := range c.objects.secondHand {
-		for holder, o := range c.copies(k) {
-			if holder != c.region && c.wouldChangeWinner(o) && c.verdict(holder, o) == Unsigned {
+		for holder, o := range c.records.copies(k) {
+			if holder != c.region && c.objects.wouldChangeWinner(o) && c.objects.verdict(holder, o) == Unsigned {
 				all = append(all, Copy{holder, o})
 			}
 		}

@@ -174,8 +174,8 @@ func TestJudgingStepByStepEqualsJudgingAll(t *testing.T) {
 			}
 			for _, o := range written {
 				var want ObjectVersion
-				for holder, held := range view.copies(o.ObjectKey) {
-					if view.verdict(holder, held) == Counts && held.Version.Compare(want) > 0 {
+				for holder, held := range view.records.copies(o.ObjectKey) {
+					if view.objects.verdict(holder, held) == Counts && held.Version.Compare(want) > 0 {
 						want = held.Version
 					}
 				}
@@ -196,7 +196,7 @@ func FuzzSignature(f *testing.F) {
 		o.Name, o.Spec = name, spec
 		view := threeRegions(signers())
 		view.hold("south", &o)
-		if s := view.signatures[o.ObjectKey]; s != nil && (name != genuine.Name || s.epoch != 1 || len(s.digests) > 0) {
+		if s := view.objects.signatures[o.ObjectKey]; s != nil && (name != genuine.Name || s.epoch != 1 || len(s.digests) > 0) {
 			t.Errorf("%q %q counts, and east did not sign it", name, spec)
 		}
 	})

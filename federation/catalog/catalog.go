@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -20,37 +19,25 @@ type Catalog struct {
 	region string
 
 	mu sync.RWMutex
-	// authority is the region whose registry is in effect. named is the region that is to take
-	// over.
-	authority, named string
+	// A change passes through these four in order; see [Catalog.settle]. Each knows only those before it.
+	records  regionRecords
+	objects  acceptedObjects
+	services serviceTable
+	composer composer
 
-	signers    Signers
-	signatures map[ObjectKey]*signed // the newest valid ones
-
-	regions  map[string]*regionState
 	overlays map[string]*overlay // by cluster
 	probed   map[SetKey]map[string]Health
 	reach    Reachability
 	behind   bool // see [Catalog.SetBehind]
-	entries  map[ServiceName]*serviceEntry
-	ordered  atomic.Pointer[[]*serviceEntry] // see [Catalog.orderedEntries]
 
-	traffic  trafficIndex
-	rollouts rolloutIndex
-	breakers breakerIndex
-	objects  objects
 	refusals refusals
 	rules    *ExportRules
 	written  map[string]ExportRule // what rules was made of
-	places   places
 	cond     *Conditions
 	seen     map[objectVersionKey]time.Time
 	drills   drillStore
 	policies policyStore
 	access   accessStore
-
-	maintenance maintenanceIndex
-
 	gateways gatewayIndex
 	lanes    laneIndex
 
@@ -90,25 +77,29 @@ func (r *Reachability) cannotConfirm(region string) bool {
 // are accepted only from the authority region.
 func New(region, authority string) *Catalog {
 	c := &Catalog{
-		region:    region,
-		authority: authority,
-		named:     authority,
-		regions:   map[string]*regionState{},
-		overlays:  map[string]*overlay{},
-		probed:    map[SetKey]map[string]Health{},
-		entries:   map[ServiceName]*serviceEntry{},
-		traffic:   newTrafficIndex(),
-		rollouts:  newRolloutIndex(),
-		breakers:  breakerIndex{},
-		refusals:  newRefusals(),
-		rules:     NewExportRules(nil),
-		written:   map[string]ExportRule{},
-		places:    places{},
-		objects:   newObjects(),
-		seen:      map[objectVersionKey]time.Time{},
-		watches:   map[*Watch]struct{}{},
+		region:   region,
+		records:  regionRecords{region: region, authority: authority, named: authority, regions: map[string]*regionState{}},
+		services: serviceTable{entries: map[ServiceName]*serviceEntry{}, places: places{}},
+		overlays: map[string]*overlay{},
+		probed:   map[SetKey]map[string]Health{},
+		refusals: newRefusals(),
+		rules:    NewExportRules(nil),
+		written:  map[string]ExportRule{},
+		seen:     map[objectVersionKey]time.Time{},
+		watches:  map[*Watch]struct{}{},
 	}
+	c.objects = acceptedObjects{objects: newObjects(), records: &c.records}
 	c.cond = c.buildConditions(&dirty{everyObject: true})
+	c.composer = composer{
+		records:  &c.records,
+		objects:  &c.objects,
+		services: &c.services,
+		rules:    c.rules,
+		cond:     c.cond,
+		traffic:  newTrafficIndex(),
+		rollouts: newRolloutIndex(),
+		breakers: breakerIndex{},
+	}
 	return c
 }
 
@@ -157,7 +148,7 @@ func (c *Catalog) Apply(d Delta, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advanceTime(now)
-	st := c.regions[d.Region]
+	st := c.records.regions[d.Region]
 	if st == nil {
 		return ErrGap
 	}
@@ -186,7 +177,7 @@ func (c *Catalog) Apply(d Delta, now time.Time) error {
 func (c *Catalog) Forget(region string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	st := c.regions[region]
+	st := c.records.regions[region]
 	if st == nil {
 		return
 	}
@@ -195,8 +186,8 @@ func (c *Catalog) Forget(region string) {
 	for k, r := range st.records {
 		c.replace(region, k, r, nil, dirty)
 	}
-	delete(c.regions, region)
-	dirty.conditions, dirty.ownership, dirty.everyObject = true, region == c.authority, true
+	delete(c.records.regions, region)
+	dirty.conditions, dirty.ownership, dirty.everyObject = true, region == c.records.authority, true
 	c.settle(dirty)
 }
 
@@ -209,12 +200,12 @@ func (c *Catalog) SetReachability(r Reachability, now time.Time) {
 	c.reach = Reachability{Regions: maps.Clone(r.Regions), RTT: maps.Clone(r.RTT), Isolated: r.Isolated}
 	dirty := newDirty()
 	dirty.roundTrips, dirty.conditions = true, old.Isolated != r.Isolated
-	for name := range c.regions {
+	for name := range c.records.regions {
 		if old.Regions[name] != r.Regions[name] {
 			dirty.conditions = true
 		}
 		if old.cannotConfirm(name) != r.cannotConfirm(name) && name != c.region {
-			c.touchRegion(name, dirty)
+			c.services.touchRegion(name, dirty)
 		}
 	}
 	c.settle(dirty)
@@ -230,7 +221,7 @@ func (c *Catalog) SetBehind(behind bool) {
 	}
 	c.behind = behind
 	dirty := newDirty()
-	c.touchRegion(c.region, dirty)
+	c.services.touchRegion(c.region, dirty)
 	c.settle(dirty)
 }
 
@@ -248,7 +239,7 @@ func (c *Catalog) SetProbed(k SetKey, health map[string]Health) {
 		c.probed[k] = maps.Clone(health)
 	}
 	dirty := newDirty()
-	c.touchSet(k, dirty)
+	c.services.touchSet(k, dirty)
 	c.settle(dirty)
 }
 
@@ -256,7 +247,7 @@ func (c *Catalog) SetProbed(k SetKey, health map[string]Health) {
 func (c *Catalog) Version(region string) Version {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if st := c.regions[region]; st != nil {
+	if st := c.records.regions[region]; st != nil {
 		return st.version
 	}
 	return Version{}
@@ -266,7 +257,7 @@ func (c *Catalog) Version(region string) Version {
 func (c *Catalog) Snapshot(region string) (Snapshot, bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	st := c.regions[region]
+	st := c.records.regions[region]
 	if st == nil {
 		return Snapshot{}, false
 	}
@@ -282,7 +273,7 @@ func (c *Catalog) Snapshot(region string) (Snapshot, bool) {
 func (c *Catalog) Partial(region string) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	st := c.regions[region]
+	st := c.records.regions[region]
 	return st != nil && st.partial
 }
 
@@ -290,15 +281,15 @@ func (c *Catalog) Partial(region string) bool {
 func (c *Catalog) Service(name ServiceName) *Service {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.served(name)
+	return c.services.served(name)
 }
 
 // Services returns all merged services ordered by name.
 func (c *Catalog) Services() []*Service {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	services := slices.Grow([]*Service(nil), len(c.entries))
-	for _, e := range c.orderedEntries() {
+	services := slices.Grow([]*Service(nil), len(c.services.entries))
+	for _, e := range c.services.orderedEntries() {
 		if e.served != nil {
 			services = append(services, e.served)
 		}
@@ -317,7 +308,7 @@ func (c *Catalog) Conditions() *Conditions {
 // in key order, until it returns false.
 func (c *Catalog) Records(region string, kind RecordKind, yield func(*Record) bool) {
 	c.mu.RLock()
-	st := c.regions[region]
+	st := c.records.regions[region]
 	var records []keyedRecord
 	if st != nil {
 		records = st.ofKind(kind)
@@ -355,5 +346,5 @@ func (st *regionState) ofKind(kind RecordKind) []keyedRecord {
 func (c *Catalog) Known() []string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return slices.Sorted(maps.Keys(c.regions))
+	return slices.Sorted(maps.Keys(c.records.regions))
 }

@@ -22,7 +22,7 @@ func (c *Catalog) ForeignClusterObjects() (foreign []*Object) {
 	defer c.mu.RUnlock()
 	for _, o := range c.objects.all {
 		cluster, _, _ := strings.Cut(o.Name, "/")
-		if !o.Deleted && o.Kind.comesFromCluster() && !c.mayWrite(o.Version.Region, cluster) {
+		if !o.Deleted && o.Kind.comesFromCluster() && !c.records.mayWrite(o.Version.Region, cluster) {
 			foreign = append(foreign, o)
 		}
 	}

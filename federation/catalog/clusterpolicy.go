@@ -218,7 +218,7 @@ func (c *Catalog) noteClusterPolicies(objects []*Object, cond *Conditions) {
 		operators[name] = true
 	}
 	c.policies.standings = JudgePolicies(claims, PolicyLaw{
-		Owns: c.mayWrite,
+		Owns: c.records.mayWrite,
 		Refuses: func(region, cluster string, service ServiceName) []string {
 			return c.rules.refusing(c.rules.naming(service), region, cluster)
 		},

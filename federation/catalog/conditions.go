@@ -23,8 +23,8 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		Topology:      c.gateways.topology,
 	}
 	places := map[Locality]struct{}{}
-	for region, st := range c.regions {
-		if c.removed(region, st) {
+	for region, st := range c.records.regions {
+		if c.records.removed(region, st) {
 			continue
 		}
 		cond.Reach[region] = c.reach.Regions[region]
@@ -54,17 +54,8 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 	return cond
 }
 
-func (c *Catalog) removed(region string, st *regionState) bool {
-	auth := c.regions[c.authority]
-	if auth == nil || region == c.region {
-		return false
-	}
-	rec := auth.records[key(RecordRegion, region)]
-	return rec != nil && rec.Region.Removed && st.version.Epoch <= rec.Region.Epoch
-}
-
 func (c *Catalog) noteCluster(region string, r *Record, cond *Conditions) {
-	if !c.mayWrite(region, r.Cluster.Name) {
+	if !c.records.mayWrite(region, r.Cluster.Name) {
 		return
 	}
 	prefixes := r.Cluster.Prefixes

@@ -8,11 +8,11 @@ import "slices"
 //
 // The local region's copy is never a repetition, because the leader's tasks wait for it. Neither is the
 // writer's own copy, which needs no signature.
-func (c *Catalog) repeatsWinner(holder string, old, next *Record) bool {
-	if next == nil || holder == c.region || holder == next.Object.Version.Region {
+func (a *acceptedObjects) repeatsWinner(holder string, old, next *Record) bool {
+	if next == nil || holder == a.records.region || holder == next.Object.Version.Region {
 		return false
 	}
-	winner := c.objects.find(next.Object.ObjectKey)
+	winner := a.objects.find(next.Object.ObjectKey)
 	if winner == nil || winner.Version != next.Object.Version {
 		return false
 	}
@@ -25,12 +25,12 @@ func (c *Catalog) repeatsWinner(holder string, old, next *Record) bool {
 func (c *Catalog) UnadoptedObjects(holder string, local Version) (objects []Object) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	theirs := c.regions[holder]
+	theirs := c.records.regions[holder]
 	if theirs == nil {
 		return nil
 	}
 	var stored map[RecordKey]*Record
-	if own := c.regions[c.region]; own != nil && own.version == local {
+	if own := c.records.regions[c.region]; own != nil && own.version == local {
 		stored = own.facts[RecordObject]
 	}
 	for k, r := range theirs.facts[RecordObject] {

@@ -61,7 +61,7 @@ func TestSkippingRepeatedCopiesLeavesTheSameWinner(t *testing.T) {
 		for range 30 {
 			f.hold(rapid.SampledFrom(holders).Draw(t, "holder"), rapid.Uint64Range(0, 3).Draw(t, "generation"))
 			got, unsigned := f.Object(copiedPolicy), len(f.UnsignedCopies())
-			want := f.winner(copiedPolicy)
+			want := f.objects.winner(copiedPolicy)
 			if (got == nil) != (want == nil) || got != nil && got.Version != want.Version || unsigned != len(f.UnsignedCopies()) {
 				t.Fatalf("got %v, want %v", got, want)
 			}

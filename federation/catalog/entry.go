@@ -5,7 +5,15 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
+
+// serviceTable holds the services by name, and indexes them by the clusters that publish them.
+type serviceTable struct {
+	entries map[ServiceName]*serviceEntry
+	ordered atomic.Pointer[[]*serviceEntry] // see [serviceTable.orderedEntries]
+	places  places
+}
 
 // serviceEntry is everything that the catalog holds under one service name.
 type serviceEntry struct {
@@ -64,69 +72,69 @@ func (e *serviceEntry) remove(cluster string) {
 }
 
 // entry returns the entry of a name, and creates it if there is none.
-func (c *Catalog) entry(name ServiceName) *serviceEntry {
-	e := c.entries[name]
+func (table *serviceTable) entry(name ServiceName) *serviceEntry {
+	e := table.entries[name]
 	if e == nil {
 		e = &serviceEntry{name: name}
-		c.entries[name] = e
-		c.ordered.Store(nil)
+		table.entries[name] = e
+		table.ordered.Store(nil)
 	}
 	return e
 }
 
 // accepted returns a set if it belongs to the region, and nil otherwise.
-func (c *Catalog) accepted(region string, k SetKey) *EndpointSet {
-	if s := c.entries[k.Service].find(k.Cluster); s != nil && s.region == region {
+func (table *serviceTable) accepted(region string, k SetKey) *EndpointSet {
+	if s := table.entries[k.Service].find(k.Cluster); s != nil && s.region == region {
 		return s.EndpointSet
 	}
 	return nil
 }
 
-func (c *Catalog) published(name ServiceName) *Service {
-	if e := c.entries[name]; e != nil {
+func (table *serviceTable) published(name ServiceName) *Service {
+	if e := table.entries[name]; e != nil {
 		return e.published
 	}
 	return nil
 }
 
-func (c *Catalog) served(name ServiceName) *Service {
-	if e := c.entries[name]; e != nil {
+func (table *serviceTable) served(name ServiceName) *Service {
+	if e := table.entries[name]; e != nil {
 		return e.served
 	}
 	return nil
 }
 
 // setServed sets what clients see under a name. It drops an entry that has become empty.
-func (c *Catalog) setServed(name ServiceName, s *Service) {
-	e := c.entries[name]
+func (table *serviceTable) setServed(name ServiceName, s *Service) {
+	e := table.entries[name]
 	switch {
 	case s != nil && e == nil:
-		c.entry(name).served = s
+		table.entry(name).served = s
 	case e == nil:
 	case s != nil || len(e.sets) > 0:
 		e.served = s
 	default:
-		delete(c.entries, name)
-		c.ordered.Store(nil)
+		delete(table.entries, name)
+		table.ordered.Store(nil)
 	}
 }
 
 // orderedEntries returns the entries ordered by name. The read lock is enough. The order is kept
 // until a name is added or removed.
-func (c *Catalog) orderedEntries() []*serviceEntry {
-	if ordered := c.ordered.Load(); ordered != nil {
+func (table *serviceTable) orderedEntries() []*serviceEntry {
+	if ordered := table.ordered.Load(); ordered != nil {
 		return *ordered
 	}
-	ordered := slices.AppendSeq(make([]*serviceEntry, 0, len(c.entries)), maps.Values(c.entries))
+	ordered := slices.AppendSeq(make([]*serviceEntry, 0, len(table.entries)), maps.Values(table.entries))
 	slices.SortFunc(ordered, func(a, b *serviceEntry) int { return a.name.Compare(b.name) })
-	c.ordered.Store(&ordered)
+	table.ordered.Store(&ordered)
 	return ordered
 }
 
 // touchSet marks a set whose health or staleness may have changed.
-func (c *Catalog) touchSet(k SetKey, d *dirty) {
+func (table *serviceTable) touchSet(k SetKey, d *dirty) {
 	d.services[k.Service] = struct{}{}
-	if s := c.entries[k.Service].find(k.Cluster); s != nil {
+	if s := table.entries[k.Service].find(k.Cluster); s != nil {
 		s.outdated = true
 	}
 }
@@ -139,7 +147,7 @@ func (c *Catalog) publish(e *serviceEntry) {
 	backends := c.mergeBackends(e, refused, old.Backends)
 	switch {
 	case !slices.EqualFunc(backends, old.Backends, sameSet):
-		c.places.move(e.name, old.Backends, backends)
+		c.services.places.move(e.name, old.Backends, backends)
 		e.published = serviceOf(e.name, backends)
 	case !slices.EqualFunc(backends, old.Backends, sameState):
 		next := *old // the properties depend only on the sets

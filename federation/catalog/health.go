@@ -77,7 +77,7 @@ func (c *Catalog) ApplyHealth(d HealthDelta, now time.Time) (fresh []HealthChang
 		fresh = append(fresh, ch)
 		o.digest.Store(nil)
 		o.dueBy(now.Add(HealthLapse))
-		c.touchSet(SetKey{d.Cluster, ch.Service}, dirty)
+		c.services.touchSet(SetKey{d.Cluster, ch.Service}, dirty)
 	}
 	c.rebuildExisting(dirty)
 	return fresh
@@ -86,14 +86,14 @@ func (c *Catalog) ApplyHealth(d HealthDelta, now time.Time) (fresh []HealthChang
 // acceptsChange reports whether a change is newer than the known state and fits into the overlay.
 // Changes of known endpoints always fit, because the number of endpoints is limited.
 func (c *Catalog) acceptsChange(o *overlay, cluster string, ch HealthChange) bool {
-	if st := c.regions[o.region]; st == nil || ch.Version.Epoch > st.version.Epoch {
+	if st := c.records.regions[o.region]; st == nil || ch.Version.Epoch > st.version.Epoch {
 		return false
 	}
 	have, known := o.changes[overlayKey{ch.Service, ch.Endpoint}]
 	if ch.Version.Compare(o.confirmed) <= 0 || known && ch.Version.Compare(have.change.Version) <= 0 {
 		return false
 	}
-	return known || len(o.changes) < maxOverlay || c.exports(o.region, cluster, ch.Service, ch.Endpoint)
+	return known || len(o.changes) < maxOverlay || c.records.exports(o.region, cluster, ch.Service, ch.Endpoint)
 }
 
 func (o *overlay) note(v HealthVersion) {
@@ -106,7 +106,7 @@ func (o *overlay) note(v HealthVersion) {
 // them.
 func (c *Catalog) rebuildExisting(d *dirty) {
 	for name := range d.services {
-		if c.served(name) == nil && c.published(name) == nil {
+		if c.services.served(name) == nil && c.services.published(name) == nil {
 			delete(d.services, name)
 		}
 	}
@@ -127,7 +127,7 @@ func (c *Catalog) confirm(region string, cl *Cluster, d *dirty) {
 	for k, e := range o.changes {
 		if e.change.Version.Compare(cl.Confirmed) <= 0 {
 			delete(o.changes, k)
-			c.touchSet(SetKey{cl.Name, k.service}, d)
+			c.services.touchSet(SetKey{cl.Name, k.service}, d)
 		}
 	}
 	if before > smallMap && len(o.changes) <= before/2 {
@@ -139,7 +139,7 @@ func (c *Catalog) confirm(region string, cl *Cluster, d *dirty) {
 func (c *Catalog) dropOverlay(cluster string, d *dirty) {
 	if o := c.overlays[cluster]; o != nil {
 		for k := range o.changes {
-			c.touchSet(SetKey{cluster, k.service}, d)
+			c.services.touchSet(SetKey{cluster, k.service}, d)
 		}
 	}
 	delete(c.overlays, cluster)
@@ -154,7 +154,7 @@ func (c *Catalog) lapse(cluster string, o *overlay, now time.Time, d *dirty) {
 			e.lapsed = true
 			o.changes[k] = e
 			o.digest.Store(nil)
-			c.touchSet(SetKey{cluster, k.service}, d)
+			c.services.touchSet(SetKey{cluster, k.service}, d)
 		case age >= healthRetention:
 			delete(o.changes, k)
 			continue
@@ -185,7 +185,7 @@ func (c *Catalog) Advance(now time.Time) {
 			c.lapse(cluster, o, now, dirty)
 		}
 	}
-	c.breakers.expire(now, dirty.services)
+	c.composer.breakers.expire(now, dirty.services)
 	for _, e := range c.cond.Evacuations {
 		if !now.Before(e.Until()) {
 			dirty.conditions = true

@@ -148,7 +148,7 @@ type catalogView struct {
 }
 
 func viewOf(c *Catalog) catalogView {
-	v := catalogView{map[ServiceName]*Service{}, c.Conditions(), slices.Concat(c.Objects()), c.Refusals(), c.HealthDigests(), map[string]int{}, fmt.Sprint(c.places)}
+	v := catalogView{map[ServiceName]*Service{}, c.Conditions(), slices.Concat(c.Objects()), c.Refusals(), c.HealthDigests(), map[string]int{}, fmt.Sprint(c.services.places)}
 	for _, s := range c.Services() {
 		v.Services[s.Name] = s
 	}
@@ -162,12 +162,12 @@ func viewOf(c *Catalog) catalogView {
 func rebuildEverything(c *Catalog, now time.Time) {
 	d := newDirty()
 	d.conditions, d.everyObject, d.rules = true, true, true
-	c.places = places{}
-	c.ordered.Store(nil)
-	for name, e := range c.entries {
+	c.services.places = places{}
+	c.services.ordered.Store(nil)
+	for name, e := range c.services.entries {
 		e.published, e.served, d.services[name] = nil, nil, struct{}{}
 		for i, s := range e.sets {
-			e.sets[i].EndpointSet = c.regions[s.region].records[key(RecordSet, s.SetKey.String())].Set
+			e.sets[i].EndpointSet = c.records.regions[s.region].records[key(RecordSet, s.SetKey.String())].Set
 		}
 	}
 	for cluster, o := range c.overlays {

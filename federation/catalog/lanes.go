@@ -168,12 +168,12 @@ func (c *Catalog) updateLanes(d *dirty) {
 		if old := x.bySet[k]; old != nil && maps.Equal(old.numbers, lanes.numbers) {
 			next[k] = old
 		} else {
-			c.touchSet(k, d)
+			c.services.touchSet(k, d)
 		}
 	}
 	for k := range x.bySet {
 		if next[k] == nil {
-			c.touchSet(k, d)
+			c.services.touchSet(k, d)
 		}
 	}
 	x.bySet = next

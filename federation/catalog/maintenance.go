@@ -32,19 +32,19 @@ type maintenanceIndex struct {
 func (c *Catalog) Maintenance() []*maintenance.Entry {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.maintenance.all
+	return c.composer.maintenance.all
 }
 
 // updateMaintenance reads the entries again, and marks the services of those that have begun or ended.
-func (c *Catalog) updateMaintenance(d *dirty) {
-	before := c.maintenance
-	isDue := !before.due.IsZero() && !c.now.Before(before.due)
+func (m *composer) updateMaintenance(d *dirty) {
+	before := m.maintenance
+	isDue := !before.due.IsZero() && !m.now.Before(before.due)
 	if !isDue && !d.affectsKinds(maintenance.StoredAs) {
 		return
 	}
 	next := maintenanceIndex{decoded: map[*Object]*maintenance.Entry{}, active: map[*maintenance.Entry]bool{}}
 	var active, changed []*maintenance.Entry
-	for _, o := range c.objects.ofKind(maintenance.StoredAs) {
+	for _, o := range m.objects.ofKind(maintenance.StoredAs) {
 		e := before.decoded[o]
 		if e == nil {
 			e = readMaintenance(o)
@@ -54,7 +54,7 @@ func (c *Catalog) updateMaintenance(d *dirty) {
 		}
 		next.decoded[o] = e
 		next.all = append(next.all, e)
-		if e.Expired(c.now) {
+		if e.Expired(m.now) {
 			continue
 		}
 		next.active[e] = true
@@ -72,8 +72,8 @@ func (c *Catalog) updateMaintenance(d *dirty) {
 		}
 	}
 	next.index = maintenance.NewIndex(active...)
-	c.maintenance = next
-	c.touchSelected(maintenance.NewIndex(changed...), d)
+	m.maintenance = next
+	m.touchSelected(maintenance.NewIndex(changed...), d)
 }
 
 // readMaintenance returns nil for an object that is deleted or cannot be read.
@@ -86,11 +86,11 @@ func readMaintenance(o *Object) *maintenance.Entry {
 }
 
 // touchSelected marks the services that have an endpoint which an entry selects.
-func (c *Catalog) touchSelected(index maintenance.Index, d *dirty) {
+func (m *composer) touchSelected(index maintenance.Index, d *dirty) {
 	for cluster, entries := range index {
-		for region, clusters := range c.places {
+		for region, clusters := range m.services.places {
 			for name := range clusters[cluster] {
-				if set := c.accepted(region, SetKey{cluster, name}); set != nil && selectsAny(entries, set) {
+				if set := m.services.accepted(region, SetKey{cluster, name}); set != nil && selectsAny(entries, set) {
 					d.services[name] = struct{}{}
 				}
 			}
@@ -109,14 +109,14 @@ func selectsAny(entries *maintenance.Cluster, set *EndpointSet) bool {
 
 // inService returns a published service without its endpoints in maintenance, or nil. They are removed, and not
 // marked as unhealthy, so that no rule of last resort can choose them.
-func (c *Catalog) inService(name ServiceName) *Service {
-	s := c.published(name)
-	if s == nil || len(c.maintenance.index) == 0 {
+func (m *composer) inService(name ServiceName) *Service {
+	s := m.services.published(name)
+	if s == nil || len(m.maintenance.index) == 0 {
 		return s
 	}
 	reduced := s
 	for i, b := range s.Backends {
-		entries := c.maintenance.index[b.Set.Cluster]
+		entries := m.maintenance.index[b.Set.Cluster]
 		if !selectsAny(entries, b.Set) {
 			continue
 		}

@@ -53,13 +53,13 @@ func (d *dirty) affectsKinds(kinds ...ObjectKind) bool {
 // replace replaces a region's record and marks what it affects as dirty. A nil old is an
 // addition, and a nil next a removal.
 func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirty) {
-	st := c.regions[region]
+	st := c.records.regions[region]
 	st.put(k, next)
 	switch k.Kind() {
 	case RecordSet:
 		c.replaceSet(region, st, old, next, d)
 	case RecordHealth:
-		c.touchSet(cmp.Or(next, old).Health.SetKey, d)
+		c.services.touchSet(cmp.Or(next, old).Health.SetKey, d)
 	case RecordCluster:
 		c.replaceCluster(region, old, next, d)
 	case RecordReplica:
@@ -71,12 +71,12 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 		}
 		d.conditions = true
 	case RecordRegion:
-		d.ownership = d.ownership || region == c.authority && !sameOwnership(old, next)
+		d.ownership = d.ownership || region == c.records.authority && !sameOwnership(old, next)
 		d.conditions, d.everyObject = true, true
 	case RecordObject:
 		o := cmp.Or(next, old).Object
 		d.everyObject = d.everyObject || region == c.region && o.ObjectKey == ObjectKey{KindRegionTrust, region}
-		if !c.repeatsWinner(region, old, next) {
+		if !c.objects.repeatsWinner(region, old, next) {
 			d.objects[o.ObjectKey] = struct{}{}
 		}
 		d.tombstones = d.tombstones || o.Deleted
@@ -130,24 +130,24 @@ func (c *Catalog) replaceSet(region string, st *regionState, old, next *Record, 
 			st.unplace(Locality{Region: region, Zone: old.Set.Endpoints[i].Zone}, d)
 		}
 	}
-	switch accepted := c.accepted(region, k) != nil; {
-	case next != nil && (accepted || c.mayWrite(region, k.Cluster)):
-		c.entry(k.Service).put(region, next.Set)
+	switch accepted := c.services.accepted(region, k) != nil; {
+	case next != nil && (accepted || c.records.mayWrite(region, k.Cluster)):
+		c.services.entry(k.Service).put(region, next.Set)
 	case accepted:
-		c.entries[k.Service].remove(k.Cluster)
+		c.services.entries[k.Service].remove(k.Cluster)
 	}
 }
 
 func (c *Catalog) replaceCluster(region string, old, next *Record, d *dirty) {
 	if next == nil {
 		c.dropOverlay(old.Cluster.Name, d)
-		c.touchCluster(region, old.Cluster.Name, d)
+		c.services.touchCluster(region, old.Cluster.Name, d)
 		d.conditions = true
 		return
 	}
 	c.confirm(region, next.Cluster, d)
 	if old == nil || old.Cluster.SourceError != next.Cluster.SourceError {
-		c.touchCluster(region, next.Cluster.Name, d)
+		c.services.touchCluster(region, next.Cluster.Name, d)
 	}
 	if old == nil || !slices.Equal(old.Cluster.Prefixes, next.Cluster.Prefixes) {
 		d.conditions = true
@@ -156,8 +156,8 @@ func (c *Catalog) replaceCluster(region string, old, next *Record, d *dirty) {
 
 // settle rebuilds what is dirty and tells the watchers.
 func (c *Catalog) settle(d *dirty) {
-	c.moveAuthority(d)
-	c.mergeObjects(d)
+	c.records.moveAuthority(d)
+	c.objects.mergeObjects(d)
 	if d.ownership {
 		c.reindex(d)
 	}
@@ -169,21 +169,20 @@ func (c *Catalog) settle(d *dirty) {
 		c.updateLanes(d)
 	}
 	for name := range d.services {
-		if e := c.entries[name]; e != nil {
+		if e := c.services.entries[name]; e != nil {
 			c.publish(e)
 		}
 	}
-	before := c.cond
 	if d.affectsConditions() {
 		c.cond = c.buildConditions(d)
 	} else if d.roundTrips {
 		c.cond = c.withRoundTrips(c.cond)
 	}
 	d.conditions = d.conditions || d.roundTrips || d.tombstones || len(d.objects) > 0 // watches report objects as conditions
-	c.serve(d, before)
+	c.composer.serve(d, c.rules, c.cond, c.now)
 	if d.conditions || len(d.services) > 0 {
 		for w := range c.watches {
-			w.note(d, max(maxNoted, len(c.entries)/2))
+			w.note(d, max(maxNoted, len(c.services.entries)/2))
 		}
 	}
 }
@@ -202,7 +201,7 @@ func (c *Catalog) backend(region string, set *EndpointSet) Backend {
 // said holds that value when a local probe overrides it.
 func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, said []Health) {
 	var table map[string]Health
-	if r := c.regions[region].setRecord(RecordHealth, set.SetKey); r != nil {
+	if r := c.records.regions[region].setRecord(RecordHealth, set.SetKey); r != nil {
 		table = r.Health.Health
 	}
 	over := c.overlays[set.Cluster]
@@ -242,6 +241,6 @@ func (c *Catalog) isStale(region, cluster string) bool {
 	if region != c.region && c.reach.cannotConfirm(region) {
 		return true
 	}
-	rec := c.regions[region].records[key(RecordCluster, cluster)]
+	rec := c.records.regions[region].records[key(RecordCluster, cluster)]
 	return rec != nil && rec.Cluster.SourceError != ""
 }

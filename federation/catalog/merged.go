@@ -23,6 +23,14 @@ type objects struct {
 	secondHand map[ObjectKey]struct{}
 }
 
+// acceptedObjects chooses the winning version of each object among the copies that the regions hold.
+type acceptedObjects struct {
+	objects
+	records    *regionRecords
+	signers    Signers
+	signatures map[ObjectKey]*signed // the newest valid ones
+}
+
 func newObjects() objects {
 	return objects{policies: map[*Object]*Policy{}, secondHand: map[ObjectKey]struct{}{}}
 }
@@ -58,10 +66,10 @@ func (c *Catalog) Objects() []*Object {
 }
 
 // mergeObjects recomputes the winning version of each changed object.
-func (c *Catalog) mergeObjects(d *dirty) {
+func (a *acceptedObjects) mergeObjects(d *dirty) {
 	if d.everyObject {
-		c.objects = newObjects()
-		for _, st := range c.regions {
+		a.objects = newObjects()
+		for _, st := range a.records.regions {
 			for _, r := range st.facts[RecordObject] {
 				d.objects[r.Object.ObjectKey] = struct{}{}
 			}
@@ -70,46 +78,46 @@ func (c *Catalog) mergeObjects(d *dirty) {
 	if len(d.objects) == 0 {
 		return
 	}
-	c.readSignatures(d)
+	a.readSignatures(d)
 	written := slices.SortedFunc(maps.Keys(d.objects), ObjectKey.compare)
-	all := make([]*Object, 0, len(c.objects.all)+len(written))
-	rest := c.objects.all
+	all := make([]*Object, 0, len(a.objects.all)+len(written))
+	rest := a.objects.all
 	for _, k := range written {
 		if k.Kind == KindDistances {
-			c.objects.distances = nil
+			a.objects.distances = nil
 		}
 		d.rules = d.rules || k.Kind == KindExportRule
 		n, found := slices.BinarySearchFunc(rest, k, (*Object).compare)
 		all = append(all, rest[:n]...)
 		rest = rest[n:]
 		if found {
-			delete(c.objects.policies, rest[0])
+			delete(a.objects.policies, rest[0])
 			rest = rest[1:]
 		}
-		if o := c.winner(k); o != nil {
+		if o := a.winner(k); o != nil {
 			all = append(all, o)
 		}
 	}
-	c.objects.all = append(all, rest...)
+	a.objects.all = append(all, rest...)
 }
 
 // winner returns the newest accepted version of an object, or nil. That copy usually comes
 // directly from its writer, so no digest is needed.
-func (c *Catalog) winner(k ObjectKey) (best *Object) {
-	for holder, o := range c.copies(k) {
-		if o.newer(best) && c.needsNoSignature(holder, o) && c.verdict(holder, o) == Counts {
+func (a *acceptedObjects) winner(k ObjectKey) (best *Object) {
+	for holder, o := range a.records.copies(k) {
+		if o.newer(best) && a.needsNoSignature(holder, o) && a.verdict(holder, o) == Counts {
 			best = o
 		}
 	}
-	delete(c.objects.secondHand, k)
-	for holder, o := range c.copies(k) {
-		if !o.newer(best) || c.needsNoSignature(holder, o) {
+	delete(a.objects.secondHand, k)
+	for holder, o := range a.records.copies(k) {
+		if !o.newer(best) || a.needsNoSignature(holder, o) {
 			continue
 		}
 		if k.Kind != KindSignature {
-			c.objects.secondHand[k] = struct{}{}
+			a.objects.secondHand[k] = struct{}{}
 		}
-		if c.verdict(holder, o) == Counts {
+		if a.verdict(holder, o) == Counts {
 			best = o
 		}
 	}
@@ -117,11 +125,11 @@ func (c *Catalog) winner(k ObjectKey) (best *Object) {
 }
 
 // copies yields each region's copy of an object, skipping removed regions.
-func (c *Catalog) copies(k ObjectKey) iter.Seq2[string, *Object] {
+func (rs *regionRecords) copies(k ObjectKey) iter.Seq2[string, *Object] {
 	return func(yield func(string, *Object) bool) {
 		record := key(RecordObject, k.String())
-		for region, st := range c.regions {
-			if r := st.records[record]; r != nil && !c.removed(region, st) && !yield(region, r.Object) {
+		for region, st := range rs.regions {
+			if r := st.records[record]; r != nil && !rs.removed(region, st) && !yield(region, r.Object) {
 				return
 			}
 		}

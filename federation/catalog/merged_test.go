@@ -54,7 +54,7 @@ func TestTheWinnersOfObjectsAreKeptUpToDate(t *testing.T) {
 			} else {
 				d.Upserts = append(d.Upserts, r)
 			}
-			if region == c.authority && luck.IntN(10) == 0 {
+			if region == c.records.authority && luck.IntN(10) == 0 {
 				other := regions[luck.IntN(2)]
 				d.Upserts = append(d.Upserts, Record{Region: &Region{Name: other, Removed: luck.IntN(2) == 0, Epoch: versions[other].Epoch}})
 			}
@@ -78,9 +78,9 @@ func TestTheWinnersOfObjectsAreKeptUpToDate(t *testing.T) {
 // walk finds the winners the slow way.
 func walk(c *Catalog) []*Object {
 	best := map[ObjectKey]*Object{}
-	for region, st := range c.regions {
+	for region, st := range c.records.regions {
 		for _, r := range st.records {
-			if o := r.Object; o != nil && !c.removed(region, st) && (best[o.ObjectKey] == nil || o.Version.Compare(best[o.ObjectKey].Version) > 0) {
+			if o := r.Object; o != nil && !c.records.removed(region, st) && (best[o.ObjectKey] == nil || o.Version.Compare(best[o.ObjectKey].Version) > 0) {
 				best[o.ObjectKey] = o
 			}
 		}

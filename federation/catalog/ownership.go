@@ -2,11 +2,19 @@ package catalog
 
 import "slices"
 
+// regionRecords holds what each region has published, and what the registry of regions lets it publish.
+type regionRecords struct {
+	region  string // the local one
+	regions map[string]*regionState
+	// authority is the region whose registry is in effect. named is the region that is to take over.
+	authority, named string
+}
+
 // Authority returns the region whose registry is in effect.
 func (c *Catalog) Authority() string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.authority
+	return c.records.authority
 }
 
 // SetAuthority sets the new authority region. The old registry stays in effect until the new
@@ -14,36 +22,36 @@ func (c *Catalog) Authority() string {
 func (c *Catalog) SetAuthority(region string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.named != region {
-		c.named = region
+	if c.records.named != region {
+		c.records.named = region
 		c.settle(newDirty())
 	}
 }
 
-func (c *Catalog) moveAuthority(d *dirty) {
-	if c.named != c.authority && (c.hasRegistry(c.named) || !c.hasRegistry(c.authority)) {
-		c.authority = c.named
+func (rs *regionRecords) moveAuthority(d *dirty) {
+	if rs.named != rs.authority && (rs.hasRegistry(rs.named) || !rs.hasRegistry(rs.authority)) {
+		rs.authority = rs.named
 		d.conditions, d.ownership, d.everyObject = true, true, true
 	}
 }
 
-func (c *Catalog) hasRegistry(region string) bool {
-	st := c.regions[region]
+func (rs *regionRecords) hasRegistry(region string) bool {
+	st := rs.regions[region]
 	return st != nil && len(st.facts[RecordRegion]) > 0
 }
 
 // mayWrite reports whether the registry lets the region write the cluster's
 // sets. Before the registry is known every region may.
-func (c *Catalog) mayWrite(region, cluster string) bool {
-	if !c.hasRegistry(c.authority) {
+func (rs *regionRecords) mayWrite(region, cluster string) bool {
+	if !rs.hasRegistry(rs.authority) {
 		return true
 	}
-	rec := c.regions[c.authority].records[key(RecordRegion, region)]
+	rec := rs.regions[rs.authority].records[key(RecordRegion, region)]
 	if rec == nil {
-		return region == c.region || region == c.authority
+		return region == rs.region || region == rs.authority
 	}
-	st := c.regions[region]
-	if rec.Region.Removed && st != nil && st.version.Epoch <= rec.Region.Epoch && region != c.region {
+	st := rs.regions[region]
+	if rec.Region.Removed && st != nil && st.version.Epoch <= rec.Region.Epoch && region != rs.region {
 		return false
 	}
 	return slices.Contains(rec.Region.Clusters, cluster)
@@ -61,19 +69,35 @@ func sameOwnership(a, b *Record) bool {
 
 // reindex recomputes which region's sets are accepted, after a change of the registry.
 func (c *Catalog) reindex(d *dirty) {
-	for name, e := range c.entries {
+	for name, e := range c.services.entries {
 		before := len(e.sets)
-		e.sets = slices.DeleteFunc(e.sets, func(s acceptedSet) bool { return !c.mayWrite(s.region, s.Cluster) })
+		e.sets = slices.DeleteFunc(e.sets, func(s acceptedSet) bool { return !c.records.mayWrite(s.region, s.Cluster) })
 		if len(e.sets) < before {
 			d.services[name] = struct{}{}
 		}
 	}
-	for region, st := range c.regions {
+	for region, st := range c.records.regions {
 		for _, r := range st.records {
-			if set := r.Set; set != nil && c.entries[set.Service].find(set.Cluster) == nil && c.mayWrite(region, set.Cluster) {
-				c.entry(set.Service).put(region, set)
+			if set := r.Set; set != nil && c.services.entries[set.Service].find(set.Cluster) == nil && c.records.mayWrite(region, set.Cluster) {
+				c.services.entry(set.Service).put(region, set)
 				d.services[set.Service] = struct{}{}
 			}
 		}
 	}
+}
+
+func (rs *regionRecords) removed(region string, st *regionState) bool {
+	auth := rs.regions[rs.authority]
+	if auth == nil || region == rs.region {
+		return false
+	}
+	rec := auth.records[key(RecordRegion, region)]
+	return rec != nil && rec.Region.Removed && st.version.Epoch <= rec.Region.Epoch
+}
+
+func (rs *regionRecords) registered(region string) *Region {
+	if r := rs.regions[rs.authority].record(key(RecordRegion, region)); r != nil {
+		return r.Region
+	}
+	return nil
 }

@@ -50,14 +50,14 @@ func (p places) remove(region, cluster string, name ServiceName) {
 func (c *Catalog) Backends(region, cluster string) []Backend {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.backends(region, cluster)
+	return c.services.backends(region, cluster)
 }
 
-func (c *Catalog) backends(region, cluster string) []Backend {
-	names := c.places[region][cluster]
+func (table *serviceTable) backends(region, cluster string) []Backend {
+	names := table.places[region][cluster]
 	out := make([]Backend, 0, len(names))
 	for name := range names {
-		for _, b := range c.published(name).Backends {
+		for _, b := range table.published(name).Backends {
 			if b.Region == region && b.Set.Cluster == cluster {
 				out = append(out, b)
 			}
@@ -71,27 +71,27 @@ func (c *Catalog) backends(region, cluster string) []Backend {
 func (c *Catalog) Exporting(region string) []string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	out := make([]string, 0, len(c.places[region]))
-	for cluster := range c.places[region] {
+	out := make([]string, 0, len(c.services.places[region]))
+	for cluster := range c.services.places[region] {
 		out = append(out, cluster)
 	}
 	return out
 }
 
 // exports reports whether an endpoint is known.
-func (c *Catalog) exports(region, cluster string, service ServiceName, endpoint string) bool {
-	r := c.regions[region].setRecord(RecordSet, SetKey{Cluster: cluster, Service: service})
+func (rs *regionRecords) exports(region, cluster string, service ServiceName, endpoint string) bool {
+	r := rs.regions[region].setRecord(RecordSet, SetKey{Cluster: cluster, Service: service})
 	return r != nil && slices.ContainsFunc(r.Set.Endpoints, func(e Endpoint) bool { return e.ID == endpoint })
 }
 
-func (c *Catalog) touchCluster(region, cluster string, d *dirty) {
-	for name := range c.places[region][cluster] {
-		c.touchSet(SetKey{cluster, name}, d)
+func (table *serviceTable) touchCluster(region, cluster string, d *dirty) {
+	for name := range table.places[region][cluster] {
+		table.touchSet(SetKey{cluster, name}, d)
 	}
 }
 
-func (c *Catalog) touchRegion(region string, d *dirty) {
-	for cluster := range c.places[region] {
-		c.touchCluster(region, cluster, d)
+func (table *serviceTable) touchRegion(region string, d *dirty) {
+	for cluster := range table.places[region] {
+		table.touchCluster(region, cluster, d)
 	}
 }

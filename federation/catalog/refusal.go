@@ -86,7 +86,7 @@ func (c *Catalog) reloadExportRules(d *dirty) {
 	}
 	if d.ownership || !reflect.DeepEqual(rules, c.written) {
 		c.rules, c.written = NewExportRules(rules), rules
-		for name, e := range c.entries {
+		for name, e := range c.services.entries {
 			if !slices.EqualFunc(c.judge(e), c.refusals.byName[name], sameRefusal) {
 				d.services[name] = struct{}{}
 			}
@@ -142,9 +142,9 @@ func (c *Catalog) Refused(cluster string) map[ServiceName]string {
 func (c *Catalog) Published(region, cluster string) []Backend {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	out := c.backends(region, cluster)
+	out := c.services.backends(region, cluster)
 	for name := range c.refusals.byCluster[cluster] {
-		if set := c.accepted(region, SetKey{cluster, name}); set != nil {
+		if set := c.services.accepted(region, SetKey{cluster, name}); set != nil {
 			out = append(out, c.backend(region, set))
 		}
 	}
@@ -156,7 +156,7 @@ func (c *Catalog) Published(region, cluster string) []Backend {
 func (c *Catalog) Part(region string, k SetKey) (Backend, bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	set := c.accepted(region, k)
+	set := c.services.accepted(region, k)
 	if set == nil {
 		return Backend{}, false
 	}
@@ -168,7 +168,7 @@ func (c *Catalog) Part(region string, k SetKey) (Backend, bool) {
 func (c *Catalog) Set(region string, k SetKey) *EndpointSet {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.accepted(region, k)
+	return c.services.accepted(region, k)
 }
 
 // Exports calls yield for the sets of all clusters, refused or not, in no order,
@@ -177,7 +177,7 @@ func (c *Catalog) Set(region string, k SetKey) *EndpointSet {
 func (c *Catalog) Exports(yield func(region string, k SetKey) bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for _, e := range c.entries {
+	for _, e := range c.services.entries {
 		for _, s := range e.sets {
 			if !yield(s.region, s.SetKey) {
 				return

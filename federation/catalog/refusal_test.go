@@ -204,7 +204,7 @@ func TestRefusalsDoNotDependOnTheOrderOfArrival(t *testing.T) {
 			var want []string
 			for _, cluster := range clusters {
 				key := RecordKey("set/" + cluster + "/shop/" + name)
-				exported, may := c.regions[regions[cluster]].records[key] != nil, allowed(rules, regions[cluster], cluster, name)
+				exported, may := c.records.regions[regions[cluster]].records[key] != nil, allowed(rules, regions[cluster], cluster, name)
 				if exported && may {
 					want = append(want, cluster)
 				}

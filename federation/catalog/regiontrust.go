@@ -43,11 +43,11 @@ type Removal struct {
 func (c *Catalog) RegionTrust(region string) (t RegionTrust, known bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.regionTrust(region), c.regions[region] != nil
+	return c.records.regionTrust(region), c.records.regions[region] != nil
 }
 
-func (c *Catalog) regionTrust(region string) (t RegionTrust) {
-	if c.regions[region] != nil && !c.said(region, KindRegionTrust, &t) {
+func (rs *regionRecords) regionTrust(region string) (t RegionTrust) {
+	if rs.regions[region] != nil && !rs.said(region, KindRegionTrust, &t) {
 		t.All = true
 	}
 	return t
@@ -57,11 +57,11 @@ func (c *Catalog) regionTrust(region string) (t RegionTrust) {
 func (c *Catalog) Trusts(region string) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.trusts(region)
+	return c.records.trusts(region)
 }
 
-func (c *Catalog) trusts(region string) bool {
-	return region == c.region || c.regionTrust(c.region).Has(region)
+func (rs *regionRecords) trusts(region string) bool {
+	return region == rs.region || rs.regionTrust(rs.region).Has(region)
 }
 
 // Removal returns the latest removal that an operator of the local region has confirmed, or
@@ -69,13 +69,13 @@ func (c *Catalog) trusts(region string) bool {
 func (c *Catalog) Removal() (r Removal) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	c.said(c.region, KindRemoval, &r)
+	c.records.said(c.region, KindRemoval, &r)
 	return r
 }
 
 // said decodes one of a region's own settings from its records, and reports whether it exists.
-func (c *Catalog) said(region string, kind ObjectKind, into any) bool {
-	r := c.regions[region].record(key(RecordObject, ObjectKey{kind, region}.String()))
+func (rs *regionRecords) said(region string, kind ObjectKind, into any) bool {
+	r := rs.regions[region].record(key(RecordObject, ObjectKey{kind, region}.String()))
 	if r == nil || r.Object.Deleted || r.Object.Version.Region != region {
 		return false
 	}

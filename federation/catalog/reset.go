@@ -12,19 +12,19 @@ func (c *Catalog) Reset(s Snapshot, now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advanceTime(now)
-	old := c.regions[s.Region]
+	old := c.records.regions[s.Region]
 	if old != nil && !s.Replaces(old.version, old.partial) {
 		return nil
 	}
 	dirty := newDirty()
-	dirty.conditions, dirty.ownership = true, s.Region == c.authority
+	dirty.conditions, dirty.ownership = true, s.Region == c.records.authority
 	dirty.everyObject = dirty.ownership || c.changesStanding(&s, old)
 	next := newRegionState(s.Version, len(s.Records))
 	next.partial = s.Partial
 	if old != nil {
 		next.places = old.places
 	}
-	c.regions[s.Region] = next
+	c.records.regions[s.Region] = next
 	for i := range s.Records {
 		r, k := &s.Records[i], s.Records[i].Key()
 		if before := old.take(k); before != nil && old.version.Epoch == s.Version.Epoch && c.unchanged(s.Region, before, r) {
@@ -49,14 +49,14 @@ func (c *Catalog) changesStanding(s *Snapshot, old *regionState) bool {
 	if old != nil {
 		return old.version.Epoch != s.Version.Epoch
 	}
-	entry := c.registered(s.Region)
+	entry := c.records.registered(s.Region)
 	return s.Region == c.region || entry != nil && (entry.Removed || entry.Epoch != s.Version.Epoch)
 }
 
 // unchanged reports whether a record of a snapshot can be skipped in favor of the known one. The
 // records of the local region must be the very same, so that they stay shared with its Raft state.
 func (c *Catalog) unchanged(region string, known, next *Record) bool {
-	if known.Cluster != nil || known.Set != nil && c.accepted(region, known.Set.SetKey) == nil {
+	if known.Cluster != nil || known.Set != nil && c.services.accepted(region, known.Set.SetKey) == nil {
 		return false // another region may have claimed the cluster in the meantime
 	}
 	return *known == *next || region != c.region && reflect.DeepEqual(known, next)

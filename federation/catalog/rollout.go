@@ -12,14 +12,14 @@ import (
 
 // standIn returns the exported endpoints of a backend that may answer for a parent, or nil. Their
 // clusters must pass the export rules of both names.
-func (c *Catalog) standIn(parent ServiceName, backend traffic.Name) *Service {
-	s := c.exported(ServiceName(backend))
-	naming := c.rules.naming(parent)
+func (m *composer) standIn(parent ServiceName, backend traffic.Name) *Service {
+	s := m.exported(ServiceName(backend))
+	naming := m.rules.naming(parent)
 	if s == nil || len(naming) == 0 {
 		return s
 	}
 	return serviceOf(s.Name, slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool {
-		return c.rules.refusing(naming, b.Region, b.Set.Cluster) != nil
+		return m.rules.refusing(naming, b.Region, b.Set.Cluster) != nil
 	}))
 }
 
@@ -28,7 +28,7 @@ func (c *Catalog) standIn(parent ServiceName, backend traffic.Name) *Service {
 func (c *Catalog) RolloutBackend(parent, backend ServiceName) *Service {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.standIn(parent, traffic.Name(backend))
+	return c.composer.standIn(parent, traffic.Name(backend))
 }
 
 func renamed(s *Service, name ServiceName) *Service {
@@ -42,27 +42,27 @@ func renamed(s *Service, name ServiceName) *Service {
 
 // activeBackend returns a service with the endpoints of its active backend. It returns nil if the
 // service answers for itself, or if that backend is not exported.
-func (c *Catalog) activeBackend(name ServiceName) *Service {
-	backend := c.rollouts.history(name).Active.Backend
+func (m *composer) activeBackend(name ServiceName) *Service {
+	backend := m.rollouts.history(name).Active.Backend
 	if ServiceName(backend) == name {
 		return nil
 	}
-	return renamed(c.standIn(name, backend), name)
+	return renamed(m.standIn(name, backend), name)
 }
 
 // answering returns a service with its stable endpoints, or nil. If those disappear during a
 // rollout, the new version keeps the name alive.
-func (c *Catalog) answering(name ServiceName) *Service {
-	s := cmp.Or(c.activeBackend(name), c.exported(name))
-	if s == nil && c.grantedRollout(name) != "" {
-		return renamed(c.standIn(name, c.rollouts.history(name).Open(c.region).To()), name)
+func (m *composer) answering(name ServiceName) *Service {
+	s := cmp.Or(m.activeBackend(name), m.exported(name))
+	if s == nil && m.grantedRollout(name) != "" {
+		return renamed(m.standIn(name, m.rollouts.history(name).Open(m.records.region).To()), name)
 	}
 	return s
 }
 
 // grantedRollout returns the ID of the open rollout of a service if this region has agreed to it.
-func (c *Catalog) grantedRollout(name ServiceName) string {
-	if v := c.rollouts.history(name).Open(c.region); v != nil && !v.Ballot(c.region).Granted.IsZero() {
+func (m *composer) grantedRollout(name ServiceName) string {
+	if v := m.rollouts.history(name).Open(m.records.region); v != nil && !v.Ballot(m.records.region).Granted.IsZero() {
 		return v.ID
 	}
 	return ""
@@ -70,12 +70,12 @@ func (c *Catalog) grantedRollout(name ServiceName) string {
 
 // withRollout adds the splits of the open rollout to a service, which may be nil. The new version
 // is present at weight zero from the start, so that clients know its identities before they use it.
-func (c *Catalog) withRollout(name ServiceName, s *Service) *Service {
-	v := c.rollouts.history(name).Open(c.region)
+func (m *composer) withRollout(name ServiceName, s *Service) *Service {
+	v := m.rollouts.history(name).Open(m.records.region)
 	if s == nil || v == nil || s.Traffic != nil && len(s.Traffic.Rules) > 0 {
 		return s
 	}
-	next := c.standIn(name, v.To())
+	next := m.standIn(name, v.To())
 	if next == nil {
 		return s
 	}
@@ -90,7 +90,7 @@ func (c *Catalog) withRollout(name ServiceName, s *Service) *Service {
 			out.Traffic.Splits = append(out.Traffic.Splits, rolloutSplits(v, p.Number)...)
 		}
 	}
-	if old := c.served(name); old != nil && old.Traffic.Equal(out.Traffic) {
+	if old := m.services.served(name); old != nil && old.Traffic.Equal(out.Traffic) {
 		out.Traffic = old.Traffic // so that readers can compare pointers
 	}
 	return &out

@@ -84,8 +84,8 @@ func ValidateRolloutSpec(s canary.Spec) []error {
 }
 
 // updateRollouts reads the changed objects, and marks the services that they or a changed backend affect.
-func (c *Catalog) updateRollouts(d *dirty) {
-	x, touched := &c.rollouts, map[ServiceName]struct{}{}
+func (m *composer) updateRollouts(d *dirty) {
+	x, touched := &m.rollouts, map[ServiceName]struct{}{}
 	if d.everyObject {
 		for k := range x.owners {
 			d.objects[k] = struct{}{}
@@ -97,7 +97,7 @@ func (c *Catalog) updateRollouts(d *dirty) {
 			delete(x.owners, k)
 			touched[name] = struct{}{}
 		}
-		if value, service := decodeRollout(c.objects.find(k)); value != nil {
+		if value, service := decodeRollout(m.objects.find(k)); value != nil {
 			name := ServiceName(service)
 			if x.byService[name] == nil {
 				x.byService[name] = &serviceRollouts{objects: map[ObjectKey]any{}}
@@ -111,7 +111,7 @@ func (c *Catalog) updateRollouts(d *dirty) {
 		}
 	}
 	for name := range touched {
-		if x.merge(name, c.region) {
+		if x.merge(name, m.records.region) {
 			d.services[name] = struct{}{}
 		}
 	}
@@ -183,7 +183,7 @@ func (x *rolloutIndex) history(name ServiceName) canary.History {
 func (c *Catalog) RolloutsOf(name ServiceName) canary.History {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.rollouts.history(name)
+	return c.composer.rollouts.history(name)
 }
 
 // Rollouts returns the histories of all services that have one, ordered by service. A watch reports
@@ -191,8 +191,8 @@ func (c *Catalog) RolloutsOf(name ServiceName) canary.History {
 func (c *Catalog) Rollouts() (all []canary.History) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for _, name := range slices.SortedFunc(maps.Keys(c.rollouts.byService), ServiceName.Compare) {
-		all = append(all, c.rollouts.history(name))
+	for _, name := range slices.SortedFunc(maps.Keys(c.composer.rollouts.byService), ServiceName.Compare) {
+		all = append(all, c.composer.rollouts.history(name))
 	}
 	return all
 }
@@ -201,7 +201,7 @@ func (c *Catalog) Rollouts() (all []canary.History) {
 func (c *Catalog) Rollout(id string) *canary.View {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for _, s := range c.rollouts.byService {
+	for _, s := range c.composer.rollouts.byService {
 		if i := slices.IndexFunc(s.history.Rollouts, func(v *canary.View) bool { return v.ID == id }); i >= 0 {
 			return s.history.Rollouts[i]
 		}

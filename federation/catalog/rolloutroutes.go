@@ -12,16 +12,16 @@ import (
 // on the client's region, so they have the step of the replica's own region.
 
 // routedRollout returns the rollout that the routes to a backend follow, or nil.
-func (c *Catalog) routedRollout(backend ServiceName) *canary.View {
-	if c.grantedRollout(backend) == "" {
+func (m *composer) routedRollout(backend ServiceName) *canary.View {
+	if m.grantedRollout(backend) == "" {
 		return nil
 	}
-	return c.rollouts.history(backend).Open(c.region)
+	return m.rollouts.history(backend).Open(m.records.region)
 }
 
 // followRollouts replaces each backend that is being rolled out by its two versions, in the rules and
 // splits of a new configuration. It adds the endpoints of those versions to versions.
-func (c *Catalog) followRollouts(parent *Service, config *traffic.Config, versions map[traffic.Target]*Service) {
+func (m *composer) followRollouts(parent *Service, config *traffic.Config, versions map[traffic.Target]*Service) {
 	type division struct {
 		stable, next traffic.Name
 		percent      uint32
@@ -29,15 +29,15 @@ func (c *Catalog) followRollouts(parent *Service, config *traffic.Config, versio
 	divisions, endpoints := map[traffic.Target]division{}, map[traffic.Target]*Service{}
 	for _, t := range config.Targets() {
 		name := ServiceName(t.Service)
-		v := c.routedRollout(name)
+		v := m.routedRollout(name)
 		if v == nil || name == parent.Name {
 			continue
 		}
-		next := c.versionAmong(parent, t, c.standIn(name, v.To()))
+		next := m.versionAmong(parent, t, m.standIn(name, v.To()))
 		if next == nil {
 			continue
 		}
-		divisions[t] = division{v.From, v.To(), uint32(v.Percent(c.region))}
+		divisions[t] = division{v.From, v.To(), uint32(v.Percent(m.records.region))}
 		endpoints[traffic.Target{Service: v.From, Cluster: t.Cluster}] = renamed(versions[t], ServiceName(v.From))
 		endpoints[traffic.Target{Service: v.To(), Cluster: t.Cluster}] = renamed(next, ServiceName(v.To()))
 	}
@@ -74,7 +74,7 @@ func (c *Catalog) followRollouts(parent *Service, config *traffic.Config, versio
 func (c *Catalog) RoutedTo(backend ServiceName) (parents []ServiceName) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for route := range c.traffic.byBackend[traffic.Name(backend)] {
+	for route := range c.composer.traffic.byBackend[traffic.Name(backend)] {
 		for _, parent := range route.Subjects() {
 			if ServiceName(parent) != backend {
 				parents = append(parents, ServiceName(parent))
@@ -91,12 +91,12 @@ func (c *Catalog) RollingOut(name ServiceName) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	open := func(of traffic.Name) bool {
-		return slices.ContainsFunc(c.rollouts.history(ServiceName(of)).Rollouts, func(v *canary.View) bool { return !v.State.Ended() })
+		return slices.ContainsFunc(c.composer.rollouts.history(ServiceName(of)).Rollouts, func(v *canary.View) bool { return !v.State.Ended() })
 	}
-	if len(c.rollouts.byService) == 0 {
+	if len(c.composer.rollouts.byService) == 0 {
 		return false
 	}
-	for o := range c.traffic.bySubject[traffic.Name(name)] {
+	for o := range c.composer.traffic.bySubject[traffic.Name(name)] {
 		if slices.ContainsFunc(o.BackendNames(), open) {
 			return true
 		}

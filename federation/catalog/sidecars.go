@@ -60,8 +60,8 @@ func lacksSidecar(e Endpoint) bool { return e.Sidecar == "" }
 
 // awaitsSidecars reports whether a version has no pods, and its parent requires mTLS without any declared
 // identity. The version gets its identities with its first pod, and must stay a valid backend until then.
-func (c *Catalog) awaitsSidecars(parent ServiceName, version *Service) bool {
-	policy := c.cond.MTLS[parent.String()]
+func (m *composer) awaitsSidecars(parent ServiceName, version *Service) bool {
+	policy := m.cond.MTLS[parent.String()]
 	hasEndpoints := func(b Backend) bool { return len(b.Set.Endpoints) > 0 }
 	return policy != nil && len(policy.Servers.Identities) == 0 && !slices.ContainsFunc(version.Backends, hasEndpoints)
 }

@@ -84,14 +84,14 @@ type signed struct {
 func (s *signed) lists(o *Object) bool { return s != nil && s.digests[[digestSize]byte(o.digest())] }
 
 // verified reads a signature; nil unless a CA of its region made it.
-func (c *Catalog) verified(o *Object) *signed {
-	if s := c.signatures[o.ObjectKey]; s != nil && bytes.Equal(s.header(), o.header()) && bytes.Equal(s.Spec, o.Spec) {
+func (a *acceptedObjects) verified(o *Object) *signed {
+	if s := a.signatures[o.ObjectKey]; s != nil && bytes.Equal(s.header(), o.header()) && bytes.Equal(s.Spec, o.Spec) {
 		return s
 	}
 	var s Signature
 	part, _ := strconv.Atoi(strings.TrimPrefix(o.Name, o.Version.Region+"."))
 	if part < 0 || part >= SignatureParts || o.ObjectKey != SignatureKey(o.Version.Region, part) || json.Unmarshal(o.Spec, &s) != nil ||
-		len(s.Digests)%digestSize != 0 || c.signers.CAs[sha256.Sum256(s.Key)] != o.Version.Region || !c.signers.Verify(s.Message(o), s.Value, s.Key) {
+		len(s.Digests)%digestSize != 0 || a.signers.CAs[sha256.Sum256(s.Key)] != o.Version.Region || !a.signers.Verify(s.Message(o), s.Value, s.Key) {
 		return nil
 	}
 	out := &signed{Object: o, epoch: s.Epoch, digests: map[[digestSize]byte]bool{}}
@@ -103,29 +103,29 @@ func (c *Catalog) verified(o *Object) *signed {
 
 // readSignatures finds the newest valid version of each changed signature, and marks the
 // objects that depend on it for re-evaluation.
-func (c *Catalog) readSignatures(d *dirty) {
+func (a *acceptedObjects) readSignatures(d *dirty) {
 	changed := false
 	for k := range d.objects {
-		if k.Kind != KindSignature || c.signers.Verify == nil {
+		if k.Kind != KindSignature || a.signers.Verify == nil {
 			continue
 		}
 		var best *signed
-		for _, o := range c.copies(k) {
+		for _, o := range a.records.copies(k) {
 			if best != nil && !o.newer(best.Object) {
 				continue
 			}
-			if s := c.verified(o); s != nil {
+			if s := a.verified(o); s != nil {
 				best = s
 			}
 		}
-		changed = changed || best != c.signatures[k]
-		c.signatures[k] = best
+		changed = changed || best != a.signatures[k]
+		a.signatures[k] = best
 		if best == nil {
-			delete(c.signatures, k)
+			delete(a.signatures, k)
 		}
 	}
 	if changed {
-		for k := range c.objects.secondHand {
+		for k := range a.objects.secondHand {
 			d.objects[k] = struct{}{}
 		}
 	}

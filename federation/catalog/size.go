@@ -16,7 +16,7 @@ func (s *size) add(r *Record, sign int) {
 func (c *Catalog) Size() (sets, endpoints int) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for _, st := range c.regions {
+	for _, st := range c.records.regions {
 		sets += st.size.sets
 		endpoints += st.size.endpoints
 	}

@@ -30,8 +30,8 @@ func (n namespacePolicies) noteCollector(users map[*traffic.Object]struct{}) {
 }
 
 // addStaleNamespaces adds the services that a change of a namespace's policy affects to d.services.
-func (c *Catalog) addStaleNamespaces(d *dirty) {
-	n := c.traffic.namespaces
+func (m *composer) addStaleNamespaces(d *dirty) {
+	n := m.traffic.namespaces
 	if d.ownership || d.rules {
 		for namespace := range n.byNamespace {
 			n.stale[namespace] = true
@@ -40,7 +40,7 @@ func (c *Catalog) addStaleNamespaces(d *dirty) {
 	if len(n.stale) == 0 {
 		return
 	}
-	for name, e := range c.entries {
+	for name, e := range m.services.entries {
 		if e.served != nil && n.stale[name.Namespace] {
 			d.services[name] = struct{}{}
 		}

@@ -186,16 +186,16 @@ func (c *Catalog) SetGatewayHealth(health map[string]GatewayHealth) {
 func (c *Catalog) buildTopology() *Topology {
 	gateways := c.objects.ofKind(KindGateway)
 	named := false
-	for region, st := range c.regions {
-		named = named || c.networkOf(region, st) != DefaultNetwork && !c.removed(region, st)
+	for region, st := range c.records.regions {
+		named = named || c.records.networkOf(region, st) != DefaultNetwork && !c.records.removed(region, st)
 	}
 	if !named && !slices.ContainsFunc(gateways, func(o *Object) bool { return !o.Deleted }) {
 		return nil
 	}
 	t := Topology{Region: c.region, Networks: map[string]string{}, Health: c.gateways.health}
-	for region, st := range c.regions {
-		if !c.removed(region, st) {
-			t.Networks[region] = c.networkOf(region, st)
+	for region, st := range c.records.regions {
+		if !c.records.removed(region, st) {
+			t.Networks[region] = c.records.networkOf(region, st)
 		}
 	}
 	t.Pools = c.gatewayPools(gateways, t.Networks)
@@ -204,11 +204,11 @@ func (c *Catalog) buildTopology() *Topology {
 
 // networkOf returns the network that a region's replicas name. They all name the same, and a region
 // publishes its first replica before any service.
-func (c *Catalog) networkOf(region string, st *regionState) string {
+func (rs *regionRecords) networkOf(region string, st *regionState) string {
 	for _, r := range st.facts[RecordReplica] {
 		return r.Replica.NetworkName()
 	}
-	if entry := c.registered(region); entry != nil && entry.Seed != nil {
+	if entry := rs.registered(region); entry != nil && entry.Seed != nil {
 		return entry.Seed.NetworkName()
 	}
 	return DefaultNetwork

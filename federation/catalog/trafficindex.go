@@ -129,7 +129,7 @@ func (x *trafficIndex) concerning(name ServiceName) []*traffic.Object {
 func (c *Catalog) TrafficObjects(name ServiceName) []*traffic.Object {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	objects := c.traffic.concerning(name)
+	objects := c.composer.traffic.concerning(name)
 	slices.SortFunc(objects, func(a, b *traffic.Object) int { return a.Origin.Compare(b.Origin) })
 	return objects
 }
@@ -138,7 +138,7 @@ func (c *Catalog) TrafficObjects(name ServiceName) []*traffic.Object {
 func (c *Catalog) TrafficStatusesOf(name ServiceName) []traffic.Status {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return slices.Clone(c.traffic.statuses[name])
+	return slices.Clone(c.composer.traffic.statuses[name])
 }
 
 // TrafficStatuses returns what became of the routes and traffic policies, ordered by origin and
@@ -152,12 +152,12 @@ func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 		ref int
 	}
 	judged := map[reference]bool{}
-	for _, statuses := range c.traffic.statuses {
+	for _, statuses := range c.composer.traffic.statuses {
 		for _, s := range statuses {
 			all, judged[reference{s.Origin, s.Ref}] = append(all, s), true
 		}
 	}
-	for _, o := range c.traffic.decoded {
+	for _, o := range c.composer.traffic.decoded {
 		if o.Invalid != "" && len(o.Subjects())+len(o.TargetRoutes()) == 0 {
 			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: o.Invalid}})
 		}

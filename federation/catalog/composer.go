@@ -4,65 +4,84 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// This file derives the services that clients see from the published sets. It hides unexported
-// sets, and attaches routes, traffic policies and the endpoints of their backends.
+// composer derives the services that clients see from the published ones. It hides unexported sets and endpoints in
+// maintenance, and attaches routes, traffic policies, rollouts and the endpoints of their backends.
+type composer struct {
+	records  *regionRecords
+	objects  *acceptedObjects
+	services *serviceTable
 
-// serve rebuilds the services that a change affects, and adds them to d.services. before holds the
-// previous conditions.
-func (c *Catalog) serve(d *dirty, before *Conditions) {
-	c.updateMaintenance(d)
-	c.updateRollouts(d)
-	for _, name := range c.changedBackends(d, before) {
-		addSubjects(c.traffic.byBackend[traffic.Name(name)], d.services)
-		c.traffic.namespaces.noteCollector(c.traffic.byBackend[traffic.Name(name)])
+	// These are the inputs of the latest change.
+	rules *ExportRules
+	cond  *Conditions
+	now   time.Time
+
+	traffic     trafficIndex
+	rollouts    rolloutIndex
+	breakers    breakerIndex
+	maintenance maintenanceIndex
+}
+
+// serve rebuilds the services that a change affects, and adds them to d.services.
+func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now time.Time) {
+	before := m.cond
+	m.rules = rules
+	m.cond = cond
+	m.now = now
+	m.updateMaintenance(d)
+	m.updateRollouts(d)
+	for _, name := range m.changedBackends(d, before) {
+		addSubjects(m.traffic.byBackend[traffic.Name(name)], d.services)
+		m.traffic.namespaces.noteCollector(m.traffic.byBackend[traffic.Name(name)])
 	}
 	if d.everyObject {
-		for k := range c.traffic.decoded {
+		for k := range m.traffic.decoded {
 			d.objects[k] = struct{}{}
 		}
-		for _, decisions := range c.breakers {
+		for _, decisions := range m.breakers {
 			for k := range decisions {
 				d.objects[k] = struct{}{}
 			}
 		}
 	}
 	for k := range d.objects {
-		c.traffic.update(k, c.objects.find(k), d.services)
-		c.breakers.update(k, c.objects.find(k), c.now, d.services)
+		m.traffic.update(k, m.objects.find(k), d.services)
+		m.breakers.update(k, m.objects.find(k), m.now, d.services)
 	}
 	if d.ownership || d.rules {
-		for name := range c.traffic.bySubject {
+		for name := range m.traffic.bySubject {
 			d.services[ServiceName(name)] = struct{}{}
 		}
 	}
-	c.addStaleNamespaces(d)
+	m.addStaleNamespaces(d)
 	for name := range d.services {
-		c.setServed(name, c.withRollout(name, c.withTraffic(name, c.answering(name))))
+		m.services.setServed(name, m.withRollout(name, m.withTraffic(name, m.answering(name))))
 	}
 }
 
 // changedBackends returns the services whose changes may affect the routes that use them. It marks
 // the parents of routes as dirty if their mTLS requirement has changed.
-func (c *Catalog) changedBackends(d *dirty, before *Conditions) []ServiceName {
-	if len(c.traffic.decoded) == 0 {
+func (m *composer) changedBackends(d *dirty, before *Conditions) []ServiceName {
+	if len(m.traffic.decoded) == 0 {
 		return nil
 	}
 	names := slices.Collect(maps.Keys(d.services))
-	if before == c.cond || !d.affectsKinds(KindMTLS, KindClusterMTLS) {
+	if before == m.cond || !d.affectsKinds(KindMTLS, KindClusterMTLS) {
 		return names
 	}
-	for _, pair := range [][2]map[string]*MTLS{{before.MTLS, c.cond.MTLS}, {c.cond.MTLS, before.MTLS}} {
+	for _, pair := range [][2]map[string]*MTLS{{before.MTLS, m.cond.MTLS}, {m.cond.MTLS, before.MTLS}} {
 		for written, policy := range pair[0] {
 			if other := pair[1][written]; other != nil && slices.Equal(policy.Ports, other.Ports) {
 				continue
 			}
 			if name, err := ParseServiceName(written); err == nil {
 				names = append(names, name)
-				addSubjects(c.traffic.bySubject[traffic.Name(name)], d.services)
+				addSubjects(m.traffic.bySubject[traffic.Name(name)], d.services)
 			}
 		}
 	}
@@ -70,8 +89,8 @@ func (c *Catalog) changedBackends(d *dirty, before *Conditions) []ServiceName {
 }
 
 // exported returns a service without its unexported sets, or nil if no set remains.
-func (c *Catalog) exported(name ServiceName) *Service {
-	s := c.inService(name)
+func (m *composer) exported(name ServiceName) *Service {
+	s := m.inService(name)
 	unexported := func(b Backend) bool { return b.Set.Unexported }
 	if s == nil || !slices.ContainsFunc(s.Backends, unexported) {
 		return s
@@ -91,46 +110,46 @@ func serviceOf(name ServiceName, backends []Backend) *Service {
 
 // withTraffic returns a service with its routes and policies, and records their statuses. s is nil
 // if the service is not exported.
-func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
-	objects := c.traffic.concerning(name)
+func (m *composer) withTraffic(name ServiceName, s *Service) *Service {
+	objects := m.traffic.concerning(name)
 	if len(objects) == 0 {
-		delete(c.traffic.statuses, name)
+		delete(m.traffic.statuses, name)
 		return s
 	}
 	versions := map[traffic.Target]*Service{}
 	config, statuses := traffic.Merge(traffic.Input{
-		Name: traffic.Name(name), Service: c.describe(s), Objects: objects, Owns: c.mayWrite, Rollout: c.grantedRollout(name),
+		Name: traffic.Name(name), Service: m.describe(s), Objects: objects, Owns: m.records.mayWrite, Rollout: m.grantedRollout(name),
 		Grants: func(namespace string) []*traffic.Object {
-			return slices.Collect(maps.Keys(c.traffic.grants[namespace]))
+			return slices.Collect(maps.Keys(m.traffic.grants[namespace]))
 		},
 		Refuses: func(region, cluster string, service traffic.Name) []string {
-			return c.rules.refusing(c.rules.naming(ServiceName(service)), region, cluster)
+			return m.rules.refusing(m.rules.naming(ServiceName(service)), region, cluster)
 		},
 		Backend: func(t traffic.Target) *traffic.Service {
 			if _, known := versions[t]; !known {
-				versions[t] = c.version(s, t)
+				versions[t] = m.version(s, t)
 			}
-			backend := c.describe(versions[t])
-			if backend != nil && c.awaitsSidecars(name, versions[t]) {
+			backend := m.describe(versions[t])
+			if backend != nil && m.awaitsSidecars(name, versions[t]) {
 				backend.Identified = true
 			}
 			return backend
 		},
 	})
-	c.traffic.statuses[name] = statuses
+	m.traffic.statuses[name] = statuses
 	if len(statuses) == 0 {
-		delete(c.traffic.statuses, name)
+		delete(m.traffic.statuses, name)
 	}
 	if config == nil {
 		return s
 	}
-	c.followRollouts(s, config, versions)
+	m.followRollouts(s, config, versions)
 	routed := *s
 	routed.Traffic, routed.Versions = config, map[traffic.Target]*Service{}
-	if old := c.served(name); old != nil && old.Traffic.Equal(config) {
+	if old := m.services.served(name); old != nil && old.Traffic.Equal(config) {
 		routed.Traffic = old.Traffic // so that readers can compare pointers
 	}
-	routed.Breakers = c.breakers.inEffect(&routed)
+	routed.Breakers = m.breakers.inEffect(&routed)
 	for _, t := range config.Targets() {
 		routed.Versions[t] = versions[t]
 	}
@@ -138,17 +157,17 @@ func (c *Catalog) withTraffic(name ServiceName, s *Service) *Service {
 }
 
 // version returns the endpoints of a backend that may serve on behalf of a parent, or nil.
-func (c *Catalog) version(parent *Service, t traffic.Target) *Service {
+func (m *composer) version(parent *Service, t traffic.Target) *Service {
 	name := ServiceName(t.Service)
-	all := cmp.Or(c.activeBackend(name), c.inService(name))
+	all := cmp.Or(m.activeBackend(name), m.inService(name))
 	if name == parent.Name {
 		all = parent
 	}
-	return c.versionAmong(parent, t, all)
+	return m.versionAmong(parent, t, all)
 }
 
-// versionAmong is like [Catalog.version], for a backend that has the endpoints of all, which may be nil.
-func (c *Catalog) versionAmong(parent *Service, t traffic.Target, all *Service) *Service {
+// versionAmong is like [composer.version], for a backend that has the endpoints of all, which may be nil.
+func (m *composer) versionAmong(parent *Service, t traffic.Target, all *Service) *Service {
 	if all == nil {
 		return nil
 	}
@@ -162,7 +181,7 @@ func (c *Catalog) versionAmong(parent *Service, t traffic.Target, all *Service) 
 			// It stands under the parent's export rule. To serve beyond its cluster's share of the
 			// parent, it must also pass the rules for its own name.
 			own := slices.IndexFunc(parent.Backends, func(p Backend) bool { return p.Set.Cluster == b.Set.Cluster })
-			if own < 0 || t.Cluster == "" && c.rules.refusing(c.rules.naming(name), b.Region, b.Set.Cluster) != nil {
+			if own < 0 || t.Cluster == "" && m.rules.refusing(m.rules.naming(name), b.Region, b.Set.Cluster) != nil {
 				continue
 			}
 			inheriting := *b.Set
@@ -175,12 +194,12 @@ func (c *Catalog) versionAmong(parent *Service, t traffic.Target, all *Service) 
 }
 
 // describe returns what package traffic needs to know about a service, or nil for nil.
-func (c *Catalog) describe(s *Service) *traffic.Service {
+func (m *composer) describe(s *Service) *traffic.Service {
 	if s == nil {
 		return nil
 	}
 	out := &traffic.Service{}
-	policy := c.cond.MTLS[s.Name.String()]
+	policy := m.cond.MTLS[s.Name.String()]
 	for _, p := range s.Ports {
 		if p.Protocol == TCP {
 			out.Ports = append(out.Ports, traffic.Port{Number: p.Number, Name: p.Name, MTLS: policy.Covers(p)})
