@@ -57,7 +57,7 @@ func (s *Store) collect(selected selection, window time.Duration, into func(Key)
 	window = (window + goldenInterval - 1).Truncate(goldenInterval)
 	from, to, begin, end := s.period(s.settled(selected.service, window))
 	var counts signals.Counts
-	s.golden.each(selected.service, func(k goldenKey, one *goldenSeries) {
+	s.golden.each(selected.service, func(k goldenKey, one *series) {
 		if one.last() < from || !selected.acceptsGolden(&k.Key) {
 			return
 		}
@@ -82,7 +82,7 @@ func (s *Store) collectLoad(selected selection, window time.Duration, into func(
 		}
 	}
 	from, to, begin, end := s.period(s.settled(selected.service, window))
-	s.each(selected.service, func(k Key, one *series) { add(k, one.sum(from, to), end.Sub(begin)) })
+	s.loads.each(selected.service, func(k Key, one *series) { add(k, one.sum(from, to), end.Sub(begin)) })
 	for _, summary := range s.Summaries() {
 		for _, row := range summary.Rows {
 			add(row.Key, row.Total, summary.Window)
@@ -111,7 +111,7 @@ func (s *Store) goldenHistory(selected selection, points []Point) []Rates {
 	step, from := seconds(HistoryStep), s.second(points[0].Time)
 	// Only the protocol and the encryption of a key affect rates, so the series are added up by those first.
 	sums := map[signals.Key][]signals.Counts{}
-	s.golden.each(selected.service, func(k goldenKey, one *goldenSeries) {
+	s.golden.each(selected.service, func(k goldenKey, one *series) {
 		if !selected.acceptsGolden(&k.Key) {
 			return
 		}

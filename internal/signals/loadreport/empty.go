@@ -109,17 +109,12 @@ func (x *Exchange) parentsOf(version catalog.ServiceName, window time.Duration) 
 
 // knowsCaller reports whether an identity has reported to this region within the [Retention].
 func (s *Store) knowsCaller(caller string) bool {
-	s.mu.RLock()
-	inLoadReports := s.byCaller[caller] != nil
-	s.mu.RUnlock()
-	s.golden.mu.RLock()
-	defer s.golden.mu.RUnlock()
-	return inLoadReports || s.golden.byCaller[caller] != nil
+	return s.loads.has(caller) || s.golden.has(caller)
 }
 
 // knows reports whether the region's clients have called a service within the [Retention].
 func (s *Store) knows(service catalog.ServiceName) (found bool) {
-	s.each(service, func(Key, *series) { found = true })
-	s.golden.each(service, func(goldenKey, *goldenSeries) { found = true })
+	s.loads.each(service, func(Key, *series) { found = true })
+	s.golden.each(service, func(goldenKey, *series) { found = true })
 	return found
 }

@@ -99,7 +99,7 @@ func NewExchange(c Config) *Exchange {
 // that were ignored. Receive may change rows.
 func (x *Exchange) Receive(rows Rows, invalid int) {
 	now, all := time.Now(), len(rows)
-	rows = x.Store.admit(now, rows)
+	rows = x.Store.admit(x.Store.loads, now, rows)
 	x.journal.add(now, rows.entries())
 	x.metrics.count(now, rows, invalid, all-len(rows))
 }

@@ -266,7 +266,7 @@ func TestAnEmptyAnswerSaysWhy(t *testing.T) {
 
 func TestAGoldenSeriesKeepsEverySampleThroughCompaction(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := &goldenSeries{pool: &goldenPool{}}
+		s := &series{pool: &pool{format: &goldenFormat{}}}
 		var now second
 		var want, found signals.Counts
 		for range rapid.IntRange(1, 100).Draw(t, "reports") {
@@ -443,7 +443,7 @@ func FuzzGoldenSignalsOfOtherReplicas(f *testing.F) {
 }
 
 func TestARateIsSteadyAlthoughReportsJitter(t *testing.T) {
-	s, report := &goldenSeries{pool: &goldenPool{}}, signals.Counts{Status2xx: 100}
+	s, report := &series{pool: &pool{format: &goldenFormat{}}}, signals.Counts{Status2xx: 100}
 	for _, at := range []second{0, 5, 11, 16, 20, 26, 30, 35, 41, 46} {
 		s.add(at, report.AppendPacked(nil))
 	}

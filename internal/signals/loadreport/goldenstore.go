@@ -1,9 +1,6 @@
 package loadreport
 
 import (
-	"cmp"
-	"maps"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -36,30 +33,27 @@ var droppedByEnvoy goldenKey
 func (k goldenKey) owner() string                { return k.Caller }
 func (k goldenKey) service() catalog.ServiceName { return k.Service }
 
-// goldenStore is the part of a [Store] that holds golden signals. It has its own lock, so that its
-// longer reads do not delay the decisions that rest on load reports.
+// goldenStore is the table of golden signals, with the summaries of other regions. Its own lock keeps its longer reads
+// from delaying the decisions that rest on load reports.
 type goldenStore struct {
-	lost     *losses
-	run      uint64
-	own      cached[*loadpb.GoldenSummary]
-	maxBytes int
+	*table[goldenKey]
+	run uint64
+	own cached[*loadpb.GoldenSummary]
 
-	mu sync.RWMutex
-	table[goldenKey, *goldenSeries]
-	pool      goldenPool
-	arrivedAt time.Time
-	// The requests and connections that found no room in their Envoy, that found none here, and that were dropped early.
-	unreported, refused, forgotten uint64
+	// The table's lock guards these. unreported counts the requests and connections that found no room in their Envoy.
+	arrivedAt  time.Time
+	unreported uint64
 
 	summariesMu sync.Mutex
 	summaries   map[string]goldenSummary
 }
 
 func newGoldenStore(lost *losses) *goldenStore {
-	g := &goldenStore{lost: lost, run: rand.Uint64(), maxBytes: MaxGoldenBytes, summaries: map[string]goldenSummary{}}
-	newSeries := func() *goldenSeries { return &goldenSeries{pool: &g.pool} }
-	g.table = newTable[goldenKey](MaxGoldenSeries, newSeries, func(one *goldenSeries) { g.forget(one, math.MaxInt32) })
-	return g
+	return &goldenStore{
+		table:     newTable[goldenKey](MaxGoldenSeries, MaxGoldenBytes, &goldenFormat{}, lost),
+		run:       rand.Uint64(),
+		summaries: map[string]goldenSummary{},
+	}
 }
 
 // prepare returns the valid rows of a report, and the same as entries. It reuses the report's rows.
@@ -115,80 +109,10 @@ func (s *Store) admitGolden(at time.Time, entries []entry[goldenKey, packed]) {
 	for _, e := range entries {
 		if e.key == droppedByEnvoy {
 			g.unreported += g.lose(when, e.counts)
-		} else if one, fits := g.seriesOf(e.key); fits {
-			one.add(when, e.counts)
 		} else {
-			g.refused += g.lose(when, e.counts)
-		}
-		if g.pool.bytes > g.maxBytes {
-			g.trim()
+			g.add(e.key, when, e.counts)
 		}
 	}
-}
-
-// lose notes counts that are dropped, and returns their volume.
-func (g *goldenStore) lose(at second, counts packed) uint64 {
-	g.pool.sum.Reset()
-	counts.addTo(&g.pool.sum)
-	n := volume(&g.pool.sum)
-	g.lost.add(at, n)
-	return n
-}
-
-// forget drops the counts of a series that are older than a time.
-func (g *goldenStore) forget(one *goldenSeries, cutoff second) {
-	one.each(0, cutoff, func(start second, counts packed) { g.forgotten += g.lose(start, counts) })
-	one.dropBefore(cutoff)
-}
-
-// trim frees at least a sixteenth of the bytes. It finds the greatest allowance for an identity with
-// which all fit, and takes the oldest counts from the identities that exceed it.
-func (g *goldenStore) trim() {
-	used := make(map[string]int, len(g.byCaller))
-	for owner, all := range g.byCaller {
-		for _, one := range all {
-			used[owner] += one.bytes()
-		}
-	}
-	owners := slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Compare(used[a], used[b]) })
-	left := g.maxBytes - g.maxBytes/16
-	for i, owner := range owners {
-		allowance := left / (len(owners) - i)
-		if used[owner] > allowance {
-			g.trimOwner(owner, used[owner]-allowance)
-		}
-		left -= min(used[owner], allowance)
-	}
-	g.findLargest()
-}
-
-func (g *goldenStore) trimOwner(owner string, excess int) {
-	bytesAt := map[second]int{}
-	for _, one := range g.byCaller[owner] {
-		for _, b := range one.buckets {
-			bytesAt[b.start] += int(b.size) + goldenBucketBytes
-		}
-	}
-	var cutoff second
-	for _, start := range slices.Sorted(maps.Keys(bytesAt)) {
-		if excess <= 0 {
-			break
-		}
-		excess, cutoff = excess-bytesAt[start], start+1
-	}
-	for k, one := range g.byCaller[owner] {
-		g.forget(one, cutoff)
-		if one.empty() {
-			g.remove(k, one)
-		}
-	}
-}
-
-// each visits the series of a service, or all series if the name is zero.
-func (g *goldenStore) each(service catalog.ServiceName, visit func(goldenKey, *goldenSeries)) {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	g.visit(service, visit)
 }
 
 // GoldenUsage is like [Usage].
@@ -205,7 +129,7 @@ type GoldenUsage struct {
 func (s *Store) ReadGolden(q Query) GoldenUsage {
 	from, to, begin, end := s.period(q)
 	u := GoldenUsage{From: begin, To: end, Dropped: s.lost.sum(from, to)}
-	s.golden.each(q.Service, func(k goldenKey, one *goldenSeries) {
+	s.golden.each(q.Service, func(k goldenKey, one *series) {
 		row := signals.Row{Key: k.Key}
 		one.sumInto(&row.Counts, from, to)
 		if !row.IsZero() {

@@ -40,7 +40,7 @@ func (s *Store) summarizeGolden() *loadpb.GoldenSummary {
 	}
 	from, to, begin, end := s.period(s.settled(allServices, SummaryWindow))
 	sums := map[signals.Key]*sum{}
-	s.golden.each(allServices, func(k goldenKey, one *goldenSeries) {
+	s.golden.each(allServices, func(k goldenKey, one *series) {
 		if one.last() < from {
 			return
 		}

@@ -16,13 +16,16 @@ type losses struct {
 	compacted second
 }
 
+func newLosses() *losses { return &losses{series: series{pool: &pool{format: &loadFormat{}}}} }
+
 func (l *losses) add(at second, n uint64) {
 	if n == 0 {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.series.add(at, Counts{Requests: min(n, math.MaxUint32)})
+	var packer loadFormat
+	l.series.add(at, packer.pack(Counts{Requests: min(n, math.MaxUint32)}))
 	if at-l.compacted >= seconds(sweepEvery) {
 		l.series.compact(at)
 		l.compacted = at

@@ -45,9 +45,9 @@ func newMetrics(r prometheus.Registerer, store *Store) *metrics {
 	}
 	r.MustRegister(m, ignored, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "federator_load_series",
 		Help: "Series in memory, of at most 10,000."}, func() float64 {
-		store.mu.RLock()
-		defer store.mu.RUnlock()
-		return float64(store.size)
+		store.loads.mu.RLock()
+		defer store.loads.mu.RUnlock()
+		return float64(store.loads.size)
 	}))
 	return m
 }

@@ -9,7 +9,7 @@ import (
 
 // Services returns the services that have load reports, in no particular order.
 func (s *Store) Services() []catalog.ServiceName {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return slices.Collect(maps.Keys(s.byService))
+	s.loads.mu.RLock()
+	defer s.loads.mu.RUnlock()
+	return slices.Collect(maps.Keys(s.loads.byService))
 }

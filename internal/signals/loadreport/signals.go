@@ -20,7 +20,7 @@ func (k ClientKind) isSignal() bool { return k == Quiet || k == Waiting }
 
 // Signals returns the signals of one kind that the region's clients have sent.
 func (s *Store) Signals(kind ClientKind, q Query) Usage {
-	u := s.signals.Read(q)
+	u := s.readSorted(s.signals, q)
 	u.Rows = u.Rows.Where(func(k Key) bool { return k.Kind == kind })
 	return u
 }
@@ -28,5 +28,5 @@ func (s *Store) Signals(kind ClientKind, q Query) Usage {
 // ReceiveSignals stores the signals in one report of a client of this replica. It may change rows.
 func (x *Exchange) ReceiveSignals(rows Rows) {
 	now := time.Now()
-	x.journal.add(now, x.Store.signals.admit(now, rows).entries())
+	x.journal.add(now, x.Store.admit(x.Store.signals, now, rows).entries())
 }

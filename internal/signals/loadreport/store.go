@@ -20,15 +20,15 @@ const (
 type Store struct {
 	epoch    time.Time
 	arrivals arrivals
+
+	loads *table[Key]
 	// signals holds the rows of the kinds [Quiet] and [Waiting].
-	signals *Store
+	signals *table[Key]
+	golden  *goldenStore
+	lost    *losses
+	totals  cached[map[Destination]*Rates]
 
-	golden *goldenStore
-	lost   *losses
-	totals cached[map[Destination]*Rates]
-
-	mu sync.RWMutex
-	table[Key, *series]
+	mu        sync.RWMutex
 	summaries map[string]*Summary
 	// interrupted is when reports were last lost; see [Store.Interrupt].
 	interrupted time.Time
@@ -36,16 +36,15 @@ type Store struct {
 
 // NewStore returns an empty store.
 func NewStore() *Store {
-	s := newStore()
-	s.signals = newStore()
-	s.golden = newGoldenStore(s.lost)
-	return s
-}
-
-func newStore() *Store {
-	s := &Store{epoch: time.Now(), lost: &losses{}, summaries: map[string]*Summary{}}
-	s.table = newTable[Key](MaxSeries, func() *series { return &series{} }, s.lose)
-	return s
+	lost := newLosses()
+	return &Store{
+		epoch:     time.Now(),
+		loads:     newTable[Key](MaxSeries, math.MaxInt, &loadFormat{}, lost),
+		signals:   newTable[Key](MaxSeries, math.MaxInt, &loadFormat{}, newLosses()),
+		golden:    newGoldenStore(lost),
+		lost:      lost,
+		summaries: map[string]*Summary{},
+	}
 }
 
 func (s *Store) second(t time.Time) second {
@@ -58,39 +57,24 @@ func (s *Store) time(at second) time.Time { return s.epoch.Add(time.Duration(at)
 
 // Add counts rows that were reported at a time. It returns how many of them exceeded a limit.
 func (s *Store) Add(at time.Time, rows ...Row) (dropped int) {
-	counts := s.admit(at, Rows(rows).Where(func(k Key) bool { return !k.Kind.isSignal() }))
-	signals := s.signals.admit(at, Rows(rows).Where(func(k Key) bool { return k.Kind.isSignal() }))
+	counts := s.admit(s.loads, at, Rows(rows).Where(func(k Key) bool { return !k.Kind.isSignal() }))
+	signals := s.admit(s.signals, at, Rows(rows).Where(func(k Key) bool { return k.Kind.isSignal() }))
 	return len(rows) - len(counts) - len(signals)
 }
 
-// admit is like Add, but removes the rows that exceeded a limit from the slice.
-func (s *Store) admit(at time.Time, rows Rows) Rows {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.sweep(s.second(time.Now()))
-	if len(rows) > 0 {
+// admit is like Add for one table, but removes the rows that exceeded a limit from the slice.
+func (s *Store) admit(t *table[Key], at time.Time, rows Rows) Rows {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sweep(s.second(time.Now()))
+	if len(rows) > 0 && t == s.loads {
 		s.arrivals.announce()
 	}
 	when := s.second(at)
+	var packer loadFormat
 	return slices.DeleteFunc(rows, func(r Row) bool {
-		if r.Requests == 0 {
-			return false
-		}
-		one, fits := s.seriesOf(r.Key)
-		if fits {
-			one.add(when, r.Counts)
-		} else {
-			s.lost.add(when, r.uncovered().Requests)
-		}
-		return !fits
+		return r.Requests > 0 && r.fitsBucket() && !t.add(r.Key, when, packer.pack(r.Counts))
 	})
-}
-
-// lose notes the requests of a series that is dropped early.
-func (s *Store) lose(one *series) {
-	for _, b := range one.buckets {
-		s.lost.add(b.start, b.counts().uncovered().Requests)
-	}
 }
 
 // Query selects counts by service and by the time at which they were reported. A report also
@@ -129,8 +113,10 @@ func (u Usage) PerSecond(count uint64) float64 {
 
 // Read returns the counts of the whole region. Those that other replicas received arrive up to a
 // second late.
-func (s *Store) Read(q Query) Usage {
-	u := s.read(q)
+func (s *Store) Read(q Query) Usage { return s.readSorted(s.loads, q) }
+
+func (s *Store) readSorted(t *table[Key], q Query) Usage {
+	u := s.read(t, q)
 	slices.SortFunc(u.Rows, func(a, b Row) int { return a.Key.Compare(b.Key) })
 	return u
 }
@@ -153,22 +139,15 @@ func (s *Store) settled(service catalog.ServiceName, window time.Duration) Query
 	return Query{Service: service, Since: until.Add(-window), Until: until}
 }
 
-func (s *Store) read(q Query) Usage {
+func (s *Store) read(t *table[Key], q Query) Usage {
 	from, to, begin, end := s.period(q)
 	u := Usage{From: begin, To: end}
-	s.each(q.Service, func(k Key, one *series) {
+	t.each(q.Service, func(k Key, one *series) {
 		if c := one.sum(from, to); c.Requests > 0 {
 			u.Rows = append(u.Rows, Row{k, c})
 		}
 	})
 	return u
-}
-
-// each visits the series of a service, or all series if the name is zero.
-func (s *Store) each(service catalog.ServiceName, visit func(Key, *series)) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	s.visit(service, visit)
 }
 
 // Point holds the counts of the [HistoryStep] that begins at Time.
@@ -187,15 +166,11 @@ func (s *Store) History(service catalog.ServiceName, length time.Duration, accep
 	for i := range points {
 		points[i].Time = s.time(start + second(i)*step)
 	}
-	s.each(service, func(k Key, one *series) {
+	s.loads.each(service, func(k Key, one *series) {
 		if accept != nil && !accept(k) {
 			return
 		}
-		for _, b := range one.buckets {
-			if start <= b.start && b.start < end {
-				points[(b.start-start)/step].Add(b.counts())
-			}
-		}
+		one.each(start, end, func(at second, counts packed) { points[(at-start)/step].Add(counts.load()) })
 	})
 	return points
 }

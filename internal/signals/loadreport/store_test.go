@@ -6,7 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-	"unsafe"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/leaks"
@@ -84,12 +83,13 @@ func TestQueriesNeverIncludeOlderRequests(t *testing.T) {
 				t.Fatalf("expected 90 points of 10 requests, found %+v among %d", p, len(points))
 			}
 		}
-		if n := cap(s.byCaller[id("web")][row("web", "a", 0, 0).Key].buckets); n*int(unsafe.Sizeof(bucket{})) > 9<<10 {
-			t.Errorf("expected a series to take at most 9 KiB, found room for %d buckets", n)
+		one := s.loads.byCaller[id("web")][row("web", "a", 0, 0).Key]
+		if n := cap(one.buckets)*bucketBytes + cap(one.data); n > 9<<10 {
+			t.Errorf("expected a series to take at most 9 KiB, found %d bytes", n)
 		}
 		time.Sleep(Retention + 2*time.Minute)
-		if s.Add(time.Now()); s.size != 0 || len(s.byCaller)+len(s.byService) != 0 {
-			t.Errorf("expected an empty store after the retention, found %d series", s.size)
+		if s.Add(time.Now()); s.loads.size != 0 || len(s.loads.byCaller)+len(s.loads.byService) != 0 {
+			t.Errorf("expected an empty store after the retention, found %d series", s.loads.size)
 		}
 	})
 }
@@ -116,15 +116,15 @@ func TestNoIdentityCrowdsOutTheOthers(t *testing.T) {
 				t.Fatalf("expected 7 series beyond the limit of one caller to be dropped, found %d", dropped)
 			}
 		}
-		if dropped := fill("modest", 100); dropped != 0 || s.size != MaxSeries {
-			t.Errorf("expected room for a modest caller in a full store, found %d dropped and %d series", dropped, s.size)
+		if dropped := fill("modest", 100); dropped != 0 || s.loads.size != MaxSeries {
+			t.Errorf("expected room for a modest caller in a full store, found %d dropped and %d series", dropped, s.loads.size)
 		}
-		if fill("greedy0", MaxSeriesPerCaller); len(s.byCaller[id("modest")]) != 100 || s.size != MaxSeries {
-			t.Errorf("expected the modest caller to keep its series, found %d of %d", len(s.byCaller[id("modest")]), s.size)
+		if fill("greedy0", MaxSeriesPerCaller); len(s.loads.byCaller[id("modest")]) != 100 || s.loads.size != MaxSeries {
+			t.Errorf("expected the modest caller to keep its series, found %d of %d", len(s.loads.byCaller[id("modest")]), s.loads.size)
 		}
 		time.Sleep(idleAfter + sweepEvery)
-		if dropped := fill("late", MaxSeries/10); dropped != 0 || s.size > MaxSeries {
-			t.Errorf("expected idle series to make room, found %d dropped and %d series", dropped, s.size)
+		if dropped := fill("late", MaxSeries/10); dropped != 0 || s.loads.size > MaxSeries {
+			t.Errorf("expected idle series to make room, found %d dropped and %d series", dropped, s.loads.size)
 		}
 	})
 }

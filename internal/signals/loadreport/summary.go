@@ -83,7 +83,7 @@ func (s *Store) Summarize(region string) *Summary {
 	current, recentFrom := s.second(now), s.roundUp(now.Add(-RecentWindow))
 	from := current - seconds(SummaryWindow)
 	groups := map[Key]*callerSums{}
-	s.each(catalog.ServiceName{}, func(k Key, one *series) {
+	s.loads.each(catalog.ServiceName{}, func(k Key, one *series) {
 		if one.last() < from {
 			return
 		}
