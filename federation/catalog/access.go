@@ -113,15 +113,10 @@ func (s *Service) AccessPort(p Port) access.Port {
 // r.Caller is ignored on a plaintext port.
 func (c *Conditions) Authorize(s *Service, p Port, cluster string, r access.Request) access.Decision {
 	policy := c.MTLS[s.Name.String()]
-	admits := func(caller string) bool { return access.Includes(access.Caller(caller).ID(r.TrustDomain), r.Caller) }
-	switch {
-	case !policy.Covers(p):
+	if !policy.Covers(p) {
 		r.Caller = ""
-	case !admits("*"):
-		return access.Decision{Reason: fmt.Sprintf("%s requires mTLS, and the caller is no workload of the trust domain %s", s.Name, r.TrustDomain)}
-	case len(policy.Callers) > 0 && !slices.ContainsFunc(policy.Callers, admits):
-		origin := traffic.Origin{Kind: access.MTLSPolicy, Namespace: s.Name.Namespace, Name: s.Name.Name}
-		return access.Decision{Origin: origin, Reason: fmt.Sprintf("%s does not list the caller", origin)}
+	} else if d, denied := access.DenyUnlisted(traffic.Name(s.Name), policy.Callers, r); denied {
+		return d
 	}
 	scope := access.Scope{Service: traffic.Name(s.Name), Port: s.AccessPort(p)}
 	if cluster != "" {

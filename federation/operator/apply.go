@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/file"
@@ -199,7 +199,7 @@ func (s *Server) refusalWarnings(cluster string, desired []catalog.EndpointSet) 
 	var out []string
 	for i := range desired {
 		if v := rules.Verdict(s.Self.Region, cluster, desired[i].Service); v.Refused() {
-			out = append(out, fmt.Sprintf("service %s of cluster %s is refused by %s, so no clients are sent to it", desired[i].Service, cluster, diagnose.RulesNamed(v.Naming)))
+			out = append(out, fmt.Sprintf("service %s of cluster %s is refused by %s, so no clients are sent to it", desired[i].Service, cluster, apierror.RulesNamed(v.Naming)))
 		}
 	}
 	return most(out, maxListedExports)

@@ -13,7 +13,7 @@ import (
 
 // Endpoints lists the endpoints of a service, with their health and where it comes from.
 func (s *Server) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.EndpointsResponse, error) {
-	service, err := s.service(r.GetService())
+	service, err := s.explainer().Service(r.GetService())
 	if err != nil {
 		return nil, err
 	}

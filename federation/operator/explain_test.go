@@ -146,7 +146,7 @@ func TestExplainRejectsMalformedRequests(t *testing.T) {
 	w := newWorld(t)
 	for _, request := range []*routespb.ExplainRequest{
 		{Path: "api"}, {Method: "GET /"}, {GrpcMethod: "Pay"}, {GrpcMethod: "a/b", Path: "/"}, {Caller: "web"}, {Caller: "shop/*"}, {Cluster: "eu-1"},
-		{Headers: make([]*routespb.Header, maxExplainedHeaders+1)},
+		{Headers: make([]*routespb.Header, 101)},
 	} {
 		request.Resolve = &pb.ResolveRequest{Service: "shop/checkout"}
 		if _, err := w.server.RoutesServer().Explain(w.as(), request); status.Code(err) != codes.InvalidArgument {

@@ -7,20 +7,23 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/peering/pb"
 )
 
 // applyAccessPolicies writes access policies, and warns where they will not be enforced as written.
 func applyAccessPolicies(ctx context.Context, s *Server, changes []*objectChange, r *kindspb.ChangeRequest) error {
 	s.store().AwaitCatalog(ctx) // the same request may have written the services and their mTLS policies
-	cond, exported, xdsServers := s.Catalog.Conditions(), s.Catalog.Services(), diagnose.XDSServers(s.xdsClients(ctx))
+	cond, exported, xdsServers := s.Catalog.Conditions(), s.Catalog.Services(), feature.XDSServers(s.xdsClients(ctx))
 	return oneByOne(func(ctx context.Context, s *Server, c *objectChange, r *kindspb.ChangeRequest) error {
 		namespace, name, _ := strings.Cut(c.Name, "/")
 		policy := access.Decode(traffic.Origin{Kind: access.AccessPolicy, Namespace: namespace, Name: name}, c.Spec)
-		services := s.governableServices(exported, namespace)
+		services := sidecar.GovernableServices(s.Sidecars.Directory(), exported, namespace)
 		if found := newlyBrokenPort(cond, policy, services); found != "" && !r.GetForce() {
 			return unmet("NEEDS_FORCE", "%s, or pass --force", found)
 		}
@@ -57,7 +60,7 @@ func newlyBrokenPort(cond *catalog.Conditions, policy *access.Object, services [
 	return ""
 }
 
-func (s *Server) accessWarnings(status access.Status, xdsServers diagnose.ServerIdentities) (warnings []string) {
+func (s *Server) accessWarnings(status access.Status, xdsServers serverport.Running) (warnings []string) {
 	const maxWarnings = 10
 	if status.Acceptance.Reason != traffic.Accepted {
 		warnings = append(warnings, status.Acceptance.Message)
@@ -72,8 +75,8 @@ func (s *Server) accessWarnings(status access.Status, xdsServers diagnose.Server
 	}
 	for _, name := range status.Services {
 		if service := s.Catalog.Service(catalog.ServiceName(name)); service != nil {
-			if found := diagnose.Unenforced(service, s.Self.Region, xdsServers); found != "" {
-				warnings = append(warnings, found+"; "+diagnose.HowToEnforceAccess)
+			if found := serverport.Unenforced(service, s.Self.Region, xdsServers); found != "" {
+				warnings = append(warnings, found+"; "+serverport.HowToEnforceAccess)
 			}
 		}
 	}

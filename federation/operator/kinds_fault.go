@@ -29,7 +29,7 @@ func (s *Server) markExpiredFaults(statuses map[objectID]*kindspb.Status) {
 				remedy = "change its duration, or delete the policy and apply it again"
 			}
 			status.Problems = append(status.Problems, fmt.Sprintf("the fault expired at %s; to restart it, %s", policy.FaultEnd().UTC().Format(time.RFC3339), remedy))
-			if isEmpty(active.Settings) {
+			if string(encodeSpec(active.Settings)) == "{}" {
 				status.Accepted, status.Reason = false, reasonExpired
 			}
 		}

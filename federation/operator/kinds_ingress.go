@@ -27,25 +27,9 @@ func (s *Server) ingressKind(k *kinds.Kind) (traffic.Kind, bool) {
 
 func (s *Server) ingressReports(k *kinds.Kind) []compile.Report {
 	if kind, ok := s.ingressKind(k); ok && s.Ingress.Store.Ready() {
-		return s.gatewayReports(kind)
+		return s.Ingress.Reports(kind)
 	}
 	return nil
-}
-
-// gatewayReports adds the faults of this replica's Envoys to the reports of a kind, or of all kinds.
-func (s *Server) gatewayReports(kind traffic.Kind) []compile.Report {
-	reports := s.Ingress.Store.Reports(kind)
-	if s.Ingress.Faults == nil {
-		return reports
-	}
-	for _, fault := range s.Ingress.Faults() {
-		for i, r := range reports {
-			if r.Origin.Kind == compile.Gateway && r.Origin.Namespace == fault.Gateway.Namespace && r.Origin.Name == fault.Gateway.Name {
-				reports[i].Findings = append(r.Findings, compile.Finding{Effect: compile.ListenerDown, Message: fault.Message})
-			}
-		}
-	}
-	return reports
 }
 
 // lostTargetWarnings names, for each deleted object, the restricting policies that are left without it as their target.
@@ -85,37 +69,12 @@ func ingressKey(kind traffic.Kind, written string) compile.Key {
 	return compile.Key{Kind: kind, Name: traffic.Name{Namespace: namespace, Name: name}}
 }
 
-// policiesWithoutTargets returns, by namespace, a warning for each restricting policy whose target is gone. A route of
-// that namespace may have replaced the target.
-func policiesWithoutTargets(reports []compile.Report) map[string][]string {
-	warnings := map[string][]string{}
-	for _, report := range reports {
-		for _, f := range report.Findings {
-			if o := report.Origin; o.Kind == compile.EdgePolicy && f.Effect == compile.Unprotected {
-				warnings[o.Namespace] = append(warnings[o.Namespace], fmt.Sprintf("%s: %s", o, f.Message))
-			}
-		}
-	}
-	return warnings
-}
-
 // trafficStatuses returns those of the catalog, which knows only the routes of services. It leaves out the references
 // of policies to routes that only Gateways have.
 func (s *Server) trafficStatuses() []traffic.Status {
 	return slices.DeleteFunc(s.Catalog.TrafficStatuses(), func(status traffic.Status) bool {
 		return s.Ingress != nil && status.Acceptance.Reason == traffic.TargetNotFound && s.Ingress.Store.Judges(status.Origin, status.Ref)
 	})
-}
-
-func findings(report compile.Report) (problems []string) {
-	for _, f := range report.Findings {
-		if f.Effect == compile.Rejected {
-			problems = append(problems, "not in effect: "+f.Message)
-		} else {
-			problems = append(problems, f.Message)
-		}
-	}
-	return problems
 }
 
 // withIngressObjects adds the objects of this replica's cluster that concern its Gateways. The federation stores at
@@ -180,9 +139,9 @@ func (s *Server) addIngressWarnings(ctx context.Context, batches []changeBatch, 
 	warnings := map[catalog.ObjectKey][]string{}
 	for _, report := range s.Ingress.Store.Operator().Reports(keys...) {
 		o := report.Origin
-		warnings[catalog.ObjectKey{Kind: catalog.ObjectKind(o.Kind), Name: o.Namespace + "/" + o.Name}] = findings(report)
+		warnings[catalog.ObjectKey{Kind: catalog.ObjectKind(o.Kind), Name: o.Namespace + "/" + o.Name}] = report.Problems()
 	}
-	orphans := policiesWithoutTargets(s.Ingress.Store.Reports(compile.EdgePolicy))
+	orphans := compile.PoliciesWithoutTargets(s.Ingress.Store.Reports(compile.EdgePolicy))
 	for _, change := range response.GetChanges() {
 		own, concernsGateways := warnings[catalog.ObjectKey{Kind: catalog.ObjectKind(change.GetKind()), Name: change.GetName()}]
 		change.Warnings = append(change.Warnings, own...)

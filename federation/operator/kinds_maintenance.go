@@ -15,7 +15,6 @@ import (
 	"github.com/federator/federator/internal/machine/maintenance"
 	"github.com/federator/federator/internal/machine/maintenancerun"
 	"github.com/federator/federator/locality"
-	"github.com/federator/federator/peering/pb"
 )
 
 // applyMaintenance judges the entries of a request together, because only together may they take out the last
@@ -205,22 +204,7 @@ func warnOfReturn(service catalog.ServiceName, w catalog.Withheld, deleted map[s
 	}
 }
 
-// maintenanceOmissions explains the endpoints in maintenance, also those of a service's versions.
-func maintenanceOmissions(service *catalog.Service) (omissions []*pb.Omission) {
-	seen := map[*catalog.Endpoint]bool{}
-	for _, s := range slices.AppendSeq([]*catalog.Service{service}, maps.Values(service.Versions)) {
-		for i := 0; s != nil && i < len(s.Backends); i++ {
-			b := &s.Backends[i]
-			for _, w := range b.Withheld {
-				if seen[w.Endpoint] {
-					continue
-				}
-				seen[w.Endpoint] = true
-				subject := fmt.Sprintf("endpoint %s of cluster %s", w.Endpoint.Address, b.Set.Cluster)
-				omissions = append(omissions, &pb.Omission{Subject: subject, Reason: fmt.Sprintf("%s is in maintenance %s", subject, w.Entries[0])})
-			}
-		}
-	}
-	slices.SortStableFunc(omissions, func(a, b *pb.Omission) int { return strings.Compare(a.GetSubject(), b.GetSubject()) })
-	return omissions
+func sortedOnce(texts []string) []string {
+	slices.Sort(texts)
+	return slices.Compact(texts)
 }

@@ -8,10 +8,12 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/explain"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/sidecar"
 )
 
 // hasStatus reports whether the catalog judges the objects of a kind.
@@ -46,7 +48,7 @@ func (s *Server) statusesOf(k *kinds.Kind, reports []compile.Report) map[objectI
 	}
 	switch {
 	case k.StoredAs == catalog.KindAccessPolicy:
-		for _, status := range s.accessStatuses() {
+		for _, status := range sidecar.AccessStatuses(s.Catalog, s.Sidecars.Directory(), s.Self.Cluster, s.TrustDomain) {
 			var problems []string
 			if status.Acceptance.Reason != traffic.Accepted {
 				problems = append(problems, status.Acceptance.Message)
@@ -62,7 +64,7 @@ func (s *Server) statusesOf(k *kinds.Kind, reports []compile.Report) map[objectI
 		}
 	}
 	for _, report := range reports {
-		add(report.Origin, report.Reason, findings(report))
+		add(report.Origin, report.Reason, report.Problems())
 	}
 	if k.Name == string(traffic.TrafficPolicy) {
 		s.markExpiredFaults(all)
@@ -117,7 +119,7 @@ func (o *objectsServer) addStatusWarnings(ctx context.Context, batches []changeB
 			} else {
 				change.Warnings = append(change.Warnings, statuses[objectID{name: change.GetName()}].GetProblems()...)
 			}
-			change.Warnings = append(change.Warnings, o.server.backendWarnings(object)...)
+			change.Warnings = append(change.Warnings, explain.BackendWarnings(o.server.Catalog, object)...)
 			change.Warnings = append(change.Warnings, displaced[object.Origin]...)
 		}
 	}

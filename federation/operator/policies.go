@@ -242,7 +242,7 @@ func (s *Server) policyWarnings(name string, p catalog.Policy) []string {
 		return out
 	}
 	if service, err := catalog.ParseServiceName(name); err == nil && s.Catalog.Service(service) == nil {
-		out = append(out, fmt.Sprintf("service %s is not exported by any cluster; %s", name, apierror.Suggestion("service", name, s.serviceNames())))
+		out = append(out, fmt.Sprintf("service %s is not exported by any cluster; %s", name, apierror.Suggestion("service", name, apierror.ServiceNames(s.Catalog))))
 	}
 	return out
 }

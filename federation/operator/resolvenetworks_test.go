@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -83,20 +82,5 @@ func TestServicesListsNoPinnedNameOfAnotherNetwork(t *testing.T) {
 	}
 	if names := fmt.Sprint(r.GetServices()[0].GetDnsNames()); strings.Contains(names, "eu-central") || !strings.Contains(names, "us-west.region") {
 		t.Errorf("got the names %s", names)
-	}
-}
-
-func TestServersAtOneAddressAreSharedOnlyWithinANetwork(t *testing.T) {
-	serviceIn := func(region, name string) *catalog.Service {
-		exported := set(region+"-1", "file", name, "10.1.0.1")
-		return &catalog.Service{Name: exported.Service, Ports: exported.Ports, Backends: []catalog.Backend{{Region: region, Set: &exported}}}
-	}
-	services := []*catalog.Service{serviceIn("us-west", "pay"), serviceIn("eu-central", "cart")}
-	policies := map[string]*catalog.MTLS{"shop/pay": {}}
-	for network, want := range map[string]int{"aws": 1, "gcp": 0} {
-		topology := &catalog.Topology{Region: "us-west", Networks: map[string]string{"us-west": "aws", "eu-central": network}}
-		if got := diagnose.FindSharedServers(policies, policies, &diagnose.Surroundings{Services: services, Topology: topology, TrustDomain: domain}); len(got) != want {
-			t.Errorf("eu-central in %s: got %v, want %d conflicts", network, got, want)
-		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
@@ -103,4 +105,41 @@ func TestAnExpiredFaultIsShownAsExpired(t *testing.T) {
 	list, err := w.objectsService().List(w.as(), &kindspb.ListRequest{Kind: "TrafficPolicy"})
 	w.must(err)
 	w.expectText(list.GetObjects()[0].GetStatus().GetReason(), reasonExpired)
+}
+
+func staticService(name, identity, address string) string {
+	spec := fmt.Sprintf("{identities: [%s], ports: [{name: http, port: 80}], endpoints: [{address: %s}]}", identity, address)
+	return shopObject("StaticService", name, spec)
+}
+
+func TestAnExplanationHasThePoliciesOfEveryServiceThatSharesTheServers(t *testing.T) {
+	w := newWorld(t)
+	w.applyDocuments(cartVersions+staticService("alias", "shop/cart", "10.1.0.1")+
+		shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: alias}], deny: [{paths: [/admin]}]}"), false)
+	w.expectText(w.explain(&routespb.ExplainRequest{Path: "/"}), "; allowed;")
+	w.expectText(w.explain(&routespb.ExplainRequest{Path: "/admin"}), "; denied;")
+
+	w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/alias", Force: true}))
+	e, err := w.server.RoutesServer().Explain(w.as(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart"}})
+	w.must(err)
+	w.expectText(e.GetAccess()[0].GetReason(), "the call is in plaintext (the policies of shop/alias also apply to these servers)")
+}
+
+func TestACallToASidecarMeetsThePoliciesOfItsOtherParents(t *testing.T) {
+	w := newWorld(t)
+	sets := []catalog.EndpointSet{set("west-1", "file", "cart", "10.1.7.1"), set("west-1", "file", "cart-v2", "10.1.7.2")}
+	sets[1].Endpoints[0].Sidecar = "cart"
+	w.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
+	w.applyDocuments(cartSplit+shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], defaultDeny: true}"), false)
+	call := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "cart-v2.shop.svc.clusterset.local:80"}
+	r, err := w.server.RoutesServer().ExplainCall(w.as(), call)
+	w.must(err)
+	w.expectText(r.GetAccess()[0].GetDecision(), routespb.Denied)
+}
+
+func TestMTLSIsRefusedIfTheServersOfABackendAreShared(t *testing.T) {
+	w := newWorld(t)
+	w.applyDocuments(cartVersions+cartSplit+staticService("other", "shop/cart-v2", "10.1.0.3"), false)
+	err := w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"})
+	w.expectText(fmt.Sprint(err), "would also apply to port 80 of shop/other")
 }

@@ -264,7 +264,6 @@ func TestACallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	await.True(t, time.Minute, "the cluster to learn the clusterset IP", func() bool {
 		return cluster.Destination(netip.AddrPortFrom(vips[0], 80), "shop").Kind == sidecar.FederatedService
 	})
-	wantsText(t, w.server.stricterBackends(shopService("cart"), &catalog.MTLS{}), "port 80 of shop/cart-v2 is strict too")
 	for path, want := range map[string]string{"/new": "clusterset rule 1 yes", "/": "clusterset rule 2 no"} {
 		request := &routespb.ExplainCallRequest{Pod: "shop/web-0", Destination: "cart.shop.svc.clusterset.local:80", Path: path}
 		r, err := w.server.RoutesServer().ExplainCall(w.as(), request)
@@ -274,6 +273,13 @@ func TestACallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", path, found, want)
 		}
 	}
+	w.server.Sidecars = nil
+	cart := sets[0]
+	cart.Identities = []string{"shop/cart"}
+	w.do(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: []catalog.EndpointSet{cart}})
+	info, err := w.server.RequireMTLS(w.as(), &pb.RequireMTLSRequest{Service: "shop/cart", Force: true})
+	w.must(err)
+	wantsText(t, info.GetWarnings(), "port 80 of shop/cart-v2 is strict too")
 }
 
 func TestAnAccessPolicyOfAnUnexportedServiceWithSidecarsIsInEffect(t *testing.T) {

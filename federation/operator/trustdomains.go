@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/pemfile"
+	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/spiffe/bundle"
 	"github.com/federator/federator/peering/pb"
 )
@@ -57,8 +58,8 @@ func (s *Server) partner(r *pb.PutTrustDomainRequest, before bundle.Bundle) (p b
 		return p, fmt.Errorf("expected the name of a trust domain such as example.org, of at most %d bytes, found %.200q", bundle.MaxName, name)
 	case name == s.TrustDomain:
 		return p, fmt.Errorf("%s is this federation's own trust domain; to add a region to it, see federator join --help", name)
-	case len(r.GetWorkloads()) > maxCallers:
-		return p, fmt.Errorf("expected at most %d workloads, found %d; name whole namespaces as NAMESPACE/*", maxCallers, len(r.GetWorkloads()))
+	case len(r.GetWorkloads()) > access.MaxCallers:
+		return p, fmt.Errorf("expected at most %d workloads, found %d; name whole namespaces as NAMESPACE/*", access.MaxCallers, len(r.GetWorkloads()))
 	}
 	for _, w := range r.GetWorkloads() {
 		if catalog.ValidateCaller(w) != nil || strings.Count(w, "/") != 1 {

@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/region/limits"
+	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
 )
@@ -25,7 +26,8 @@ func (s *Server) snapshot() *diagnose.View {
 	}
 	v.Usage = limits.Measure(s.Catalog, v.KnownRegions)
 	v.RegionTrust, v.UnsignedCopies = s.regionTrust(), s.Catalog.UnsignedCopies()
-	v.TrafficStatuses, v.AccessStatuses = s.trafficStatuses(), s.accessStatuses()
+	v.TrafficStatuses = s.trafficStatuses()
+	v.AccessStatuses = sidecar.AccessStatuses(s.Catalog, s.Sidecars.Directory(), s.Self.Cluster, s.TrustDomain)
 	v.Features = s.snapshotFeatures()
 	s.addOptionalParts(v)
 	foreign := s.Known.ForeignObjects()

@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -60,30 +58,4 @@ func (s *Server) GetXDSConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.
 		return nil, invalid("expected an ID, identity, node or address that \"federator xds clients\" lists, found none")
 	}
 	return s.XDS.RegionConfig(ctx, r)
-}
-
-// dialledPort returns the port that xDS clients connect to when they request the given one, after
-// redirects.
-func dialledPort(service *catalog.Service, mtls *catalog.MTLS, written string) (catalog.Port, error) {
-	p, err := tcpPort(service, written)
-	if n, notNumber := strconv.ParseUint(written, 10, 16); notNumber == nil {
-		p.Number = uint16(n) // a redirect outlives its port
-	}
-	if mtls != nil && mtls.Redirect[p.Number] != 0 {
-		return tcpPort(service, strconv.Itoa(int(mtls.Redirect[p.Number])))
-	}
-	return p, err
-}
-
-// xdsRemarks returns remarks on clusters that DNS clients are sent to and xDS clients are not.
-func xdsRemarks(service *catalog.Service, mtls *catalog.MTLS, trustDomain string) (remarks []string) {
-	for _, cluster := range mtls.Lacking(service, trustDomain) {
-		remarks = append(remarks, fmt.Sprintf("xDS clients are not sent to cluster %s: the service requires mTLS, and that cluster lists no identity for it; --port shows where they go", cluster))
-	}
-	for _, p := range service.Ports {
-		if n := len(service.Offering(p, nil, trustDomain).Backends); p.Protocol == catalog.TCP && n < len(service.Backends) {
-			remarks = append(remarks, fmt.Sprintf("port %d is in %d of %d clusters; --port %[1]d shows where its xDS clients go", p.Number, n, len(service.Backends)))
-		}
-	}
-	return remarks
 }

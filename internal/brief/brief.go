@@ -42,3 +42,11 @@ func List(names []string, few int) string {
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
 }
+
+// Most returns the first n names, followed by "and more" if there are others.
+func Most(names []string, n int) []string {
+	if len(names) <= n {
+		return names
+	}
+	return append(names[:n:n], "and more")
+}

@@ -1,17 +1,17 @@
-package operator
+package explain
 
 import (
-	"cmp"
-	"context"
+	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 )
@@ -25,7 +25,7 @@ func callerID(written, trustDomain string) (string, error) {
 	case strings.HasPrefix(written, "spiffe://") || catalog.ValidateCaller(written) == nil:
 		return access.Caller(written).ID(trustDomain), nil
 	}
-	return "", invalid("expected the caller as NAMESPACE/ACCOUNT or as a SPIFFE ID, found %.100q", written)
+	return "", apierror.Invalid("expected the caller as NAMESPACE/ACCOUNT or as a SPIFFE ID, found %.100q", written)
 }
 
 // receivers returns the backends whose servers the request can reach.
@@ -48,25 +48,60 @@ func (e *explanation) receivers() (backends []traffic.Backend) {
 	return slices.DeleteFunc(backends, func(b traffic.Backend) bool { return b.Weight == 0 || b.Problem != "" || b.Filters.Redirect != nil })
 }
 
-// addAccess asks the policies of each cluster whose servers can receive the request.
-func (e *explanation) addAccess(ctx context.Context, caller string) {
-	xdsServers := sync.OnceValue(func() diagnose.ServerIdentities { return diagnose.XDSServers(e.server.xdsClients(ctx)) })
+// receiver is a pool of servers that a request can reach.
+type receiver struct {
+	serverport.Pool
+	backend traffic.Backend
+}
+
+func (r receiver) String() string { return r.backend.Service.String() + " in " + r.Set.Cluster }
+
+// pools returns the servers that the request can reach, among the endpoints of one view of its service.
+func (e *explanation) pools(service *catalog.Service) (all []receiver) {
 	for _, b := range e.receivers() {
-		version := e.service.Versions[b.Target()]
-		if b.Service == traffic.Name(e.service.Name) {
-			version = e.service
+		version := service.Versions[b.Target()]
+		if b.Service == traffic.Name(service.Name) {
+			version = service
 		}
 		if version == nil {
 			continue
 		}
-		request := access.Request{TrustDomain: e.server.TrustDomain, Caller: caller, Method: e.request.Method, Path: e.pathAt(b)}
-		uses := e.server.usesAsBackend(version.Name)
-		for _, part := range version.Backends {
-			if cluster := part.Set.Cluster; b.Cluster == "" || b.Cluster == cluster {
-				d := e.decide(version, uses, b.Port, cluster, request)
-				e.checkEnforcement(d, part, version.TCPPort(b.Port), xdsServers)
-				e.addDecision(b.Service.String()+" in "+cluster, d)
+		for pool := range serverport.Pools(version, version.TCPPort(b.Port)) {
+			if b.Cluster == "" || b.Cluster == pool.Set.Cluster {
+				all = append(all, receiver{pool, b})
 			}
+		}
+	}
+	return all
+}
+
+// addAccess says what each server that can receive the request decides.
+func (e *explanation) addAccess(caller string) {
+	usesMTLS := e.in.Conditions.MTLS[e.service.Name.String()].Covers(e.port)
+	for _, r := range e.pools(e.service) {
+		request := access.Request{Method: e.request.Method, Path: e.pathAt(r.backend)}
+		if usesMTLS && caller == "" {
+			const reason = "the port requires mTLS; name the caller with --as NAMESPACE/ACCOUNT"
+			e.addDecision(r.String(), &routespb.Access{Decision: routespb.Unknown, Reason: reason})
+			continue
+		}
+		if usesMTLS {
+			request.Caller = caller
+		}
+		var decisions []*routespb.Access
+		endpoints := map[*routespb.Access][]serverport.Endpoint{}
+		for endpoint := range r.Endpoints() {
+			for _, port := range e.servers.portsAt(endpoint, "") {
+				d := intern(&decisions, e.decide(port, r, request))
+				endpoints[d] = append(endpoints[d], endpoint)
+			}
+		}
+		if len(decisions) == 0 {
+			decisions = append(decisions, e.decide(e.servers.OfPool(r.Pool), r, request))
+		}
+		for _, d := range decisions {
+			e.checkEnforcement(d, r.Region, endpoints[d])
+			e.addDecision(r.String(), d)
 		}
 	}
 }
@@ -83,54 +118,75 @@ func (e *explanation) pathAt(b traffic.Backend) string {
 	return rewrite.Apply(&e.rule.Match, e.request.Path)
 }
 
-// decide applies the parent's policies, then those of the backend itself, and then those of its other parents.
-// Parents in other namespaces do not count.
-func (e *explanation) decide(version *catalog.Service, uses []backendUse, port uint16, cluster string, r access.Request) *routespb.Access {
-	cond := e.in.Conditions
-	usesMTLS := cond.MTLS[e.service.Name.String()].Covers(e.port)
-	if usesMTLS && r.Caller == "" {
-		return &routespb.Access{Decision: routespb.Unknown, Reason: "the port requires mTLS; name the caller with --as NAMESPACE/ACCOUNT"}
+// decide returns the verdict of a port. If a third service denies the request, it says why that service has a say.
+func (e *explanation) decide(port serverport.Port, r receiver, request access.Request) *routespb.Access {
+	version := r.Set.Service
+	v := port.Decide(request, e.service.Name, version)
+	switch {
+	case v.DeniedBy == catalog.ServiceName{} || v.DeniedBy == e.service.Name || v.DeniedBy == version:
+	case !e.servers.IsBackendOf(version, v.DeniedBy):
+		v.Reason += fmt.Sprintf(" (the policies of %s also apply to these servers)", v.DeniedBy)
+	case v.NeedsMTLS:
+		v.Reason = directCallsFail(v.DeniedBy, version)
+	default:
+		v.Reason += fmt.Sprintf(" (%s is a backend of %s)", version, v.DeniedBy)
 	}
-	d := cond.Authorize(e.service, e.port, cluster, r)
-	if !tenancy.Governs(e.service.Name, version.Name) {
-		d = cond.Authorize(version, version.TCPPort(port), cluster, r)
-	} else if d.Allowed && version.Name != e.service.Name {
-		p := version.TCPPort(port)
-		own := cond.Authorize(version, p, cluster, r)
-		if usesMTLS && !cond.MTLS[version.Name.String()].Covers(p) { // its servers know the caller through the parent's mTLS
-			own = cond.Access.Decide(access.Scope{Service: traffic.Name(version.Name), Port: version.AccessPort(p), Clusters: []string{cluster}}, r)
-		}
-		dryRun := cmp.Or(d.DryRun, own.DryRun)
-		if !own.Allowed {
-			d = own
-		} else {
-			d.DryRun = dryRun
-		}
-	}
-	if others := e.decideForOtherParents(uses, port, cluster, r); d.Allowed && !others.Allowed {
-		d = others
-	} else if d.Allowed {
-		d.DryRun = cmp.Or(d.DryRun, others.DryRun)
-	}
-	out := &routespb.Access{Decision: routespb.Denied, Reason: d.Reason, Source: sourceOf(d.Origin)}
-	if d.Allowed {
+	return accessOf(v)
+}
+
+func accessOf(v serverport.Verdict) *routespb.Access {
+	out := &routespb.Access{Decision: routespb.Denied, Reason: v.Reason, Source: sourceOf(v.Origin)}
+	if v.Allowed {
 		out.Decision = routespb.Allowed
 	}
-	if d.DryRun != nil {
-		out.DryRun = d.DryRun.Reason
+	if v.DryRun != nil {
+		out.DryRun = v.DryRun.Reason
 	}
 	return out
 }
 
+// checkEnforcement corrects a denial for those of its endpoints that do not use xDS.
+func (e *explanation) checkEnforcement(d *routespb.Access, region string, endpoints []serverport.Endpoint) {
+	if d.Decision != routespb.Denied {
+		return
+	}
+	if region != e.explainer.Self.Region {
+		e.warn(fmt.Sprintf("only servers that use xDS deny requests; to see whether those in %s do, run this command in that region", region))
+		return
+	}
+	running := feature.XDSServers(e.servers.replicas())
+	var unaware []string
+	for _, endpoint := range endpoints {
+		if running != nil && endpoint.IsHealthy() && !running.Enforces(endpoint) {
+			unaware = append(unaware, endpoint.At.String())
+		}
+	}
+	if len(unaware) == 0 {
+		return
+	}
+	d.Reason += ", but these endpoints are not connected to xDS as servers, and accept the request: " +
+		strings.Join(brief.Most(slices.Compact(unaware), maxSuggested), ", ")
+	if !slices.ContainsFunc(endpoints, running.Enforces) {
+		d.Decision = routespb.NotEnforced
+	}
+	e.warn("to enforce access policies, " + serverport.HowToEnforceAccess)
+}
+
+// intern returns the decision of a list that is like d, and adds d if there is none.
+func intern(list *[]*routespb.Access, d *routespb.Access) *routespb.Access {
+	for _, other := range *list {
+		if other.Decision == d.Decision && other.Reason == d.Reason && other.DryRun == d.DryRun {
+			return other
+		}
+	}
+	*list = append(*list, d)
+	return d
+}
+
 // addDecision lists the servers that decide alike together.
 func (e *explanation) addDecision(servers string, d *routespb.Access) {
-	i := slices.IndexFunc(e.out.Access, func(a *routespb.Access) bool {
-		return a.Decision == d.Decision && a.Reason == d.Reason && a.DryRun == d.DryRun
-	})
-	if i < 0 {
-		i, e.out.Access = len(e.out.Access), append(e.out.Access, d)
-	}
-	if !slices.Contains(e.out.Access[i].Servers, servers) {
-		e.out.Access[i].Servers = append(e.out.Access[i].Servers, servers)
+	d = intern(&e.out.Access, d)
+	if !slices.Contains(d.Servers, servers) {
+		d.Servers = append(d.Servers, servers)
 	}
 }

@@ -1,4 +1,4 @@
-package operator
+package explain
 
 import (
 	"context"
@@ -10,16 +10,21 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )
 
 // podCall follows one call from a pod of this replica's cluster to an address.
 type podCall struct {
-	server    *Server
+	explainer *Explainer
+	servers   *servers
+	// directory is that of the cluster. It may be nil if the caller is not a pod.
 	directory sidecar.Directory
 	from      sidecar.PodName
 	place     catalog.Locality
@@ -29,11 +34,11 @@ type podCall struct {
 }
 
 // ExplainCall implements [routespb.RoutesServer].
-func (r *routesServer) ExplainCall(ctx context.Context, request *routespb.ExplainCallRequest) (*routespb.ExplainCallResponse, error) {
+func (s *Explainer) ExplainCall(ctx context.Context, request *routespb.ExplainCallRequest) (*routespb.ExplainCallResponse, error) {
 	if workload, isMachine := strings.CutPrefix(request.GetPod(), routespb.MachinePrefix); isMachine {
-		return r.server.explainMachineCall(ctx, workload, request)
+		return s.explainMachineCall(ctx, workload, request)
 	}
-	c, err := r.server.newPodCall(ctx, request)
+	c, err := s.newPodCall(ctx, request)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +47,7 @@ func (r *routesServer) ExplainCall(ctx context.Context, request *routespb.Explai
 	case destination.Kind == sidecar.Outside:
 		c.explainOutside(c.directory.Egress(c.from.Namespace))
 	case destination.Service != catalog.ServiceName{}:
-		err = c.explainService(ctx, destination)
+		err = c.explainService(destination)
 	default:
 		c.explainDirect(destination)
 	}
@@ -56,19 +61,19 @@ func (r *routesServer) ExplainCall(ctx context.Context, request *routespb.Explai
 	return c.out, nil
 }
 
-func (s *Server) newPodCall(ctx context.Context, r *routespb.ExplainCallRequest) (c *podCall, err error) {
-	cluster := s.ownCluster()
+func (s *Explainer) newPodCall(ctx context.Context, r *routespb.ExplainCallRequest) (c *podCall, err error) {
+	cluster := s.Cluster
 	if cluster == nil {
-		return nil, unmet("NO_SIDECARS", "replica %s does not serve sidecars; pass --context with the pod's cluster, "+
+		return nil, apierror.Unmet("NO_SIDECARS", "replica %s does not serve sidecars; pass --context with the pod's cluster, "+
 			"and enable sidecars there (docs/sidecars.md); for a call from a machine, pass its identity and --machine", s.Self.Name)
 	}
 	if !cluster.Directory.Ready() {
-		return nil, errPodsNotListed()
+		return nil, strictmtls.ErrPodsNotListed
 	}
-	c = &podCall{server: s, directory: cluster.Directory, place: catalog.Locality{Region: s.Self.Region, Zone: s.Self.Zone}}
+	c = &podCall{explainer: s, servers: s.newServers(ctx), directory: cluster.Directory, place: s.own()}
 	c.from.Namespace, c.from.Name, _ = strings.Cut(r.GetPod(), "/")
 	if catalog.ValidateLabel("namespace", c.from.Namespace) != nil || !traffic.IsSubdomain(c.from.Name) {
-		return nil, invalid("expected a pod as NAMESPACE/NAME, found %.100q", r.GetPod())
+		return nil, apierror.Invalid("expected a pod as NAMESPACE/NAME, found %.100q", r.GetPod())
 	}
 	if c.request, err = explainedRequest(&routespb.ExplainRequest{Method: r.GetMethod(), Path: r.GetPath(), Headers: r.GetHeaders()}); err != nil {
 		return nil, err
@@ -117,7 +122,7 @@ func egressReason(rules *sidecar.EgressRules, namespace string, to netip.AddrPor
 	for _, name := range rules.Policies {
 		names = append(names, "egresspolicy/"+namespace+"/"+name)
 	}
-	policies := strings.Join(most(names, maxSuggested), ", ")
+	policies := strings.Join(brief.Most(names, maxSuggested), ", ")
 	for _, exception := range rules.Allow {
 		if one := (sidecar.EgressRules{Allow: []sidecar.EgressException{exception}}); one.Allows(to) {
 			return fmt.Sprintf("the exception for %s in %s matches", exception.Network, policies)
@@ -125,7 +130,7 @@ func egressReason(rules *sidecar.EgressRules, namespace string, to netip.AddrPor
 	}
 	reason := fmt.Sprintf("no exception in %s matches, and other calls to the outside are denied", policies)
 	if len(rules.Services) > 0 {
-		reason += ", unless they match one of the external services " + strings.Join(most(rules.Services, maxSuggested), ", ")
+		reason += ", unless they match one of the external services " + strings.Join(brief.Most(rules.Services, maxSuggested), ", ")
 	}
 	return reason
 }
@@ -143,24 +148,24 @@ func (c *podCall) explainDirect(destination sidecar.Destination) {
 		c.out.Mtls, c.out.MtlsReason = routespb.MTLSYes, "both pods have a sidecar"
 	}
 	d := noSidecar()
-	if pod := c.directory.Pod(destination.Pod.Namespace, destination.Pod.Name); pod != nil && destination.Servers != nil {
-		d = c.decideAtSidecar(pod, pod.Port(c.to.Port()), c.directory.Conditions(), c.server.Self.Cluster, c.accessRequest(mtls, c.request.Path))
+	if port, found := c.servers.podPort(c.to, c.from.Namespace); found && destination.Servers != nil {
+		d = accessOf(port.Decide(c.accessRequest(mtls, c.request.Path)))
 	}
 	c.out.Access = append(c.out.Access, d)
 }
 
-func (c *podCall) explainService(ctx context.Context, destination sidecar.Destination) error {
+func (c *podCall) explainService(destination sidecar.Destination) error {
 	c.out.Match, c.out.Target = routespb.MatchService, destination.Service.String()
 	service, cond := c.directory.Service(destination.Service, destination.Consumer), c.directory.Conditions()
 	if destination.Kind == sidecar.FederatedService {
-		c.out.Match, service, cond = routespb.MatchClusterset, c.server.Catalog.Service(destination.Service), c.server.Catalog.Conditions()
+		c.out.Match, service, cond = routespb.MatchClusterset, c.explainer.Catalog.Service(destination.Service), c.explainer.Catalog.Conditions()
 	}
 	if destination.Kind == sidecar.Direct && (service == nil || !slices.Contains(service.Ports, service.TCPPort(destination.Port))) {
 		c.explainDirect(destination)
 		return nil
 	}
 	if service == nil {
-		return unmet("NO_ENDPOINTS", "%s is an address of %s, of which this replica knows no endpoints", c.to, destination.Service)
+		return apierror.Unmet("NO_ENDPOINTS", "%s is an address of %s, of which this replica knows no endpoints", c.to, destination.Service)
 	}
 	routed := c.hasSidecar() && destination.Kind != sidecar.Direct
 	e := c.newExplanation(service, destination.Port, cond, routed)
@@ -171,13 +176,13 @@ func (c *podCall) explainService(ctx context.Context, destination sidecar.Destin
 		}
 	}
 	// Behind an address that kube-proxy resolves, a sidecar uses mTLS for all endpoints or for none.
-	c.addServers(ctx, e, routed || c.hasSidecar() && destination.Servers != nil)
+	c.addServers(e, routed || c.hasSidecar() && destination.Servers != nil)
 	return nil
 }
 
 // newExplanation starts to follow the call through a service. Unless it is routed, the service's own endpoints get it.
 func (c *podCall) newExplanation(service *catalog.Service, port uint16, cond *catalog.Conditions, routed bool) *explanation {
-	s, mtls := c.server, cond.MTLS[service.Name.String()]
+	s, mtls := c.explainer, cond.MTLS[service.Name.String()]
 	if routed && mtls != nil && mtls.Redirect[port] != 0 {
 		port = mtls.Redirect[port]
 	}
@@ -185,7 +190,7 @@ func (c *podCall) newExplanation(service *catalog.Service, port uint16, cond *ca
 		service, mtls = new(*service), nil
 		service.Traffic, service.Versions = nil, nil
 	}
-	e := &explanation{server: s, service: service, port: service.TCPPort(port), client: traffic.Envoy, request: c.request}
+	e := &explanation{explainer: s, servers: c.servers, service: service, port: service.TCPPort(port), client: traffic.Envoy, request: c.request}
 	e.in = locality.Input{
 		Service: service.Offering(e.port, mtls, s.TrustDomain), Conditions: cond, Client: c.place, Port: port, Cluster: s.Self.Cluster,
 	}

@@ -1,4 +1,4 @@
-package operator
+package explain
 
 import (
 	"fmt"
@@ -11,17 +11,10 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/peering/rpc"
 )
-
-// maxNamespacePorts limits the search for the address of a Service among those of its namespace.
-const maxNamespacePorts = 100_000
-
-func errPodsNotListed() error {
-	return rpc.Error(codes.Unavailable, "UNAVAILABLE", "this replica has not listed the Services and pods of its cluster yet; "+
-		"try again, or see why with: federator check")
-}
 
 func errNoPod(pod, cluster string) error {
 	return rpc.Error(codes.NotFound, "NOT_FOUND", fmt.Sprintf("found no pod %s in cluster %s; check its name, "+
@@ -32,7 +25,7 @@ func splitDestination(written string) (host string, port uint16, err error) {
 	host, text, _ := net.SplitHostPort(written) // after an error, there is no number
 	number, err := strconv.ParseUint(text, 10, 16)
 	if err != nil || number == 0 {
-		return "", 0, invalid("expected a destination such as 10.96.3.4:80, [fd00::1]:80 or cart.shop:80, found %.100q", written)
+		return "", 0, apierror.Invalid("expected a destination such as 10.96.3.4:80, [fd00::1]:80 or cart.shop:80, found %.100q", written)
 	}
 	return host, uint16(number), nil
 }
@@ -46,11 +39,11 @@ func (c *podCall) dialled(written string) (netip.AddrPort, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return netip.AddrPortFrom(ip.Unmap().WithZone(""), port), nil
 	}
-	name, clusterset, ok := serviceOfHost(host, c.from.Namespace, c.server.Zone)
+	name, clusterset, ok := serviceOfHost(host, c.from.Namespace, c.explainer.Zone)
 	if !ok {
-		return netip.AddrPort{}, invalid("%.100q is not the DNS name of a Service; pass the IP address that it resolves to", host)
+		return netip.AddrPort{}, apierror.Invalid("%.100q is not the DNS name of a Service; pass the IP address that it resolves to", host)
 	}
-	candidates, kind := c.directory.Nearby(name.Namespace, maxNamespacePorts), "cluster IP"
+	candidates, kind := c.directory.Nearby(name.Namespace, sidecar.MaxNearby), "cluster IP"
 	if clusterset {
 		candidates, kind = c.clustersetAddresses(name, port), "clusterset IP"
 	}
@@ -63,14 +56,14 @@ func (c *podCall) dialled(written string) (netip.AddrPort, error) {
 		}
 	}
 	return netip.AddrPort{}, rpc.Error(codes.NotFound, "NOT_FOUND", fmt.Sprintf("%.100s is not a Service with a %s and TCP port %d in cluster %s; "+
-		"for a host outside the cluster or a headless Service, pass the IP address that the name resolves to", host, kind, port, c.server.Self.Cluster))
+		"for a host outside the cluster or a headless Service, pass the IP address that the name resolves to", host, kind, port, c.explainer.Self.Cluster))
 }
 
 func (c *podCall) clustersetAddresses(name catalog.ServiceName, port uint16) (addresses []netip.AddrPort) {
-	if c.server.VIPs == nil {
+	if c.explainer.VIPs == nil {
 		return nil
 	}
-	for _, ip := range c.server.VIPs(name) {
+	for _, ip := range c.explainer.VIPs(name) {
 		addresses = append(addresses, netip.AddrPortFrom(ip, port))
 	}
 	return addresses

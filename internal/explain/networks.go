@@ -1,4 +1,4 @@
-package operator
+package explain
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )
@@ -51,7 +52,7 @@ func lanesOf(e *locality.Endpoint, service *catalog.Service) (addresses []string
 
 // networkRemarks says which clients do not get the endpoints in other networks. shown is the resolution
 // of in, and forDNS the one for address records.
-func (s *Server) networkRemarks(in locality.Input, forDNS, shown locality.Resolution) (remarks []string) {
+func (s *Explainer) networkRemarks(in locality.Input, forDNS, shown locality.Resolution) (remarks []string) {
 	if t := in.Conditions.Topology; t.Remote(in.Client.Region) {
 		remarks = append(remarks, assumedPaths(t, in.Client.Region))
 	}
@@ -95,7 +96,7 @@ func describeShares(res *locality.Resolution) string {
 	if len(shares) == 0 {
 		return "they get no address"
 	}
-	return "they get only " + strings.Join(most(shares, maxSuggested), ", ")
+	return "they get only " + strings.Join(brief.Most(shares, maxSuggested), ", ")
 }
 
 // addNetworkWarnings says what the explanation of a request leaves out in a federation with several networks.

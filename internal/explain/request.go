@@ -1,4 +1,4 @@
-package operator
+package explain
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
@@ -26,48 +27,42 @@ const (
 	maxExplainedText    = 8 << 10
 )
 
-type routesServer struct {
-	routespb.UnimplementedRoutesServer
-	server *Server
-}
-
-// RoutesServer returns the service behind "federator resolve --path".
-func (s *Server) RoutesServer() routespb.RoutesServer { return &routesServer{server: s} }
-
 // explanation follows one request through the routes and policies of a service.
 type explanation struct {
-	server  *Server
-	service *catalog.Service
-	port    catalog.Port
-	client  traffic.Client
-	request traffic.Request
+	explainer *Explainer
+	service   *catalog.Service
+	port      catalog.Port
+	client    traffic.Client
+	request   traffic.Request
 	// in resolves the port for the client.
 	in locality.Input
+	// servers knows what the servers of the request do with it.
+	servers *servers
 	// rule is the one that matches, or nil.
 	rule *traffic.Rule
 	out  *routespb.ExplainResponse
 }
 
 // Explain implements [routespb.RoutesServer].
-func (r *routesServer) Explain(ctx context.Context, request *routespb.ExplainRequest) (*routespb.ExplainResponse, error) {
-	e, err := r.server.newExplanation(request)
+func (s *Explainer) Explain(ctx context.Context, request *routespb.ExplainRequest) (*routespb.ExplainResponse, error) {
+	e, err := s.newExplanation(ctx, request)
 	if err != nil {
 		return nil, err
 	}
-	caller, err := callerID(request.GetCaller(), e.server.TrustDomain)
+	caller, err := callerID(request.GetCaller(), e.explainer.TrustDomain)
 	if err != nil {
 		return nil, err
 	}
 	e.chooseRule()
 	e.addBackends()
 	e.addConnections()
-	e.addAccess(ctx, caller)
+	e.addAccess(caller)
 	e.addWarnings()
 	return e.out, e.addPolicy()
 }
 
-func (s *Server) newExplanation(r *routespb.ExplainRequest) (e *explanation, err error) {
-	e = &explanation{server: s, client: traffic.Envoy}
+func (s *Explainer) newExplanation(ctx context.Context, r *routespb.ExplainRequest) (e *explanation, err error) {
+	e = &explanation{explainer: s, client: traffic.Envoy, servers: s.newServers(ctx)}
 	if r.GetGrpcMethod() != "" {
 		e.client = traffic.GRPC
 	}
@@ -75,7 +70,7 @@ func (s *Server) newExplanation(r *routespb.ExplainRequest) (e *explanation, err
 		return nil, err
 	}
 	e.request.Client = e.client
-	if e.service, err = s.service(r.GetResolve().GetService()); err != nil {
+	if e.service, err = s.Service(r.GetResolve().GetService()); err != nil {
 		return nil, err
 	}
 	cond := s.Catalog.Conditions()
@@ -108,25 +103,25 @@ func explainedRequest(r *routespb.ExplainRequest) (traffic.Request, error) {
 	call := strings.TrimPrefix(r.GetGrpcMethod(), "/")
 	if r.GetGrpcMethod() != "" {
 		if service, method, _ := strings.Cut(call, "/"); service == "" || method == "" || strings.ContainsAny(method, "/?") {
-			return request, invalid("expected a gRPC method such as shop.v1.Checkout/Pay, found %.100q", r.GetGrpcMethod())
+			return request, apierror.Invalid("expected a gRPC method such as shop.v1.Checkout/Pay, found %.100q", r.GetGrpcMethod())
 		}
 		if r.GetMethod() != "" || r.GetPath() != "" {
-			return request, invalid("a gRPC method determines the HTTP method and the path; pass either it or them")
+			return request, apierror.Invalid("a gRPC method determines the HTTP method and the path; pass either it or them")
 		}
 		request.Method, request.Path = http.MethodPost, "/"+call
 	}
 	switch {
 	case !strings.HasPrefix(request.Path, "/") || len(request.Path) > maxExplainedText:
-		return request, invalid("expected a path that starts with '/' and has at most %d bytes, found %.100q", maxExplainedText, request.Path)
+		return request, apierror.Invalid("expected a path that starts with '/' and has at most %d bytes, found %.100q", maxExplainedText, request.Path)
 	case len(request.Method) > 32 || strings.ContainsFunc(request.Method, func(r rune) bool { return r < 'A' || r > 'Z' }):
-		return request, invalid("expected an HTTP method such as GET, found %.100q", request.Method)
+		return request, apierror.Invalid("expected an HTTP method such as GET, found %.100q", request.Method)
 	case len(r.GetHeaders()) > maxExplainedHeaders:
-		return request, invalid("expected at most %d headers, found %d", maxExplainedHeaders, len(r.GetHeaders()))
+		return request, apierror.Invalid("expected at most %d headers, found %d", maxExplainedHeaders, len(r.GetHeaders()))
 	}
 	for _, h := range r.GetHeaders() {
 		name, value := strings.ToLower(h.GetName()), h.GetValue()
 		if name == "" || len(name)+len(value) > maxExplainedText {
-			return request, invalid("header %.100q: expected a name, and at most %d bytes", name, maxExplainedText)
+			return request, apierror.Invalid("header %.100q: expected a name, and at most %d bytes", name, maxExplainedText)
 		}
 		request.Headers[name] = append(request.Headers[name], value)
 	}
@@ -153,17 +148,17 @@ func explainedPort(service *catalog.Service, mtls *catalog.MTLS, written string)
 	}
 	switch {
 	case len(all) == 0:
-		return catalog.Port{}, invalid("service %s has no TCP port, so routes and policies do not apply to it", service.Name)
+		return catalog.Port{}, apierror.Invalid("service %s has no TCP port, so routes and policies do not apply to it", service.Name)
 	case len(all) == 1:
 		return dialledPort(service, mtls, all[0])
 	case len(routed) == 1:
 		return dialledPort(service, mtls, routed[0])
 	}
-	return catalog.Port{}, invalid("service %s has the TCP ports %s; choose one with --port", service.Name, strings.Join(all, ", "))
+	return catalog.Port{}, apierror.Invalid("service %s has the TCP ports %s; choose one with --port", service.Name, strings.Join(all, ", "))
 }
 
 // clientCluster returns the given cluster, or else this replica's for a client in its region.
-func (s *Server) clientCluster(written, region string) (string, error) {
+func (s *Explainer) clientCluster(written, region string) (string, error) {
 	if written == "" && region == s.Self.Region {
 		return s.Self.Cluster, nil
 	}
@@ -176,7 +171,7 @@ func (s *Server) clientCluster(written, region string) (string, error) {
 	case written == "" && len(known) == 1:
 		return known[0], nil
 	case written != "" && !slices.Contains(known, written):
-		return "", invalid("region %s has no cluster %.100q; pass --from with the region of the client's cluster", region, written)
+		return "", apierror.Invalid("region %s has no cluster %.100q; pass --from with the region of the client's cluster", region, written)
 	}
 	return written, nil
 }
@@ -245,7 +240,7 @@ func (e *explanation) policy() traffic.Effective {
 	if e.rule != nil {
 		policy = e.rule.Policy
 	}
-	policy = policy.At(e.server.Now())
+	policy = policy.At(e.explainer.Now())
 	if fault := e.drillFault(); fault != nil {
 		policy.Fault = fault
 	}
@@ -262,16 +257,12 @@ func (e *explanation) drillFault() *traffic.Fault {
 
 func (e *explanation) addPolicy() error {
 	policy := e.policy()
-	var sections map[string]any
-	if err := json.Unmarshal(encodeSpec(policy.Settings), &sections); err != nil {
-		return refused(err)
+	settings, err := structOf(policy.Settings)
+	if err != nil {
+		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(sections)) {
-		settings, err := structpb.NewValue(sections[name])
-		if err != nil {
-			return refused(err)
-		}
-		section := &routespb.PolicySection{Name: name, Settings: settings, Source: sourceOf(policy.Sources[name].Origin)}
+	for _, name := range slices.Sorted(maps.Keys(settings.GetFields())) {
+		section := &routespb.PolicySection{Name: name, Settings: settings.GetFields()[name], Source: sourceOf(policy.Sources[name].Origin)}
 		if name == "fault" && e.drillFault() != nil {
 			section.Source = nil
 		} else if name == "fault" {
@@ -298,7 +289,7 @@ func (e *explanation) addWarnings() {
 	for _, l := range limitations.For(e.client) {
 		warn("%s clients do not support %s", l.Clients, l.Feature)
 	}
-	for _, status := range e.server.Catalog.TrafficStatusesOf(e.service.Name) {
+	for _, status := range e.explainer.Catalog.TrafficStatusesOf(e.service.Name) {
 		for _, problem := range status.Problems() {
 			warn("%s: %s", status.Origin, problem)
 		}
@@ -310,5 +301,45 @@ func (e *explanation) addWarnings() {
 		if rule.Port == e.port.Number && rule.Cluster != "" && rule.Cluster != e.in.Cluster && !rule.Match.All() {
 			warn("the matches of %s apply only to that cluster's clients; pass --cluster %s to be one", rule.Origin, rule.Cluster)
 		}
+	}
+}
+
+// addTelemetry adds the service's telemetry policy as one more section.
+func (e *explanation) addTelemetry() error {
+	policy := e.service.Traffic.ServiceTelemetry()
+	if policy == nil {
+		return nil
+	}
+	settings, err := structOf(policy.TelemetrySettings)
+	section := &routespb.PolicySection{Name: "telemetry", Settings: structpb.NewStructValue(settings), Source: sourceOf(policy.Origin)}
+	e.out.Policy = append(e.out.Policy, section)
+	return err
+}
+
+// structOf returns settings as they are written in JSON.
+func structOf(settings any) (*structpb.Struct, error) {
+	out := &structpb.Struct{}
+	text, err := json.Marshal(settings)
+	if err == nil {
+		err = out.UnmarshalJSON(text)
+	}
+	return out, apierror.Refused(err)
+}
+
+func (e *explanation) warn(warnings ...string) {
+	for _, warning := range warnings {
+		if !slices.Contains(e.out.Warnings, warning) {
+			e.out.Warnings = append(e.out.Warnings, warning)
+		}
+	}
+}
+
+// addBackendWarnings says where a policy does less for the request's backends than it seems to.
+func (e *explanation) addBackendWarnings() {
+	for _, b := range e.receivers() {
+		e.warn(policiesNotApplied(e.explainer.Catalog, e.service, catalog.ServiceName(b.Service))...)
+	}
+	if e.rule != nil && e.client == traffic.Envoy {
+		e.warn(firstRequestNotSticky(e.rule)...)
 	}
 }

@@ -1,26 +1,28 @@
-package operator
+package explain
 
 import (
-	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
 
 // Resolve explains where the clients in a locality are sent.
-func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
-	service, err := s.service(r.GetService())
+func (s *Explainer) Resolve(r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
+	service, err := s.Service(r.GetService())
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +61,10 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 		why := fmt.Sprintf("DNS answers clients in cluster %s with its clusterset IP %s, which forwards to these endpoints", s.Self.Cluster, strings.Join(vips, ", "))
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
-	for _, why := range slices.Concat(s.networkRemarks(in, res, shown), splitRemarks(res, shown), xdsRemarks(service, mtls, s.TrustDomain), s.routeRemarks(service)) {
+	remarks := slices.Concat(
+		s.networkRemarks(in, res, shown), splitRemarks(res, shown), xdsRemarks(service, mtls, s.TrustDomain), routeRemarks(s.Catalog, service),
+	)
+	for _, why := range remarks {
 		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
 	}
 	for _, omission := range maintenanceOmissions(service) {
@@ -67,7 +72,7 @@ func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveRe
 		out.Explanation = append(out.Explanation, omission.GetReason())
 	}
 	for _, refusal := range s.Catalog.RefusalsOf(service.Name) {
-		why := fmt.Sprintf("cluster %s of %s exports it, refused by %s", refusal.Cluster, refusal.Region, diagnose.RulesNamed(refusal.Rules))
+		why := fmt.Sprintf("cluster %s of %s exports it, refused by %s", refusal.Cluster, refusal.Region, apierror.RulesNamed(refusal.Rules))
 		out.Omissions = append(out.Omissions, &pb.Omission{Subject: "cluster " + refusal.Cluster, Reason: why})
 		out.Explanation = append(out.Explanation, why)
 	}
@@ -87,7 +92,7 @@ func splitRemarks(res, shown locality.Resolution) []string {
 }
 
 // clustersetIPs returns the clusterset IPs that DNS returns for a service, or nil if DNS returns endpoints.
-func (s *Server) clustersetIPs(service *catalog.Service, from clientLocation) (out []string) {
+func (s *Explainer) clustersetIPs(service *catalog.Service, from clientLocation) (out []string) {
 	if s.VIPs == nil || service.Headless || !from.inside {
 		return nil
 	}
@@ -97,40 +102,15 @@ func (s *Server) clustersetIPs(service *catalog.Service, from clientLocation) (o
 	return out
 }
 
-// service finds a service by its written name.
-func (s *Server) service(written string) (*catalog.Service, error) {
-	name, err := catalog.ParseServiceName(written)
-	if err != nil {
-		return nil, invalid("%v", err)
-	}
-	if service := s.Catalog.Service(name); service != nil {
-		return service, nil
-	}
-	if refusals := s.Catalog.RefusalsOf(name); len(refusals) > 0 {
-		return nil, refusedEverywhere(name, refusals)
-	}
-	if cluster := s.ownCluster(); cluster != nil && cluster.Directory.Service(name, "") != nil {
+// Service finds an exported service by its written name.
+func (s *Explainer) Service(written string) (*catalog.Service, error) {
+	service, err := apierror.FindService(s.Catalog, written)
+	name, _ := catalog.ParseServiceName(written)
+	if rpc.Reason(err) == "NOT_FOUND" && s.Cluster != nil && s.Cluster.Directory.Service(name, "") != nil {
 		return nil, rpc.Error(codes.NotFound, "NOT_FOUND", fmt.Sprintf("service %s is not exported; to follow a call to it in cluster %s, "+
 			"run: federator explain NAMESPACE/POD HOST:PORT", name, s.Self.Cluster))
 	}
-	return nil, missing("service", written, s.serviceNames())
-}
-
-// refusedEverywhere returns the error for a service whose exports are all refused.
-func refusedEverywhere(name catalog.ServiceName, refusals []catalog.Refusal) error {
-	var by []string
-	for _, r := range refusals {
-		by = append(by, fmt.Sprintf("cluster %s exports it, refused by %s", r.Cluster, diagnose.RulesNamed(r.Rules)))
-	}
-	return rpc.Error(codes.NotFound, "REFUSED", fmt.Sprintf("service %s does not exist: %s; if the export is intended, allow the cluster in one of these rules", name, strings.Join(most(by, maxSuggested), "; ")))
-}
-
-func (s *Server) serviceNames() []string {
-	var names []string
-	for _, service := range s.Catalog.Services() {
-		names = append(names, service.Name.String())
-	}
-	return names
+	return service, err
 }
 
 // clientLocation is a client's locality, and how it was determined. known is true if DNS would treat the
@@ -144,10 +124,10 @@ type clientLocation struct {
 }
 
 // locateClient determines the client's locality from a request.
-func (s *Server) locateClient(cond *catalog.Conditions, r *pb.ResolveRequest) (clientLocation, error) {
+func (s *Explainer) locateClient(cond *catalog.Conditions, r *pb.ResolveRequest) (clientLocation, error) {
 	switch {
 	case r.GetFrom() != "" && r.GetClientAddress() != "":
-		return clientLocation{}, invalid("expected a locality or a client address, found both; pass only one")
+		return clientLocation{}, apierror.Invalid("expected a locality or a client address, found both; pass only one")
 	case r.GetClientAddress() != "":
 		return s.locateAddress(cond, r.GetClientAddress())
 	case r.GetFrom() == "":
@@ -155,10 +135,10 @@ func (s *Server) locateClient(cond *catalog.Conditions, r *pb.ResolveRequest) (c
 	}
 	from, err := catalog.ParseLocality(r.GetFrom())
 	if err != nil {
-		return clientLocation{}, invalid("%v", err)
+		return clientLocation{}, apierror.Invalid("%v", err)
 	}
 	if known := s.Known.Regions(); !slices.Contains(known, from.Region) {
-		return clientLocation{}, missing("region", from.Region, known)
+		return clientLocation{}, apierror.Missing("region", from.Region, known)
 	}
 	reason := ""
 	if from.Zone != "" && !slices.Contains(cond.Localities, from) {
@@ -167,16 +147,16 @@ func (s *Server) locateClient(cond *catalog.Conditions, r *pb.ResolveRequest) (c
 	return clientLocation{Locality: from, reason: reason, known: true}, nil
 }
 
-func (s *Server) own() catalog.Locality {
+func (s *Explainer) own() catalog.Locality {
 	return catalog.Locality{Region: s.Self.Region, Zone: s.Self.Zone}
 }
 
 // locateAddress locates an address as DNS does: by the longest matching prefix, or else in this
 // replica's locality.
-func (s *Server) locateAddress(cond *catalog.Conditions, written string) (clientLocation, error) {
+func (s *Explainer) locateAddress(cond *catalog.Conditions, written string) (clientLocation, error) {
 	addr, err := netip.ParseAddr(written)
 	if err != nil {
-		return clientLocation{}, invalid("client address %q: expected an IP address, for example 10.1.2.3", written)
+		return clientLocation{}, apierror.Invalid("client address %q: expected an IP address, for example 10.1.2.3", written)
 	}
 	addr = addr.Unmap().WithZone("")
 	cluster := cond.ClusterOf(addr, s.Self.Cluster)
@@ -264,7 +244,10 @@ func resolvedLocality(p *locality.Priority, l *locality.Locality, distances map[
 	}
 	out := &pb.ResolvedLocality{
 		Region: l.Region, Zone: l.Zone, Weight: l.Configured, ShareBp: l.Weight / (locality.Unit / 10_000),
-		Rtt: durationProto(distances[l.Region]), Reason: reason, Version: versionOf(l),
+		Reason: reason, Version: versionOf(l),
+	}
+	if rtt := distances[l.Region]; rtt != 0 {
+		out.Rtt = durationpb.New(rtt)
 	}
 	if remote := l.Remote(); remote != nil {
 		out.Network, out.Path = new(remote.Network), new(string(remote.State))
@@ -282,7 +265,7 @@ func resolvedEndpoint(p *locality.Priority, l *locality.Locality, e *locality.En
 		Weight: e.Endpoint.Weight, Serves: e.Weight > 0 && l.Weight > 0, Stale: l.Stale,
 	}
 	switch {
-	case out.Serves && p.Panic && !diagnose.IsAvailable(e.Health):
+	case out.Serves && p.Panic && e.Health != catalog.Healthy && e.Health != catalog.Degraded:
 		out.Reason = "panic"
 	case e.Drilled && l.Serving&locality.ServeUndrilled != 0:
 		out.Reason = "drilled"
@@ -295,4 +278,52 @@ func resolvedEndpoint(p *locality.Priority, l *locality.Locality, e *locality.En
 		out.Reason = strings.TrimPrefix(out.Reason+", backend "+e.Version.Service.String(), ", ")
 	}
 	return out
+}
+
+// dialledPort returns the port that xDS clients connect to when they request the given one, after
+// redirects.
+func dialledPort(service *catalog.Service, mtls *catalog.MTLS, written string) (catalog.Port, error) {
+	p, err := apierror.FindPort(service, written)
+	if n, notNumber := strconv.ParseUint(written, 10, 16); notNumber == nil {
+		p.Number = uint16(n) // a redirect outlives its port
+	}
+	if mtls != nil && mtls.Redirect[p.Number] != 0 {
+		return apierror.FindPort(service, strconv.Itoa(int(mtls.Redirect[p.Number])))
+	}
+	return p, err
+}
+
+// xdsRemarks returns remarks on clusters that DNS clients are sent to and xDS clients are not.
+func xdsRemarks(service *catalog.Service, mtls *catalog.MTLS, trustDomain string) (remarks []string) {
+	for _, cluster := range mtls.Lacking(service, trustDomain) {
+		remarks = append(remarks, fmt.Sprintf("xDS clients are not sent to cluster %s: the service requires mTLS, "+
+			"and that cluster lists no identity for it; --port shows where they go", cluster))
+	}
+	for _, p := range service.Ports {
+		if n := len(service.Offering(p, nil, trustDomain).Backends); p.Protocol == catalog.TCP && n < len(service.Backends) {
+			remarks = append(remarks, fmt.Sprintf("port %d is in %d of %d clusters; --port %[1]d shows where its xDS clients go",
+				p.Number, n, len(service.Backends)))
+		}
+	}
+	return remarks
+}
+
+// maintenanceOmissions explains the endpoints in maintenance, also those of a service's versions.
+func maintenanceOmissions(service *catalog.Service) (omissions []*pb.Omission) {
+	seen := map[*catalog.Endpoint]bool{}
+	for _, s := range slices.AppendSeq([]*catalog.Service{service}, maps.Values(service.Versions)) {
+		for i := 0; s != nil && i < len(s.Backends); i++ {
+			b := &s.Backends[i]
+			for _, w := range b.Withheld {
+				if seen[w.Endpoint] {
+					continue
+				}
+				seen[w.Endpoint] = true
+				subject := fmt.Sprintf("endpoint %s of cluster %s", w.Endpoint.Address, b.Set.Cluster)
+				omissions = append(omissions, &pb.Omission{Subject: subject, Reason: fmt.Sprintf("%s is in maintenance %s", subject, w.Entries[0])})
+			}
+		}
+	}
+	slices.SortStableFunc(omissions, func(a, b *pb.Omission) int { return strings.Compare(a.GetSubject(), b.GetSubject()) })
+	return omissions
 }

@@ -1,4 +1,4 @@
-package operator
+package explain
 
 import (
 	"fmt"
@@ -7,33 +7,12 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/diagnose"
-	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // This file finds the effects that a route has on its backends, and that their own objects do not show.
-
-// backendUse says that a parent's routes send requests to a port of another service.
-type backendUse struct {
-	parent *catalog.Service
-	catalog.PortUse
-}
-
-// usesAsBackend returns where the routes of other services lead to a service.
-func (s *Server) usesAsBackend(name catalog.ServiceName) (uses []backendUse) {
-	for _, parent := range s.Catalog.Services() {
-		if parent.Name == name || len(parent.Versions) == 0 {
-			continue
-		}
-		for _, use := range parent.PortUses() {
-			if use.Version.Name == name {
-				uses = append(uses, backendUse{parent, use})
-			}
-		}
-	}
-	return uses
-}
 
 func directCallsFail(parent, backend catalog.ServiceName) string {
 	return fmt.Sprintf("%s is a backend of %s, which requires mTLS, so its servers reject direct callers, which use plaintext; "+
@@ -46,8 +25,8 @@ func policyNotApplied(policy traffic.Origin, parent, backend catalog.ServiceName
 }
 
 // policiesNotApplied describes the traffic policies of a backend that do not govern its parent too.
-func (s *Server) policiesNotApplied(parent *catalog.Service, name catalog.ServiceName) (warnings []string) {
-	backend := s.Catalog.Service(name)
+func policiesNotApplied(c *catalog.Catalog, parent *catalog.Service, name catalog.ServiceName) (warnings []string) {
+	backend := c.Service(name)
 	if backend == nil || name == parent.Name {
 		return nil
 	}
@@ -55,7 +34,7 @@ func (s *Server) policiesNotApplied(parent *catalog.Service, name catalog.Servic
 	for section, source := range policy.Sources {
 		atServers := section == "rateLimits" && len(policy.ClientLimits()) == 0
 		governsParent := func(status traffic.Status) bool { return status.Origin == source.Origin }
-		if !atServers && !slices.ContainsFunc(s.Catalog.TrafficStatusesOf(parent.Name), governsParent) {
+		if !atServers && !slices.ContainsFunc(c.TrafficStatusesOf(parent.Name), governsParent) {
 			warnings = append(warnings, policyNotApplied(source.Origin, parent.Name, name))
 		}
 	}
@@ -67,15 +46,15 @@ func sortedOnce(texts []string) []string {
 	return slices.Compact(texts)
 }
 
-// backendWarnings returns the warnings for a route or a traffic policy that need not be written yet.
-func (s *Server) backendWarnings(o *traffic.Object) (warnings []string) {
+// BackendWarnings returns the warnings for a route or a traffic policy that need not be written yet.
+func BackendWarnings(c *catalog.Catalog, o *traffic.Object) (warnings []string) {
 	for _, name := range o.Subjects() {
-		warnings = append(warnings, stickinessWarnings(s.Catalog.Service(catalog.ServiceName(name)), o.Origin)...)
+		warnings = append(warnings, stickinessWarnings(c.Service(catalog.ServiceName(name)), o.Origin)...)
 	}
 	if o.Route != nil {
 		for _, ref := range o.Route.Parents {
-			if parent := s.Catalog.Service(catalog.ServiceName(ref.Service)); parent != nil {
-				warnings = append(warnings, s.routeBackendWarnings(o, ref, parent)...)
+			if parent := c.Service(catalog.ServiceName(ref.Service)); parent != nil {
+				warnings = append(warnings, routeBackendWarnings(c, o, ref, parent)...)
 			}
 		}
 	}
@@ -83,9 +62,9 @@ func (s *Server) backendWarnings(o *traffic.Object) (warnings []string) {
 		return sortedOnce(warnings)
 	}
 	for _, target := range o.Subjects() {
-		for _, use := range s.usesAsBackend(catalog.ServiceName(target)) {
-			if !slices.Contains(o.Subjects(), traffic.Name(use.parent.Name)) {
-				warnings = append(warnings, policyNotApplied(o.Origin, use.parent.Name, use.Version.Name))
+		for _, link := range serverport.LinksTo(c.Services(), catalog.ServiceName(target)) {
+			if !slices.Contains(o.Subjects(), traffic.Name(link.Parent.Name)) {
+				warnings = append(warnings, policyNotApplied(o.Origin, link.Parent.Name, link.Version.Name))
 			}
 		}
 	}
@@ -95,27 +74,26 @@ func (s *Server) backendWarnings(o *traffic.Object) (warnings []string) {
 // onlyCallerLimits reports whether servers enforce all of the settings.
 func onlyCallerLimits(settings traffic.Settings) bool {
 	settings.RateLimits = settings.ClientLimits()
-	return isEmpty(settings)
+	written, _ := structOf(settings)
+	return len(written.GetFields()) == 0
 }
 
-func isEmpty(settings traffic.Settings) bool { return string(encodeSpec(settings)) == "{}" }
-
-func (s *Server) routeBackendWarnings(o *traffic.Object, ref traffic.Parent, parent *catalog.Service) (warnings []string) {
-	mtls := s.Catalog.Conditions().MTLS
+func routeBackendWarnings(c *catalog.Catalog, o *traffic.Object, ref traffic.Parent, parent *catalog.Service) (warnings []string) {
 	for _, name := range o.BackendNames() {
-		warnings = append(warnings, s.policiesNotApplied(parent, catalog.ServiceName(name))...)
+		warnings = append(warnings, policiesNotApplied(c, parent, catalog.ServiceName(name))...)
 	}
 	for _, port := range parent.Ports {
 		selected := (ref.Port == 0 || ref.Port == port.Number) && (ref.PortName == "" || ref.PortName == port.Name)
-		if !selected || !mtls[parent.Name.String()].Covers(port) {
+		if !selected {
 			continue
 		}
 		for _, b := range o.Route.BackendsOn(port.Number) {
-			backend := s.Catalog.Service(catalog.ServiceName(b.Service))
-			plaintext := func(p catalog.Port) bool {
-				return p.Protocol == catalog.TCP && p.Number == b.Port && !mtls[backend.Name.String()].Covers(p)
+			backend := c.Service(catalog.ServiceName(b.Service))
+			if backend == nil || !slices.Contains(backend.Ports, backend.TCPPort(b.Port)) {
+				continue
 			}
-			if backend != nil && backend.Name != parent.Name && tenancy.Governs(parent.Name, backend.Name) && slices.ContainsFunc(backend.Ports, plaintext) {
+			link := serverport.Link{Parent: parent, PortUse: catalog.PortUse{Port: port, Version: backend, VersionPort: backend.TCPPort(b.Port)}}
+			if link.RejectsDirectCalls(c.Conditions().MTLS) {
 				warnings = append(warnings, directCallsFail(parent.Name, backend.Name))
 			}
 		}
@@ -152,11 +130,11 @@ func stickinessWarnings(service *catalog.Service, o traffic.Origin) (warnings []
 }
 
 // routeRemarks names the routes that govern a service, and says what is wrong with them.
-func (s *Server) routeRemarks(service *catalog.Service) (remarks []string) {
+func routeRemarks(c *catalog.Catalog, service *catalog.Service) (remarks []string) {
 	const maxWarnings = 10
 	var routes []string
-	warnings := diagnose.FailingRequests(service)
-	for _, status := range s.Catalog.TrafficStatusesOf(service.Name) {
+	warnings := failingRequests(service)
+	for _, status := range c.TrafficStatusesOf(service.Name) {
 		if status.Acceptance.Reason == traffic.Accepted && (status.Origin.Kind == traffic.HTTPRoute || status.Origin.Kind == traffic.GRPCRoute) {
 			routes = append(routes, status.Origin.String())
 		}
@@ -168,21 +146,56 @@ func (s *Server) routeRemarks(service *catalog.Service) (remarks []string) {
 	}
 	if len(routes) > 0 {
 		remarks = append(remarks, fmt.Sprintf("gRPC and Envoy clients follow %s; to explain a request, run: federator resolve %s --path /",
-			strings.Join(most(sortedOnce(routes), maxSuggested), ", "), service.Name))
+			strings.Join(brief.Most(sortedOnce(routes), maxSuggested), ", "), service.Name))
 	}
 	var ofBackends []string
 	for target := range service.Versions {
-		ofBackends = append(ofBackends, s.policiesNotApplied(service, catalog.ServiceName(target.Service))...)
+		ofBackends = append(ofBackends, policiesNotApplied(c, service, catalog.ServiceName(target.Service))...)
 	}
-	mtls := s.Catalog.Conditions().MTLS
-	for _, use := range s.usesAsBackend(service.Name) {
-		ofBackends = append(ofBackends, s.policiesNotApplied(use.parent, service.Name)...)
-		if mtls[use.parent.Name.String()].Covers(use.Port) && !mtls[service.Name.String()].Covers(use.VersionPort) {
-			ofBackends = append(ofBackends, directCallsFail(use.parent.Name, service.Name))
+	for _, link := range serverport.LinksTo(c.Services(), service.Name) {
+		ofBackends = append(ofBackends, policiesNotApplied(c, link.Parent, service.Name)...)
+		if link.RejectsDirectCalls(c.Conditions().MTLS) {
+			ofBackends = append(ofBackends, directCallsFail(link.Parent.Name, service.Name))
 		}
 	}
-	for _, warning := range most(append(warnings, sortedOnce(ofBackends)...), maxWarnings) {
+	for _, warning := range brief.Most(append(warnings, sortedOnce(ofBackends)...), maxWarnings) {
 		remarks = append(remarks, "warning: "+warning)
 	}
 	return remarks
+}
+
+// failingRequests describes the requests that the routes of a service fail.
+func failingRequests(s *catalog.Service) (found []string) {
+	if s.Traffic == nil {
+		return nil
+	}
+	add := func(format string, args ...any) {
+		if text := fmt.Sprintf(format, args...); !slices.Contains(found, text) {
+			found = append(found, text)
+		}
+	}
+	type clients struct {
+		port    uint16
+		cluster string
+	}
+	catchAll := map[clients]bool{}
+	for i := range s.Traffic.Rules {
+		if rule := &s.Traffic.Rules[i]; rule.Match.All() {
+			catchAll[clients{rule.Port, rule.Cluster}] = true
+		}
+	}
+	for i := range s.Traffic.Rules {
+		rule := &s.Traffic.Rules[i]
+		if why := rule.WhyRequestsFail(); why != "" {
+			share := "all"
+			if slices.ContainsFunc(rule.Backends, func(b traffic.Backend) bool { return b.Weight > 0 && b.Problem == "" }) {
+				share = "some"
+			}
+			add("%s requests that match rule %d of %s fail: %s", share, rule.Index+1, rule.Origin, why)
+		}
+		if !catchAll[clients{rule.Port, rule.Cluster}] {
+			add("requests to port %d that match no rule fail, because every rule has matches", rule.Port)
+		}
+	}
+	return found
 }

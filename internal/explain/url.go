@@ -1,4 +1,4 @@
-package operator
+package explain
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
@@ -30,7 +31,8 @@ const (
 
 // visit is a request or a connection from outside.
 type visit struct {
-	server *Server
+	explainer *Explainer
+	servers   *servers
 	// protocols are those of the listeners that can take it.
 	protocols []ingress.Protocol
 	host      string
@@ -40,15 +42,16 @@ type visit struct {
 }
 
 // ExplainURL implements [routespb.RoutesServer].
-func (r *routesServer) ExplainURL(ctx context.Context, request *routespb.ExplainURLRequest) (*routespb.ExplainURLResponse, error) {
-	s := r.server
+func (s *Explainer) ExplainURL(ctx context.Context, request *routespb.ExplainURLRequest) (*routespb.ExplainURLResponse, error) {
 	v, err := s.newVisit(request)
 	if err != nil {
 		return nil, err
 	}
 	if s.Ingress == nil || !s.Ingress.Store.Ready() {
-		return nil, unmet("NOT_READY", "replica %s has not read its Gateways yet; try again, or run: federator check", s.Self.Name)
+		return nil, apierror.Unmet("NOT_READY", "replica %s has not read its Gateways yet; try again, or run: federator check", s.Self.Name)
 	}
+	v.servers = s.newServers(ctx)
+	v.servers.directory = s.Ingress.Local
 	out := &routespb.ExplainURLResponse{Warnings: v.warnings()}
 	var names []string
 	for _, g := range s.Ingress.Store.Gateways() {
@@ -61,7 +64,7 @@ func (r *routesServer) ExplainURL(ctx context.Context, request *routespb.Explain
 			out.Warnings = append(out.Warnings, "more Gateways have a listener for this URL; choose one with --gateway")
 			break
 		}
-		explained, err := v.explain(ctx, g, l)
+		explained, err := v.explain(g, l)
 		if err != nil {
 			return nil, err
 		}
@@ -75,24 +78,24 @@ func (r *routesServer) ExplainURL(ctx context.Context, request *routespb.Explain
 
 func (v *visit) noListener(wanted string, gateways, warnings []string) error {
 	if wanted != "" && !slices.Contains(gateways, wanted) {
-		return missing("accepted Gateway", wanted, gateways)
+		return apierror.Missing("accepted Gateway", wanted, gateways)
 	}
 	advice := "list the Gateways with: federator get gateways"
 	if len(warnings) > 0 {
 		advice = brief.List(warnings, 3)
 	}
-	return unmet("NO_LISTENER", "no Gateway that replica %s serves has a listener of protocol %s for %s on port %d; %s",
-		v.server.Self.Name, v.protocols[0], v.host, v.port, advice)
+	return apierror.Unmet("NO_LISTENER", "no Gateway that replica %s serves has a listener of protocol %s for %s on port %d; %s",
+		v.explainer.Self.Name, v.protocols[0], v.host, v.port, advice)
 }
 
 var repeatedSlashes, ambiguousPath = regexp.MustCompile(`//+`), regexp.MustCompile(ingress.AmbiguousPath)
 
-func (s *Server) newVisit(r *routespb.ExplainURLRequest) (v *visit, err error) {
+func (s *Explainer) newVisit(r *routespb.ExplainURLRequest) (v *visit, err error) {
 	parsed, err := url.Parse(r.GetUrl())
 	if err != nil || parsed.Hostname() == "" || len(r.GetUrl()) > maxExplainedText {
-		return nil, invalid("expected a URL such as https://shop.example.com/cart, found %.100q", r.GetUrl())
+		return nil, apierror.Invalid("expected a URL such as https://shop.example.com/cart, found %.100q", r.GetUrl())
 	}
-	v = &visit{server: s, host: strings.ToLower(strings.TrimSuffix(parsed.Hostname(), "."))}
+	v = &visit{explainer: s, host: strings.ToLower(strings.TrimSuffix(parsed.Hostname(), "."))}
 	port := parsed.Port()
 	switch parsed.Scheme {
 	case "http":
@@ -104,11 +107,11 @@ func (s *Server) newVisit(r *routespb.ExplainURLRequest) (v *visit, err error) {
 	case "tcp":
 		v.protocols = []ingress.Protocol{ingress.TCP}
 	default:
-		return nil, invalid("expected a URL with the scheme http, https, tls or tcp, found %.100q", parsed.Scheme)
+		return nil, apierror.Invalid("expected a URL with the scheme http, https, tls or tcp, found %.100q", parsed.Scheme)
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || number == 0 {
-		return nil, invalid("expected a URL with a port from 1 to 65535, found %.100q", r.GetUrl())
+		return nil, apierror.Invalid("expected a URL with a port from 1 to 65535, found %.100q", r.GetUrl())
 	}
 	v.port = uint16(number)
 	// A gateway decodes unreserved characters, and removes dot segments and repeated slashes, before it routes.
@@ -141,22 +144,22 @@ func (v *visit) listenerOf(g *ingress.Gateway) *ingress.Listener {
 // warnings returns the findings on the Gateways, on the routes that were written for the host, and on the policies
 // of their namespaces that have lost their target.
 func (v *visit) warnings() (warnings []string) {
-	reports := v.server.gatewayReports("")
-	orphans := policiesWithoutTargets(reports)
+	reports := v.explainer.Ingress.Reports("")
+	orphans := compile.PoliciesWithoutTargets(reports)
 	for _, report := range reports {
 		if !report.Concerns(v.host, v.port) {
 			continue
 		}
 		warnings = append(warnings, orphans[report.Origin.Namespace]...)
 		delete(orphans, report.Origin.Namespace)
-		for _, problem := range findings(report) {
+		for _, problem := range report.Problems() {
 			warnings = append(warnings, fmt.Sprintf("%s: %s", report.Origin, problem))
 		}
 	}
-	return most(warnings, maxExplainedWarnings)
+	return brief.Most(warnings, maxExplainedWarnings)
 }
 
-func (v *visit) explain(ctx context.Context, g *ingress.Gateway, l *ingress.Listener) (*routespb.GatewayRequest, error) {
+func (v *visit) explain(g *ingress.Gateway, l *ingress.Listener) (*routespb.GatewayRequest, error) {
 	out := &routespb.GatewayRequest{
 		Gateway:   sourceOf(traffic.Origin{Kind: compile.Gateway, Cluster: g.Cluster, Namespace: g.Name.Namespace, Name: g.Name.Name}),
 		Addresses: g.Addresses,
@@ -195,7 +198,7 @@ func (v *visit) explain(ctx context.Context, g *ingress.Gateway, l *ingress.List
 	}
 	v.addFilters(out.Routing, rule)
 	for _, b := range rule.Backends {
-		backend, err := v.explainBackend(ctx, g, l, rule, b)
+		backend, err := v.explainBackend(g, l, rule, b)
 		if err != nil {
 			return nil, err
 		}
@@ -298,9 +301,9 @@ func describeEdge(e *edgepolicy.Effective) (effects []string) {
 
 // explainBackend follows the request from the gateway to a backend, as if it were a call from a pod with a sidecar.
 func (v *visit) explainBackend(
-	ctx context.Context, g *ingress.Gateway, l *ingress.Listener, rule *ingress.Rule, b traffic.Backend,
+	g *ingress.Gateway, l *ingress.Listener, rule *ingress.Rule, b traffic.Backend,
 ) (*routespb.GatewayBackend, error) {
-	s := v.server
+	s := v.explainer
 	out := &routespb.GatewayBackend{
 		Service:   b.Service.String(),
 		Port:      uint32(b.Port),
@@ -322,7 +325,7 @@ func (v *visit) explainBackend(
 	if out.Problem != "" || b.Filters.Redirect != nil {
 		return out, nil
 	}
-	call := &podCall{server: s, directory: s.Ingress.Local, place: v.from.Locality, request: v.request, out: &routespb.ExplainCallResponse{
+	call := &podCall{explainer: s, servers: v.servers, place: v.from.Locality, request: v.request, out: &routespb.ExplainCallResponse{
 		Identity: identity.WorkloadID(s.TrustDomain, g.Name.Namespace, ingress.Account(g.Name.Name)).String(),
 	}}
 	if b.Import {
@@ -336,7 +339,7 @@ func (v *visit) explainBackend(
 	e := call.newExplanation(service, b.Port, cond, true)
 	e.out.Resolution.FromReason = v.from.reason
 	e.addBackends()
-	call.addServers(ctx, e, secured == nil)
+	call.addServers(e, secured == nil)
 	out.Access, out.Tls = call.out.Access, describeBackendTLS(call.out, secured)
 	e.rule = &traffic.Rule{Policy: rule.Policy.Over(service.Traffic.ServicePolicy())}
 	out.Routing = e.out
@@ -345,7 +348,7 @@ func (v *visit) explainBackend(
 
 // backendService returns nil for a service that this replica does not know.
 func (v *visit) backendService(b traffic.Backend) (*catalog.Service, *catalog.Conditions) {
-	switch s, name := v.server, catalog.ServiceName(b.Service); {
+	switch s, name := v.explainer, catalog.ServiceName(b.Service); {
 	case b.Import:
 		return s.Catalog.Service(name), s.Catalog.Conditions()
 	case s.Ingress.Local != nil:

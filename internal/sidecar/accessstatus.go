@@ -1,4 +1,4 @@
-package operator
+package sidecar
 
 import (
 	"slices"
@@ -8,44 +8,53 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// accessStatuses is [catalog.Catalog.AccessStatuses], which knows only exported services, corrected for the
-// unexported Services that have sidecars.
-func (s *Server) accessStatuses() []access.Status {
-	statuses, cond := s.Catalog.AccessStatuses(s.TrustDomain), s.Catalog.Conditions()
-	if s.ownCluster() == nil || len(statuses) == 0 {
+// MaxNearby limits the search for a Service among the ports of its namespace; see [Directory].
+const MaxNearby = 100_000
+
+// AccessStatuses is [catalog.Catalog.AccessStatuses], which knows only exported services, corrected for the
+// unexported Services that have sidecars. directory is that of the cluster, and may be nil.
+func AccessStatuses(c *catalog.Catalog, directory Directory, cluster, trustDomain string) []access.Status {
+	statuses := c.AccessStatuses(trustDomain)
+	cond := c.Conditions()
+	if directory == nil || len(statuses) == 0 {
 		return statuses
 	}
-	exported, byNamespace := s.Catalog.Services(), map[string][]*catalog.Service{}
+	exported := c.Services()
+	byNamespace := map[string][]*catalog.Service{}
 	for _, o := range cond.Access.All() {
 		i, found := slices.BinarySearchFunc(statuses, o.Origin, func(a access.Status, b traffic.Origin) int { return a.Origin.Compare(b) })
 		switch {
 		case !found || o.MTLS != nil:
-		case o.Cluster == "" || o.Cluster == s.Self.Cluster:
+		case o.Cluster == "" || o.Cluster == cluster:
 			if _, known := byNamespace[o.Namespace]; !known {
-				byNamespace[o.Namespace] = s.governableServices(exported, o.Namespace)
+				byNamespace[o.Namespace] = GovernableServices(directory, exported, o.Namespace)
 			}
-			statuses[i] = cond.AccessStatus(o, byNamespace[o.Namespace], s.TrustDomain)
+			statuses[i] = cond.AccessStatus(o, byNamespace[o.Namespace], trustDomain)
 		case statuses[i].Acceptance.Reason == traffic.TargetNotFound: // only the replicas of that cluster can tell
-			statuses[i].Acceptance = traffic.Condition{Reason: traffic.Accepted, Message: "it governs no exported service; see its status in its cluster"}
+			statuses[i].Acceptance = traffic.Condition{
+				Reason:  traffic.Accepted,
+				Message: "it governs no exported service; see its status in its cluster",
+			}
 		}
 	}
 	return statuses
 }
 
-// governableServices returns the exported services of a namespace, and its other Services in this cluster that have
-// a cluster IP and sidecars.
-func (s *Server) governableServices(exported []*catalog.Service, namespace string) (services []*catalog.Service) {
+// GovernableServices returns the exported services of a namespace, and its other Services in this cluster that have
+// a cluster IP and sidecars. directory may be nil.
+func GovernableServices(directory Directory, exported []*catalog.Service, namespace string) (services []*catalog.Service) {
 	listed := map[catalog.ServiceName]bool{}
 	for _, service := range exported {
 		if service.Name.Namespace == namespace {
-			services, listed[service.Name] = append(services, service), true
+			services = append(services, service)
+			listed[service.Name] = true
 		}
 	}
-	if s.ownCluster() == nil {
+	if directory == nil {
 		return services
 	}
-	directory := s.ownCluster().Directory
-	for _, at := range directory.Nearby(namespace, maxNamespacePorts) {
+	hasSidecars := func(b catalog.Backend) bool { return b.Set.HasSidecars() }
+	for _, at := range directory.Nearby(namespace, MaxNearby) {
 		name := directory.Destination(at, namespace).Service
 		if listed[name] || name.Namespace != namespace {
 			continue

@@ -2,8 +2,10 @@ package sidecar
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/serverport"
 )
 
 // Lookup is what the configuration of a sidecar is built from. It is safe for concurrent use, and its results are
@@ -102,11 +104,13 @@ type PodPort struct {
 	Number uint16
 	// Uses are the ports of services whose policies govern it, in order: those of the Services that select the pod,
 	// and those of the local and federated services in its namespace whose routes lead to these.
-	Uses []Use
+	Uses []serverport.Use
 }
 
-// Use is a port of a service.
-type Use struct {
-	Service catalog.ServiceName
-	Port    catalog.Port
+// Port returns a port of the pod. One that it does not declare has no uses.
+func (p *Pod) Port(number uint16) PodPort {
+	if i := slices.IndexFunc(p.Ports, func(port PodPort) bool { return port.Number == number }); i >= 0 {
+		return p.Ports[i]
+	}
+	return PodPort{Number: number}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -57,7 +58,7 @@ func (s revocationState) revokedBy(next *translate.Revocable) bool {
 		return true
 	}
 	return slices.ContainsFunc(s.shared.Revocable.Allowed, func(peer string) bool {
-		return !slices.ContainsFunc(next.Allowed, func(pattern string) bool { return ir.Includes(pattern, peer) })
+		return !slices.ContainsFunc(next.Allowed, func(pattern string) bool { return access.Includes(pattern, peer) })
 	})
 }
 

@@ -9,8 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/xds/summary"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -114,7 +113,7 @@ func TestTheSummaryOfAServedPortShowsItsModeAndAllowedCallers(t *testing.T) {
 		{envoy.Proxy{InternalListeners: true}, nil, []string{"{listener server/10.0.0.1:80 plaintext cluster server/10.0.0.1:80}"}},
 	} {
 		var found []string
-		for _, listener := range port.Listeners(&tt.proxy, envoy.ServedPolicy{ServerPolicy: ir.NewServerPolicy(nil, access.Server{Callers: tt.callers})}, "a") {
+		for _, listener := range port.Listeners(&tt.proxy, envoy.ServedPolicy{Policy: serverport.Port{}.PolicyFor(tt.callers)}, "a") {
 			summary, err := summary.Summarize(protojson.Format(listener.Body))
 			if err != nil {
 				t.Fatal(err)

@@ -2,14 +2,12 @@ package diagnose
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"
 )
@@ -28,6 +26,10 @@ import (
 // Problem mtls-backend-direct-calls (warning): A route's backend is exported and has no mTLS policy. Its servers [require mTLS for the
 // parent](access.md#backends-of-routes), so direct calls fail.
 
+// Problem mtls-shared-servers (error, warning): An mTLS policy also applies to [the servers of another
+// service](xds.md#services-that-share-an-identity-and-a-port). They reject that service's plaintext clients (error) or some of its
+// allowed callers (warning).
+
 // AccessFacts are what check needs to compare access policies with the region's servers and callers.
 type AccessFacts struct {
 	// Replicas list their xDS clients.
@@ -45,16 +47,16 @@ type Call struct {
 
 // checkAccess reports what the statuses of access policies cannot know.
 func (v *View) checkAccess() (out []problem) {
-	xdsServers := XDSServers(v.Access.Replicas)
+	xdsServers := feature.XDSServers(v.Access.Replicas)
 	for _, s := range v.Services {
 		out = append(out, v.checkBackends(s)...)
 		if len(v.Conditions.Access.For(traffic.Name(s.Name))) == 0 {
 			continue
 		}
-		if found := Unenforced(s, v.Self.Region, xdsServers); found != "" {
+		if found := serverport.Unenforced(s, v.Self.Region, xdsServers); found != "" {
 			out = append(out, problem{severity: warning, code: "access-not-enforced", subject: "service " + s.Name.String(),
 				affects:  feature.OfService(s.Name),
-				expected: "every server enforces the access policies", found: found, action: HowToEnforceAccess})
+				expected: "every server enforces the access policies", found: found, action: serverport.HowToEnforceAccess})
 		}
 		out = append(out, v.checkDryRuns(s)...)
 		out = append(out, checkForeignBackends(s)...)
@@ -64,84 +66,19 @@ func (v *View) checkAccess() (out []problem) {
 
 // checkForeignBackends reports the backends to which the access policies of a service do not apply.
 func checkForeignBackends(s *catalog.Service) (out []problem) {
-	for _, use := range s.PortUses() {
+	for _, link := range serverport.Links(s) {
 		p := problem{
-			severity: warning, code: "access-foreign-backend", subject: fmt.Sprintf("service %s, a backend of %s", use.Version.Name, s.Name),
+			severity: warning, code: "access-foreign-backend", subject: fmt.Sprintf("service %s, a backend of %s", link.Version.Name, s.Name),
 			affects:  feature.OfService(s.Name),
 			expected: "the parent's access policies apply to all of its requests",
 			found:    "this backend is in another namespace, so only its own policies decide who may call it",
-			action:   "ask the owners of namespace " + use.Version.Name.Namespace + " for an AccessPolicy with the same rules, or use a backend in the parent's namespace",
+			action:   "ask the owners of namespace " + link.Version.Name.Namespace + " for an AccessPolicy with the same rules, or use a backend in the parent's namespace",
 		}
-		if !tenancy.Governs(s.Name, use.Version.Name) && !slices.ContainsFunc(out, p.sameAs) {
+		if !link.Governs() && !slices.ContainsFunc(out, p.sameAs) {
 			out = append(out, p)
 		}
 	}
 	return out
-}
-
-// HowToEnforceAccess is the remedy for a server that does not use xDS.
-const HowToEnforceAccess = "use an xDS-enabled gRPC server, or put Envoy with --serve in front of the program (docs/xds.md)"
-
-// ServerIdentities has the SPIFFE IDs of the region's xDS servers, by the address at which they serve.
-type ServerIdentities map[netip.AddrPort]string
-
-// Enforces reports whether the server at an endpoint of a set enforces the policies of the set's service.
-func (servers ServerIdentities) Enforces(set *catalog.EndpointSet, at netip.AddrPort) bool {
-	id, connected := servers[at]
-	return connected && tenancy.OwnerOf(set).Owns(id)
-}
-
-// XDSServers returns the servers of all replicas. It returns nil if the list is incomplete.
-func XDSServers(replicas []*pb.XDSServer) ServerIdentities {
-	if len(replicas) == 0 || slices.ContainsFunc(replicas, func(r *pb.XDSServer) bool { return r.GetError() != "" || r.GetUnlisted() > 0 }) {
-		return nil
-	}
-	return KnownXDSServers(replicas)
-}
-
-// KnownXDSServers returns the servers that the replicas have listed.
-func KnownXDSServers(replicas []*pb.XDSServer) ServerIdentities {
-	servers := ServerIdentities{}
-	for _, r := range replicas {
-		for _, c := range r.GetClients() {
-			from, _ := netip.ParseAddrPort(c.GetAddress()) // the replica wrote it
-			for _, t := range c.GetTargets() {
-				at, err := netip.ParseAddrPort("0.0.0.0" + t.GetName()[max(0, strings.LastIndex(t.GetName(), ":")):])
-				if t.GetRole() != "server" || err != nil {
-					continue
-				}
-				ip := from.Addr()
-				if bound, err := netip.ParseAddrPort(t.GetName()); err == nil && !bound.Addr().IsUnspecified() {
-					ip = bound.Addr()
-				}
-				servers[netip.AddrPortFrom(ip.Unmap(), at.Port())] = c.GetIdentity()
-			}
-		}
-	}
-	return servers
-}
-
-// Unenforced describes the healthy endpoints in a region that receive a service's requests and are
-// not among the xDS servers. It returns "" if there are none, or if xdsServers is nil.
-func Unenforced(s *catalog.Service, region string, xdsServers ServerIdentities) string {
-	var found []string
-	for _, use := range tenancy.GovernedUses(s) {
-		for _, b := range use.Version.Backends {
-			p, has := b.Set.Exposes(use.VersionPort)
-			for i := 0; has && b.Region == region && i < len(b.Health); i++ {
-				e := &b.Set.Endpoints[i]
-				if at := netip.AddrPortFrom(e.Address, e.PortNumber(p)); b.Health[i] == catalog.Healthy && e.Sidecar == "" && !xdsServers.Enforces(b.Set, at) {
-					found = append(found, at.String())
-				}
-			}
-		}
-	}
-	if xdsServers == nil || len(found) == 0 {
-		return ""
-	}
-	slices.Sort(found)
-	return fmt.Sprintf("these endpoints of %s in %s are not connected to xDS as servers of its namespace, so they enforce nothing: %s",
-		s.Name, region, strings.Join(most(slices.Compact(found), 3), ", "))
 }
 
 // checkBackends reports the exported backends whose own policies disagree with those of their parent.
@@ -151,21 +88,20 @@ func (v *View) checkBackends(s *catalog.Service) (out []problem) {
 			out = append(out, p)
 		}
 	}
-	for _, use := range tenancy.GovernedUses(s) {
-		backend := use.Version
+	for _, link := range serverport.Governed(s) {
+		backend := link.Version
 		exported := slices.ContainsFunc(backend.Backends, func(b catalog.Backend) bool { return !b.Set.Unexported })
-		if backend.Name == s.Name || !exported || !v.Conditions.MTLS[s.Name.String()].Covers(use.Port) {
+		if !link.IsBackend() || !exported || !link.ParentUsesMTLS(v.Conditions.MTLS) {
 			continue
 		}
 		subject := fmt.Sprintf("service %s, a backend of %s", backend.Name, s.Name)
-		if !v.Conditions.MTLS[backend.Name.String()].Covers(use.VersionPort) {
+		if link.RejectsDirectCalls(v.Conditions.MTLS) {
 			add(problem{severity: warning, code: "mtls-backend-direct-calls", subject: subject,
 				affects:  feature.OfService(backend.Name),
 				expected: "it requires mTLS, as its parent does",
 				found:    "its servers require mTLS for the parent, so direct calls to it fail", action: "if it has direct callers, run: federator mtls require " + backend.Name.String()})
 		}
-		scope := access.Scope{Service: traffic.Name(backend.Name), Port: backend.AccessPort(use.VersionPort)}
-		if len(v.Conditions.Access.Compile(v.accessServer(scope))) == 0 {
+		if serverport.OfService(backend, link.VersionPort, v.Conditions, v.TrustDomain).AllowsNoWorkload() {
 			add(problem{severity: severe, code: "access-backend-denies", subject: subject,
 				affects:  feature.OfService(s.Name, backend.Name),
 				expected: "its own access policies allow the parent's callers",
@@ -173,11 +109,6 @@ func (v *View) checkBackends(s *catalog.Service) (out []problem) {
 		}
 	}
 	return out
-}
-
-// accessServer is a server that admits every workload by mTLS.
-func (v *View) accessServer(scope access.Scope) access.Server {
-	return access.Server{TrustDomain: v.TrustDomain, Callers: []string{access.Caller("*").ID(v.TrustDomain)}, Scopes: []access.Scope{scope}}
 }
 
 // checkDryRuns reports the recent callers that would lose all access to a port of a service.
@@ -197,12 +128,10 @@ func (v *View) checkDryRuns(s *catalog.Service) (out []problem) {
 			}
 			at := place{call.Cluster, p.Number}
 			if _, known := tables[at]; !known {
-				server := v.accessServer(access.Scope{Service: traffic.Name(s.Name), Port: s.AccessPort(p), Clusters: []string{call.Cluster}})
+				port := serverport.OfService(s, p, v.Conditions, v.TrustDomain, call.Cluster)
 				hasSidecars := func(b catalog.Backend) bool { return b.Set.Cluster == call.Cluster && b.Set.HasSidecars() }
-				if !v.Conditions.MTLS[s.Name.String()].Covers(p) && !slices.ContainsFunc(s.Backends, hasSidecars) {
-					server.Callers = nil
-				}
-				tables[at] = v.Conditions.Access.Compile(server)
+				port.Sidecar = slices.ContainsFunc(s.Backends, hasSidecars)
+				tables[at] = port.Policy().Table
 			}
 			dryRun := tables[at].ClassOf(call.Caller).DryRun
 			found := problem{severity: warning, code: "access-dry-run", subject: fmt.Sprintf("caller %s of %s", call.Caller, s.Name),
@@ -213,6 +142,32 @@ func (v *View) checkDryRuns(s *catalog.Service) (out []problem) {
 				out = append(out, found)
 			}
 		}
+	}
+	return out
+}
+
+// checkSharedServers reports the ports that the mTLS policy of another service or port breaks.
+func (v *View) checkSharedServers() (out []problem) {
+	all := &serverport.Federation{
+		Services:    v.Services,
+		Conditions:  v.Conditions,
+		TrustDomain: v.TrustDomain,
+		Region:      v.Self.Region,
+		Running:     func() serverport.Running { return feature.KnownXDSServers([]*pb.XDSServer{v.XDS}) },
+	}
+	for _, f := range all.SharedServers(v.Conditions.MTLS, v.Conditions.MTLS) {
+		severity := warning
+		if f.Plaintext {
+			severity = severe
+		}
+		out = append(out, problem{
+			severity: severity, code: "mtls-shared-servers", subject: fmt.Sprintf("port %d of service %s", f.Port, f.Service),
+			affects:  feature.OfService(f.Service),
+			expected: "servers that only the mTLS policy of this port applies to",
+			found:    fmt.Sprintf("the policy of %s also applies to servers with %s, so %s", f.Policy, f.Because, f.Effect()),
+			action: "give this service its own identity or port, or require mTLS with the same callers for both. " +
+				"A policy remembers earlier servers until it is written with --loosen; see: federator mtls list",
+		})
 	}
 	return out
 }

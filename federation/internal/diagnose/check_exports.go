@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/apierror"
 )
 
 // Problem export-refused (warning): No [export rule](services.md#restrict-who-may-export-a-service) allows a cluster's export, so it gets
@@ -24,7 +25,7 @@ func (v *View) checkExportRules() []problem {
 	for _, r := range v.Refusals {
 		out = append(out, problem{severity: warning, code: "export-refused", subject: "service " + r.Service.String() + " in cluster " + r.Cluster + " of " + r.Region,
 			affects:  feature.OfService(r.Service),
-			expected: "an export rule allows the export", found: "refused by " + RulesNamed(r.Rules) + "; no clients are sent to it",
+			expected: "an export rule allows the export", found: "refused by " + apierror.RulesNamed(r.Rules) + "; no clients are sent to it",
 			action: "stop exporting the service from that cluster, or allow cluster " + r.Cluster + " in one of the rules for the service: federator get exportrule " + r.Rules[0] + " -o yaml"})
 	}
 	rules := map[string]catalog.ExportRule{}
@@ -56,14 +57,6 @@ func (v *View) regionOf(cluster string) string {
 		}
 	}
 	return v.Conditions.ClusterRegion[cluster]
-}
-
-// RulesNamed formats the names of export rules for a message.
-func RulesNamed(rules []string) string {
-	if len(rules) == 1 {
-		return "export rule " + rules[0]
-	}
-	return "export rules " + strings.Join(most(rules, maxSuggested), ", ")
 }
 
 // UnknownClusters returns the clusters and regions in a rule that are not part of the federation.

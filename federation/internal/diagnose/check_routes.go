@@ -52,22 +52,12 @@ func (v *View) failingRules() map[routeOfService]string {
 		}
 		for i := range s.Traffic.Rules {
 			rule := &s.Traffic.Rules[i]
-			if key, why := (routeOfService{rule.Origin, traffic.Name(s.Name)}), whyRequestsFail(rule); why != "" && failing[key] == "" {
+			if key, why := (routeOfService{rule.Origin, traffic.Name(s.Name)}), rule.WhyRequestsFail(); why != "" && failing[key] == "" {
 				failing[key] = fmt.Sprintf("requests that match rule %d fail: %s", rule.Index+1, why)
 			}
 		}
 	}
 	return failing
-}
-
-func whyRequestsFail(rule *traffic.Rule) string {
-	if i := slices.IndexFunc(rule.Backends, func(b traffic.Backend) bool { return b.Weight > 0 && b.Problem != "" }); i >= 0 {
-		return rule.Backends[i].Problem
-	}
-	if rule.Filters.Redirect == nil && !slices.ContainsFunc(rule.Backends, func(b traffic.Backend) bool { return b.Weight > 0 }) {
-		return "it has no backend with a weight above zero"
-	}
-	return ""
 }
 
 // howToChange says where an object is edited.

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/apierror"
 )
 
 // Problem dns-off (info): A replica does not serve DNS.
@@ -187,7 +188,7 @@ func (v *View) checkPolicies() []problem {
 			out = append(out, problem{severity: warning, code: "policy-refused", subject: subject,
 				affects:  feature.OfService(p.About()),
 				expected: "the cluster is allowed to export " + p.About().String(),
-				found:    "refused by " + RulesNamed(p.Rules) + "; the policy has no effect",
+				found:    "refused by " + apierror.RulesNamed(p.Rules) + "; the policy has no effect",
 				action:   "delete the ResolutionPolicy, or allow the cluster in one of the export rules for the service: federator get exportrule " + p.Rules[0] + " -o yaml"})
 		case p.Standing == catalog.StandsInForce && len(strays) > 0:
 			out = append(out, problem{severity: warning, code: "policy-region", subject: subject,

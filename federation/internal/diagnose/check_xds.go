@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"
 )
@@ -98,12 +99,8 @@ func (v *View) checkMTLS() (out []problem) {
 		for _, cluster := range v.Conditions.MTLS[s.Name.String()].Lacking(s, v.TrustDomain) {
 			out = append(out, problem{severity: severe, code: "mtls-not-offered", subject: "service " + s.Name.String() + " in cluster " + cluster,
 				affects:  feature.OfService(s.Name),
-				expected: "identities of " + v.TrustDomain + ", since the service requires mTLS", found: "no identities, so no xDS client is sent to this cluster", action: HowToSetIdentities})
+				expected: "identities of " + v.TrustDomain + ", since the service requires mTLS", found: "no identities, so no xDS client is sent to this cluster", action: serverport.HowToSetIdentities})
 		}
 	}
 	return slices.Concat(out, v.checkMTLSPorts(), v.checkSharedServers(), v.checkAccess())
 }
-
-// HowToSetIdentities is the remedy for a cluster that lists no identity for a service.
-const HowToSetIdentities = "set \"identities\" in the services file, or annotate the ServiceExport with federator.dev/identities (docs/xds.md); " +
-	"pods with a sidecar need neither"

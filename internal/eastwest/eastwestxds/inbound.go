@@ -27,6 +27,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -106,7 +107,7 @@ func tunnelRoutes(peers ir.GatewayPeers, withSidecars []string, trustDomain stri
 		identities = append(identities, pool.Identities...)
 	}
 	var callers access.Table
-	for _, id := range ir.SortedOrDenyAll(identities, trustDomain) {
+	for _, id := range serverport.SortedOrDenyAll(identities, trustDomain) {
 		callers = append(callers, access.Class{Caller: id})
 	}
 	config.VirtualHosts[0].TypedPerFilterConfig = map[string]*anypb.Any{translate.CallersFilter: translate.Pack(&rbacfilterv3.RBACPerRoute{Rbac: &rbacfilterv3.RBAC{Rules: translate.TableRules(callers)}})}

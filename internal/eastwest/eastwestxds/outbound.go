@@ -21,6 +21,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -123,7 +124,7 @@ func remoteCluster(name, region string, pool ir.RemotePool, secrets, trustDomain
 	c.Metadata = &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{
 		ir.MetadataKey: {Fields: map[string]*structpb.Value{"generation": structpb.NewStringValue(strconv.FormatUint(pool.Generation, 10))}},
 	}}
-	tls := envoy.CommonTLS(secrets, ir.SortedOrDenyAll(slices.Clone(pool.Identities), trustDomain))
+	tls := envoy.CommonTLS(secrets, serverport.SortedOrDenyAll(slices.Clone(pool.Identities), trustDomain))
 	tls.AlpnProtocols = []string{"h2"}
 	c.TransportSocket = translate.OverTLS(&tlsv3.UpstreamTlsContext{CommonTlsContext: tls, MaxSessionKeys: wrapperspb.UInt32(0)})
 	c.CircuitBreakers, c.IgnoreHealthOnHostRemoval = translate.NoBreakers(), true

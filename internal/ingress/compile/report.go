@@ -406,3 +406,29 @@ func findShadows(entries []*entry) map[*entry]*entry {
 	}
 	return shadows
 }
+
+// PoliciesWithoutTargets returns, by namespace, a warning for each restricting policy whose target is gone. A route of
+// that namespace may have replaced the target.
+func PoliciesWithoutTargets(reports []Report) map[string][]string {
+	warnings := map[string][]string{}
+	for _, report := range reports {
+		for _, f := range report.Findings {
+			if o := report.Origin; o.Kind == EdgePolicy && f.Effect == Unprotected {
+				warnings[o.Namespace] = append(warnings[o.Namespace], fmt.Sprintf("%s: %s", o, f.Message))
+			}
+		}
+	}
+	return warnings
+}
+
+// Problems returns the findings in words.
+func (r *Report) Problems() (problems []string) {
+	for _, f := range r.Findings {
+		if f.Effect == Rejected {
+			problems = append(problems, "not in effect: "+f.Message)
+		} else {
+			problems = append(problems, f.Message)
+		}
+	}
+	return problems
+}

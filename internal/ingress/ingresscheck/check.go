@@ -56,6 +56,22 @@ type Gateways struct {
 	Faults func() []ingress.Fault
 }
 
+// Reports adds the faults of this replica's Envoys to the reports of a kind, or of all kinds.
+func (g *Gateways) Reports(kind traffic.Kind) []compile.Report {
+	reports := g.Store.Reports(kind)
+	if g.Faults == nil {
+		return reports
+	}
+	for _, fault := range g.Faults() {
+		for i, r := range reports {
+			if r.Origin.Kind == compile.Gateway && r.Origin.Namespace == fault.Gateway.Namespace && r.Origin.Name == fault.Gateway.Name {
+				reports[i].Findings = append(r.Findings, compile.Finding{Effect: compile.ListenerDown, Message: fault.Message})
+			}
+		}
+	}
+	return reports
+}
+
 // Source has the verdicts; see [compile.Store].
 type Source interface {
 	Ready() bool

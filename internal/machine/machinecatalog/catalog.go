@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 )
 
@@ -23,7 +24,7 @@ type Catalog struct {
 	conditions *catalog.Conditions
 	names      names
 	endpoints  *endpoints
-	servers    servers
+	routes     serverport.Routes[catalog.ServiceName]
 	egress     egressRules
 }
 
@@ -34,7 +35,6 @@ func New(federation *catalog.Catalog) *Catalog {
 		conditions: &catalog.Conditions{},
 		names:      newNames(),
 		endpoints:  newEndpoints(),
-		servers:    newServers(),
 	}
 	c.activate = sync.OnceFunc(func() {
 		c.mu.Lock()
@@ -105,7 +105,9 @@ func (c *Catalog) apply(changed catalog.Changes) (out sidecar.Changes) {
 		topology := c.federation.Conditions().Topology
 		added = c.names.set(name, s != nil) || added
 		c.endpoints.set(name, s, topology, changed.All)
-		out.Pods = append(out.Pods, c.servers.set(name, s)...)
+		for _, backend := range c.routes.Set(name, serverport.RoutesToMachines(s)) {
+			out.Pods = append(out.Pods, sidecar.PodName{Namespace: backend.Namespace, Name: sidecar.MachinePod(backend.Name)})
+		}
 	}
 	if added {
 		out.Addresses = append(out.Addresses, sidecar.VirtualNetwork().Addr())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 )
 
@@ -228,7 +229,7 @@ func TestAnEndpointNeedsMTLSWhileItsProgramMayStillRun(t *testing.T) {
 func (w *world) wait() { w.Expire(time.Now().Add(sidecar.RememberPeersFor)) }
 
 func TestThePoliciesOfAServicesOnlyPortGovernAMachinesOnlyPort(t *testing.T) {
-	want := []sidecar.Use{{Service: shop("web"), Port: port("http", 80)}}
+	want := []serverport.Use{{Service: shop("web"), Port: port("http", 80)}}
 	for _, name := range []string{"http", "web", ""} {
 		w, web := newWorld(t), service("web", "10.0.0.1", "web")
 		w.put(web)
@@ -255,18 +256,18 @@ func TestAnotherEndpointChangesNoListeners(t *testing.T) {
 func TestPoliciesGovernAPortBeforeAndAfterItsRegistration(t *testing.T) {
 	w := newWorld(t)
 	m := w.machine("web", port("http", 8080))
-	governs := func(want ...sidecar.Use) {
+	governs := func(want ...serverport.Use) {
 		t.Helper()
 		if got := m.Pod("", "").Port(8080).Uses; !slices.Equal(got, want) {
 			t.Errorf("found %+v, want %+v", got, want)
 		}
 	}
-	governs(sidecar.Use{Service: shop("web"), Port: port("http", 8080)})
+	governs(serverport.Use{Service: shop("web"), Port: port("http", 8080)})
 	changes := w.put(service("web", "10.0.0.1", "web"))
 	if !slices.Contains(changes.Pods, m.Pod("", "").PodName) {
 		t.Errorf("the new service changes only %+v", changes)
 	}
-	governs(sidecar.Use{Service: shop("web"), Port: port("http", 80)})
+	governs(serverport.Use{Service: shop("web"), Port: port("http", 80)})
 
 	changes = w.put(object(catalog.KindMTLS, "shop/web", "{}"))
 	if !slices.Contains(changes.Pods, sidecar.EveryMachine()) || m.Conditions().MTLS["shop/web"] == nil {

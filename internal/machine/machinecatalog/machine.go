@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 )
 
@@ -19,7 +20,7 @@ type Machine struct {
 
 	mu sync.Mutex
 	// routed is what led to its service when that last existed.
-	routed []routedPort
+	routed []serverport.Route
 }
 
 var _ sidecar.Lookup = (*Machine)(nil)
@@ -76,7 +77,7 @@ func (m *Machine) Pod(_, _ string) *sidecar.Pod {
 	}
 	routed := m.routedPorts()
 	for _, p := range m.declared.Ports {
-		uses := usesOf(m.service(), routed, p, len(m.declared.Ports) == 1)
+		uses := serverport.UsesOfMachine(m.service(), routed, p, len(m.declared.Ports) == 1)
 		if i := slices.IndexFunc(pod.Ports, func(other sidecar.PodPort) bool { return other.Number == p.Number }); i >= 0 {
 			pod.Ports[i].Uses = append(pod.Ports[i].Uses, uses...)
 		} else {
@@ -89,11 +90,11 @@ func (m *Machine) Pod(_, _ string) *sidecar.Pod {
 
 // routedPorts returns what leads to the machine's service. A service vanishes with its last endpoint, and its policies must
 // keep governing the ports of that endpoint while it drains.
-func (m *Machine) routedPorts() []routedPort {
+func (m *Machine) routedPorts() []serverport.Route {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if now := m.catalog.servers.byBackend[m.service()]; len(now) > 0 {
-		m.routed = slices.Clone(now)
+	if now := m.catalog.routes.To(m.service()); len(now) > 0 {
+		m.routed = now
 	}
 	return m.routed
 }

@@ -35,7 +35,7 @@ type Decision struct {
 }
 
 // Decide returns what the servers of a scope do with a request. It does not consider the callers of
-// an admin's MTLSPolicy; catalog.Conditions.Authorize does.
+// an admin's MTLSPolicy; serverport.Port.Decide does.
 func (s *Set) Decide(scope Scope, r Request) Decision {
 	r.Method, r.Path = cmp.Or(r.Method, http.MethodGet), originForm(cmp.Or(r.Path, "/"))
 	d := decide(s.layers(scope, false), scope.Port, r)
@@ -68,7 +68,33 @@ func decide(layers []layer, port Port, r Request) Decision {
 	case len(layers) > 0:
 		return Decision{Allowed: true, Reason: "no deny rule matches"}
 	}
-	return Decision{Allowed: true, Reason: "no AccessPolicy is enforced"}
+	return Unrestricted()
+}
+
+// Unrestricted returns the decision where no policy applies.
+func Unrestricted() Decision { return Decision{Allowed: true, Reason: "no AccessPolicy is enforced"} }
+
+// DenyUnlisted returns the denial of a caller that the mTLS policy of a service does not admit, or false.
+func DenyUnlisted(service traffic.Name, callers []string, r Request) (Decision, bool) {
+	if !Includes(Caller("*").ID(r.TrustDomain), r.Caller) {
+		reason := fmt.Sprintf("%s requires mTLS, and the caller is no workload of the trust domain %s", service, r.TrustDomain)
+		return Decision{Reason: reason}, true
+	}
+	if !Lists(callers, r.Caller, r.TrustDomain) {
+		origin := traffic.Origin{Kind: MTLSPolicy, Namespace: service.Namespace, Name: service.Name}
+		return Decision{Origin: origin, Reason: fmt.Sprintf("%s does not list the caller", origin)}, true
+	}
+	return Decision{}, false
+}
+
+// MaxCallers is how many callers an admin's mTLS policy or a foreign trust domain may list.
+const MaxCallers = 256
+
+// Lists reports whether the callers of an mTLS policy include one caller, which may be a wildcard. All are written as a
+// [Caller]. An empty list stands for every workload.
+func Lists(callers []string, caller, trustDomain string) bool {
+	id := Caller(caller).ID(trustDomain)
+	return len(callers) == 0 || slices.ContainsFunc(callers, func(c string) bool { return Includes(Caller(c).ID(trustDomain), id) })
 }
 
 // allow returns the decision of a layer's allow rules, or false if the layer allows by default.

@@ -1,6 +1,7 @@
-package sidecar
+package serverport
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
@@ -8,54 +9,199 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// Port returns a port of the pod. One that it does not declare has no uses.
-func (p *Pod) Port(number uint16) PodPort {
-	if i := slices.IndexFunc(p.Ports, func(port PodPort) bool { return port.Number == number }); i >= 0 {
-		return p.Ports[i]
-	}
-	return PodPort{Number: number}
+// Port is one listening port of a server, with the policies that govern it. A call must pass all of them.
+type Port struct {
+	TrustDomain string
+	// Sidecar is true if the server also accepts mTLS while no policy requires it.
+	Sidecar bool
+	// GRPC is true if every request is a gRPC call, whatever the services declare.
+	GRPC bool
+	// Scopes are the ports of the services whose access policies apply.
+	Scopes []access.Scope
+
+	access       *access.Set
+	requirements []requirement
 }
 
-// Server describes a port of a pod in a cluster to the access policies, for its callers with mTLS. A port that
-// is not strict also accepts plaintext. Those callers have no identity: the same server without Callers describes them.
-//
-// The policies of the whole namespace also govern a port that no service leads to.
-func (p *Pod) Server(port PodPort, cond *catalog.Conditions, trustDomain, cluster string) (server access.Server, strict bool) {
-	server = access.Server{TrustDomain: trustDomain, Callers: []string{access.Caller("*").ID(trustDomain)}}
-	for _, use := range port.Uses {
-		server.Scopes = append(server.Scopes, access.Scope{
-			Service:  traffic.Name(use.Service),
-			Port:     access.Port{Number: use.Port.Number, Protocol: access.ProtocolOf(use.Port.Name, use.Port.AppProtocol)},
-			Clusters: []string{cluster},
+// requirement is the mTLS policy of a service.
+type requirement struct {
+	service catalog.ServiceName
+	policy  *catalog.MTLS
+}
+
+// add lets the policies of a service's port govern p.
+func (p *Port) add(use Use, port access.Port, cond *catalog.Conditions, clusters ...string) {
+	p.Scopes = append(p.Scopes, access.Scope{Service: traffic.Name(use.Service), Port: port, Clusters: clusters})
+	if policy := cond.MTLS[use.Service.String()]; policy.Covers(use.Port) {
+		p.requirements = append(p.requirements, requirement{use.Service, policy})
+	}
+}
+
+// OfSidecar returns a port of a sidecar in a cluster. The policies of its whole namespace also govern a port without uses.
+func OfSidecar(namespace string, uses []Use, cond *catalog.Conditions, trustDomain, cluster string) Port {
+	p := Port{TrustDomain: trustDomain, Sidecar: true, access: cond.Access}
+	for _, use := range uses {
+		p.add(use, access.Port{Number: use.Port.Number, Protocol: access.ProtocolOf(use.Port.Name, use.Port.AppProtocol)}, cond, cluster)
+	}
+	if len(uses) == 0 {
+		p.Scopes = []access.Scope{{Service: traffic.Name{Namespace: namespace}, Clusters: []string{cluster}}}
+	}
+	return p
+}
+
+// OfService returns a port that only the policies of one service govern. Without clusters, only those of admins do.
+func OfService(s *catalog.Service, port catalog.Port, cond *catalog.Conditions, trustDomain string, clusters ...string) Port {
+	p := Port{TrustDomain: trustDomain, access: cond.Access}
+	p.add(Use{s.Name, port}, s.AccessPort(port), cond, clusters...)
+	return p
+}
+
+// Strict reports whether the port refuses plaintext.
+func (p Port) Strict() bool { return len(p.requirements) > 0 }
+
+// ServicePorts returns the ports of the scopes.
+func (p Port) ServicePorts() (ports []access.Port) {
+	for _, scope := range p.Scopes {
+		ports = append(ports, scope.Port)
+	}
+	return ports
+}
+
+// callers returns the SPIFFE IDs that all mTLS policies admit, in order; a final * stands for any rest. It returns nil
+// for a port that uses only plaintext.
+func (p Port) callers() []string {
+	if !p.Strict() && !p.Sidecar {
+		return nil
+	}
+	ids := func(written []string) (ids []string) {
+		for _, caller := range written {
+			ids = append(ids, access.Caller(caller).ID(p.TrustDomain))
+		}
+		return ids
+	}
+	candidates := EveryWorkload(p.TrustDomain)
+	lists := [][]string{EveryWorkload(p.TrustDomain)}
+	for _, r := range p.requirements {
+		listed := ids(r.policy.Callers)
+		if listed != nil {
+			lists = append(lists, listed)
+		}
+		// The subsumed callers allow nobody else. They keep their filter chains, and so their connections.
+		candidates = slices.Concat(candidates, listed, ids(r.policy.Subsumed))
+	}
+	for _, list := range lists {
+		candidates = slices.DeleteFunc(candidates, func(id string) bool {
+			return !slices.ContainsFunc(list, func(pattern string) bool { return access.Includes(pattern, id) })
 		})
-		if policy := cond.MTLS[use.Service.String()]; policy.Covers(use.Port) {
-			strict = true
-			server.Callers = admittedByBoth(server.Callers, policy, trustDomain)
+	}
+	return SortedOrDenyAll(candidates, p.TrustDomain)
+}
+
+// EveryWorkload returns the list of callers that admits the whole trust domain.
+func EveryWorkload(trustDomain string) []string { return []string{access.Caller("*").ID(trustDomain)} }
+
+// SortedOrDenyAll sorts the IDs. For an empty list it returns an ID that is never issued, because clients
+// treat an empty list as "allow all".
+func SortedOrDenyAll(ids []string, trustDomain string) []string {
+	if len(ids) == 0 {
+		return []string{"spiffe://" + trustDomain + "/nobody"}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Policy is what a server is told to enforce on a port.
+type Policy struct {
+	// Callers are those that mTLS admits. They are nil for plaintext.
+	Callers []string
+	// Table also has the effect of the access policies. It is never empty.
+	Table access.Table
+	// Governed is true if an access policy applies, even as a dry run.
+	Governed bool
+	// DeclaredHTTP is true if all governing services declare that the port carries HTTP.
+	DeclaredHTTP bool
+}
+
+// Policy returns what the server enforces. For a sidecar, that concerns the callers with mTLS.
+func (p Port) Policy() Policy { return p.PolicyFor(p.callers()) }
+
+// PolicyFor returns what the access policies alone allow some callers. Nil stands for the callers in plaintext.
+func (p Port) PolicyFor(callers []string) Policy {
+	server := access.Server{TrustDomain: p.TrustDomain, Callers: callers, GRPC: p.GRPC, Scopes: p.Scopes}
+	out := Policy{
+		Callers:      callers,
+		Table:        p.access.Compile(server),
+		Governed:     p.access.Governs(server),
+		DeclaredHTTP: !slices.ContainsFunc(p.Scopes, func(s access.Scope) bool { return s.Port.Protocol != access.HTTP }),
+	}
+	switch {
+	case len(out.Table) > 0:
+	case callers == nil:
+		out.Table = access.Table{{Grant: access.Grant{Denied: true}}}
+	default:
+		out.Table = access.Table{{Caller: SortedOrDenyAll(nil, p.TrustDomain)[0]}}
+	}
+	return out
+}
+
+// AllowsNoWorkload reports whether the access policies deny every request, whatever the identity of the caller.
+func (p Port) AllowsNoWorkload() bool {
+	return len(p.access.Compile(access.Server{TrustDomain: p.TrustDomain, Callers: EveryWorkload(p.TrustDomain), Scopes: p.Scopes})) == 0
+}
+
+// Verdict is what a server does with a call.
+type Verdict struct {
+	access.Decision
+	// DeniedBy is the service whose policy denies the call, if one does.
+	DeniedBy catalog.ServiceName
+	// NeedsMTLS is true if the call is denied because it is in plaintext.
+	NeedsMTLS bool
+}
+
+// Decide returns what the server does with a request. r.Caller is empty for a call in plaintext. If several policies
+// deny the call, the verdict prefers those of the given services.
+func (p Port) Decide(r access.Request, preferred ...catalog.ServiceName) Verdict {
+	r.TrustDomain = p.TrustDomain
+	requirements := preferring(p.requirements, preferred, func(m requirement) catalog.ServiceName { return m.service })
+	switch {
+	case r.Caller == "" && p.Strict():
+		denial := access.Decision{Reason: "the port is strict, and the call is in plaintext"}
+		return Verdict{Decision: denial, DeniedBy: requirements[0].service, NeedsMTLS: true}
+	case r.Caller != "" && !p.Strict() && !p.Sidecar:
+		return Verdict{Decision: access.Decision{Reason: "the call uses mTLS, and no policy tells the server to accept it"}}
+	}
+	for _, m := range requirements {
+		if d, denied := access.DenyUnlisted(traffic.Name(m.service), m.policy.Callers, r); denied {
+			return Verdict{Decision: d, DeniedBy: m.service}
 		}
 	}
-	if len(port.Uses) == 0 {
-		server.Scopes = []access.Scope{{Service: traffic.Name{Namespace: p.Namespace}, Clusters: []string{cluster}}}
+	var allowed access.Decision
+	var dryRun *access.Decision
+	for _, scope := range preferring(p.Scopes, preferred, func(s access.Scope) catalog.ServiceName { return catalog.ServiceName(s.Service) }) {
+		if p.GRPC {
+			scope.Port.Protocol = access.HTTP
+		}
+		d := p.access.Decide(scope, r)
+		if !d.Allowed {
+			return Verdict{Decision: d, DeniedBy: catalog.ServiceName(scope.Service)}
+		}
+		if !allowed.Allowed || allowed.Rule == "" && d.Rule != "" {
+			allowed = d
+		}
+		dryRun = cmp.Or(dryRun, d.DryRun)
 	}
-	return server, strict
+	allowed = cmp.Or(allowed, access.Unrestricted())
+	allowed.DryRun = dryRun
+	return Verdict{Decision: allowed}
 }
 
-// admittedByBoth narrows a list of callers to those that an mTLS policy admits too. The result is never nil.
-func admittedByBoth(callers []string, policy *catalog.MTLS, trustDomain string) []string {
-	if len(policy.Callers) == 0 {
-		return callers
+// preferring returns a list with the entries of the preferred services first, in the order of those.
+func preferring[T any](list []T, preferred []catalog.ServiceName, service func(T) catalog.ServiceName) []T {
+	rank := func(entry T) int {
+		if i := slices.Index(preferred, service(entry)); i >= 0 {
+			return i
+		}
+		return len(preferred)
 	}
-	var listed []string
-	for _, written := range policy.Callers {
-		listed = append(listed, access.Caller(written).ID(trustDomain))
-	}
-	candidates := slices.Concat(callers, listed)
-	for _, written := range policy.Subsumed { // these allow nobody else, and keep their connections
-		candidates = append(candidates, access.Caller(written).ID(trustDomain))
-	}
-	both := slices.DeleteFunc(candidates, func(id string) bool {
-		includes := func(pattern string) bool { return access.Includes(pattern, id) }
-		return !slices.ContainsFunc(callers, includes) || !slices.ContainsFunc(listed, includes)
-	})
-	slices.Sort(both)
-	return slices.Compact(both)
+	return slices.SortedStableFunc(slices.Values(list), func(a, b T) int { return cmp.Compare(rank(a), rank(b)) })
 }

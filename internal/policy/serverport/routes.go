@@ -1,105 +1,149 @@
-package machinecatalog
+package serverport
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/tenancy"
-	"github.com/federator/federator/internal/sidecar"
 )
 
-// servers knows whose requests reach the endpoints of a service: its own, and those of the services in its namespace
-// whose routes lead to it. The policies of all of them govern a machine's ports.
-type servers struct {
-	byParent  map[catalog.ServiceName][]routedPort
-	byBackend map[catalog.ServiceName][]routedPort
+// Use is a port of a service, whose policies govern the port of a sidecar.
+type Use struct {
+	Service catalog.ServiceName
+	Port    catalog.Port
 }
 
-// routedPort says that the requests to a port of a service reach a port of a backend, which may be that service.
-type routedPort struct {
-	from    sidecar.Use
-	backend catalog.ServiceName
-	port    catalog.Port
+// SortUses sorts a list and removes its repetitions.
+func SortUses(uses []Use) []Use {
+	slices.SortFunc(uses, func(a, b Use) int {
+		return cmp.Or(
+			a.Service.Compare(b.Service),
+			cmp.Compare(a.Port.Number, b.Port.Number),
+			cmp.Compare(a.Port.Name, b.Port.Name),
+			cmp.Compare(a.Port.AppProtocol, b.Port.AppProtocol),
+		)
+	})
+	return slices.Compact(uses)
+}
+
+// Route is a governing [Link] without its endpoints, so it stays the same when those change.
+type Route struct {
+	From    Use
+	Backend catalog.ServiceName
+	Port    catalog.Port
 	// isOnly is true if a cluster has no other port of the backend.
 	isOnly bool
 }
 
-func newServers() servers {
-	return servers{byParent: map[catalog.ServiceName][]routedPort{}, byBackend: map[catalog.ServiceName][]routedPort{}}
+func (l Link) route() Route {
+	return Route{From: Use{l.Parent.Name, l.Port}, Backend: l.Version.Name, Port: l.VersionPort}
 }
 
-// set reads a service, which may be nil, and returns the machines whose ports have changed.
-func (x *servers) set(parent catalog.ServiceName, s *catalog.Service) (changed []sidecar.PodName) {
-	var next []routedPort
-	if s != nil {
-		for _, use := range tenancy.GovernedUses(s) {
-			next = append(next, routedPortsOf(parent, use)...)
-		}
-	}
-	old := x.byParent[parent]
-	if slices.Equal(old, next) {
+// RoutesToPods returns the routes of a service that end in a cluster. It leaves out those from a port to itself, because
+// the pods of a Service are found by its selector. s may be nil.
+func RoutesToPods(s *catalog.Service, cluster string) (routes []Route) {
+	if s == nil || len(s.Versions) == 0 {
 		return nil
 	}
-	for _, r := range old {
-		put(x.byBackend, r.backend, slices.DeleteFunc(x.byBackend[r.backend], func(other routedPort) bool { return other == r }))
-	}
-	for _, r := range next {
-		x.byBackend[r.backend] = append(x.byBackend[r.backend], r)
-	}
-	put(x.byParent, parent, next)
-	for _, r := range slices.Concat(old, next) {
-		changed = append(changed, sidecar.PodName{Namespace: r.backend.Namespace, Name: sidecar.MachinePod(r.backend.Name)})
-	}
-	return changed
-}
-
-// routedPortsOf returns a port of a backend, and what each cluster has in its place, which may differ in name or number.
-func routedPortsOf(parent catalog.ServiceName, use catalog.PortUse) []routedPort {
-	merged := routedPort{from: sidecar.Use{Service: parent, Port: use.Port}, backend: use.Version.Name, port: use.VersionPort}
-	all := []routedPort{merged}
-	for _, b := range use.Version.Backends {
-		i := slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool { return p.Name == merged.port.Name })
-		if i < 0 {
-			i = slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool { return p.Number == merged.port.Number })
-		}
-		if i < 0 || b.Set.Ports[i].Protocol != catalog.TCP {
-			continue
-		}
-		own := merged
-		own.port = b.Set.Ports[i]
-		own.isOnly = len(b.Set.Ports) == 1
-		if !slices.Contains(all, own) {
-			all = append(all, own)
+	for _, link := range Governed(s) {
+		itself := !link.IsBackend() && link.VersionPort.Number == link.Port.Number
+		if !itself && slices.ContainsFunc(link.Version.Backends, func(b catalog.Backend) bool { return b.Set.Cluster == cluster }) {
+			routes = append(routes, link.route())
 		}
 	}
-	return all
+	return routes
 }
 
-func put(m map[catalog.ServiceName][]routedPort, name catalog.ServiceName, ports []routedPort) {
-	m[name] = ports
-	if len(ports) == 0 {
-		delete(m, name)
+// RoutesToMachines returns all routes of a service, which may be nil. Each is repeated with what a cluster has in place
+// of the backend's port, which may differ in name or number.
+func RoutesToMachines(s *catalog.Service) (routes []Route) {
+	for _, link := range Governed(s) {
+		merged := link.route()
+		first := len(routes)
+		routes = append(routes, merged)
+		for _, b := range link.Version.Backends {
+			i := slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool { return p.Name == merged.Port.Name })
+			if i < 0 {
+				i = slices.IndexFunc(b.Set.Ports, func(p catalog.Port) bool { return p.Number == merged.Port.Number })
+			}
+			if i < 0 || b.Set.Ports[i].Protocol != catalog.TCP {
+				continue
+			}
+			own := Route{From: merged.From, Backend: merged.Backend, Port: b.Set.Ports[i], isOnly: len(b.Set.Ports) == 1}
+			if !slices.Contains(routes[first:], own) {
+				routes = append(routes, own)
+			}
+		}
 	}
+	return routes
 }
 
-// usesOf returns, in order, the ports of services that govern a port which a machine declares for its service. routed are
-// those that lead to the service, and isOnly is true if the machine declares no other port.
+// UsesOfMachine returns, in order, the uses of a port that a machine declares for its service. routes are those that
+// lead to the service, and isOnly is true if the machine declares no other port.
 //
 // An endpoint may have another number for a port of its service, so the name counts as well as the number. A machine's
 // only port is also accepted under any name, if the service has only one port in its cluster. The service need not exist
 // yet: its policies then apply to the declared port, and so the port is never open before them.
-func usesOf(service catalog.ServiceName, routed []routedPort, declared catalog.Port, isOnly bool) (uses []sidecar.Use) {
-	for _, r := range routed {
-		if r.port.Number == declared.Number || r.port.Name == declared.Name || isOnly && r.isOnly {
-			uses = append(uses, r.from)
+func UsesOfMachine(service catalog.ServiceName, routes []Route, declared catalog.Port, isOnly bool) (uses []Use) {
+	for _, r := range routes {
+		if r.Port.Number == declared.Number || r.Port.Name == declared.Name || isOnly && r.isOnly {
+			uses = append(uses, r.From)
 		}
 	}
-	if !slices.ContainsFunc(uses, func(u sidecar.Use) bool { return u.Service == service }) {
-		uses = append(uses, sidecar.Use{Service: service, Port: declared})
+	if !slices.ContainsFunc(uses, func(u Use) bool { return u.Service == service }) {
+		uses = append(uses, Use{service, declared})
 	}
-	slices.SortFunc(uses, func(a, b sidecar.Use) int {
-		return cmp.Or(a.Service.Compare(b.Service), cmp.Compare(a.Port.Number, b.Port.Number), cmp.Compare(a.Port.Name, b.Port.Name))
-	})
-	return slices.Compact(uses)
+	return SortUses(uses)
+}
+
+// Routes finds routes by their backend. K names a parent. The zero value is empty.
+type Routes[K comparable] struct {
+	byParent map[K][]Route
+	parents  map[catalog.ServiceName]map[K]bool
+}
+
+// Set replaces the routes of a parent, and returns the backends whose routes may have changed.
+func (x *Routes[K]) Set(parent K, next []Route) (changed []catalog.ServiceName) {
+	old := x.byParent[parent]
+	if slices.Equal(old, next) {
+		return nil
+	}
+	if x.byParent == nil {
+		x.byParent = map[K][]Route{}
+		x.parents = map[catalog.ServiceName]map[K]bool{}
+	}
+	delete(x.byParent, parent)
+	for _, r := range old {
+		changed = append(changed, r.Backend)
+		delete(x.parents[r.Backend], parent)
+		if len(x.parents[r.Backend]) == 0 {
+			delete(x.parents, r.Backend)
+		}
+	}
+	for _, r := range next {
+		changed = append(changed, r.Backend)
+		if x.parents[r.Backend] == nil {
+			x.parents[r.Backend] = map[K]bool{}
+		}
+		x.parents[r.Backend][parent] = true
+		x.byParent[parent] = next
+	}
+	return changed
+}
+
+// Parents returns the parents that have routes.
+func (x *Routes[K]) Parents() iter.Seq[K] { return maps.Keys(x.byParent) }
+
+// To returns the routes that lead to a backend, in no order.
+func (x *Routes[K]) To(backend catalog.ServiceName) (routes []Route) {
+	for parent := range x.parents[backend] {
+		for _, r := range x.byParent[parent] {
+			if r.Backend == backend {
+				routes = append(routes, r)
+			}
+		}
+	}
+	return routes
 }

@@ -102,3 +102,14 @@ func (c *Config) ServicePolicy() Effective {
 	}
 	return c.Policy
 }
+
+// WhyRequestsFail says why requests that match the rule fail, or returns "".
+func (r *Rule) WhyRequestsFail() string {
+	if i := slices.IndexFunc(r.Backends, func(b Backend) bool { return b.Weight > 0 && b.Problem != "" }); i >= 0 {
+		return r.Backends[i].Problem
+	}
+	if r.Filters.Redirect == nil && !slices.ContainsFunc(r.Backends, func(b Backend) bool { return b.Weight > 0 }) {
+		return "it has no backend with a weight above zero"
+	}
+	return ""
+}

@@ -109,6 +109,14 @@ func (c *Config) ServiceTelemetry() *EffectiveTelemetry {
 	return c.Telemetry
 }
 
+// ActiveTelemetry returns the settings of [Config.ServiceTelemetry], or nil if Envoy records nothing about the service.
+func (c *Config) ActiveTelemetry() *TelemetrySettings {
+	if t := c.ServiceTelemetry(); t != nil && t.TelemetrySettings != (TelemetrySettings{}) {
+		return &t.TelemetrySettings
+	}
+	return nil
+}
+
 // Validate returns everything that is wrong with a telemetry policy.
 func (t *Telemetry) Validate() []error {
 	var v policyErrors

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
 )
@@ -46,7 +47,7 @@ type Catalog struct {
 	statuses map[catalog.ServiceName][]traffic.Status
 	// spanning are the Services whose routes have a federated service as a backend.
 	spanning set[catalog.ServiceName]
-	routed   routedPorts
+	routes   serverport.Routes[parentKey]
 	remote   federated
 	peers    *sidecar.Peers
 	ranges   ranges
@@ -104,7 +105,6 @@ func New(config Config) *Catalog {
 		policies:    policies{federated: &catalog.Conditions{Region: config.Region}, conditions: &catalog.Conditions{Region: config.Region}},
 		statuses:    map[catalog.ServiceName][]traffic.Status{},
 		spanning:    set[catalog.ServiceName]{},
-		routed:      newRoutedPorts(),
 		remote:      newFederated(),
 		ranges:      newRanges(),
 		stale:       stale{endpoints: set[catalog.ServiceName]{}, traffic: set[catalog.ServiceName]{}, pods: set[*pod]{}},

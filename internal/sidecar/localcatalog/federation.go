@@ -99,7 +99,7 @@ func (c *Catalog) federatedNames() []catalog.ServiceName {
 	for name := range c.objects.byBackend {
 		names.add(catalog.ServiceName(name))
 	}
-	for parent := range c.routed.byParent {
+	for parent := range c.routes.Parents() {
 		names.add(parent.name)
 	}
 	return slices.Collect(maps.Keys(names))
@@ -132,7 +132,7 @@ func (c *Catalog) followService(name catalog.ServiceName) {
 	for importing := range c.byImport[name] {
 		c.stale.traffic.add(importing.Name)
 	}
-	c.setRoutedPorts(parentKey{name, true}, s)
+	c.setRoutes(parentKey{name, true}, s)
 	c.setRemotePods(name, c.remotePodsOf(s))
 	if identities := c.exportedIdentities(s); !slices.Equal(identities, c.remote.exported[name]) {
 		c.remote.exported[name] = identities

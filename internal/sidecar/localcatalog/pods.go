@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 )
 
@@ -150,30 +151,24 @@ func (c *Catalog) rebuildPod(p *pod) {
 
 // portsOf returns the captured ports of a pod, with the services that govern them.
 func (c *Catalog) portsOf(p *Pod) (ports []sidecar.PodPort) {
-	uses := map[uint16][]sidecar.Use{}
+	uses := map[uint16][]serverport.Use{}
 	for _, declared := range p.Ports {
 		uses[declared.Number] = nil
 	}
 	c.eachServicePort(p, func(s *service, port Port, number uint16) {
-		uses[number] = append(uses[number], sidecar.Use{Service: s.Name, Port: port.inCatalog()})
-		uses[number] = append(uses[number], c.routed.to(s.Name, port.Number)...)
+		uses[number] = append(uses[number], serverport.Use{Service: s.Name, Port: port.inCatalog()})
+		for _, route := range c.routes.To(s.Name) {
+			if route.Port.Number == port.Number {
+				uses[number] = append(uses[number], route.From)
+			}
+		}
 	})
 	for _, number := range slices.Sorted(maps.Keys(uses)) {
 		if number != 0 && p.captures(number) {
-			slices.SortFunc(uses[number], compareUses)
-			ports = append(ports, sidecar.PodPort{Number: number, Uses: slices.Compact(uses[number])})
+			ports = append(ports, sidecar.PodPort{Number: number, Uses: serverport.SortUses(uses[number])})
 		}
 	}
 	return ports
-}
-
-func compareUses(a, b sidecar.Use) int {
-	return cmp.Or(
-		a.Service.Compare(b.Service),
-		cmp.Compare(a.Port.Number, b.Port.Number),
-		strings.Compare(a.Port.Name, b.Port.Name),
-		strings.Compare(a.Port.AppProtocol, b.Port.AppProtocol),
-	)
 }
 
 // eachServicePort visits the ports of the Services in a pod's namespace that select it or list its address. number
@@ -193,7 +188,7 @@ func (c *Catalog) eachServicePort(p *Pod, visit func(s *service, port Port, numb
 	for _, address := range p.Addresses {
 		for s := range c.byEndpoint[address] {
 			if s.Name.Namespace != p.Namespace {
-				continue // see package tenancy
+				continue // see package serverport
 			}
 			for _, e := range s.listed[address] {
 				for _, port := range s.Ports {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -51,7 +52,7 @@ func (c *Catalog) rebuildTraffic(name catalog.ServiceName) {
 		s.views = views
 		c.changes.services.add(name)
 	}
-	c.setRoutedPorts(parentKey{name: name}, views[""])
+	c.setRoutes(parentKey{name: name}, views[""])
 	c.rebuildAnswers(s)
 }
 
@@ -135,4 +136,21 @@ func describe(s *catalog.Service) *traffic.Service {
 		out.Clusters = append(out.Clusters, b.Set.Cluster)
 	}
 	return out
+}
+
+// parentKey names a Service, or the federated service of that name.
+type parentKey struct {
+	name      catalog.ServiceName
+	federated bool
+}
+
+// setRoutes records where the routes of a parent lead, because its policies govern the pods of its backends too. s is
+// nil if the parent does not exist.
+func (c *Catalog) setRoutes(parent parentKey, s *catalog.Service) {
+	for _, name := range c.routes.Set(parent, serverport.RoutesToPods(s, c.config.Cluster)) {
+		if backend := c.services[name]; backend != nil {
+			c.markSelectedPods(backend)
+			c.markListedPods(backend)
+		}
+	}
 }

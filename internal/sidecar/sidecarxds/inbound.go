@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -102,7 +103,7 @@ func terminating(name, cluster, secrets, trustDomain string) *listenerv3.FilterC
 	proxy.StatPrefix = "inbound_mtls"
 	proxy.UpstreamConnectMode = tcpv3.UpstreamConnectMode_ON_DOWNSTREAM_TLS_HANDSHAKE
 	proxy.MaxEarlyDataBytes = wrapperspb.UInt32(envoy.InternalBufferKiB << 10)
-	chain := envoy.TerminatingTLS(proxy, secrets, ir.EveryWorkload(trustDomain), sidecar.Protocol)[0]
+	chain := envoy.TerminatingTLS(proxy, secrets, serverport.EveryWorkload(trustDomain), sidecar.Protocol)[0]
 	chain.Name = name
 	if cluster == callersName {
 		chain.Filters = slices.Insert(chain.Filters, 0, passDestination(), envoy.RecordCaller())

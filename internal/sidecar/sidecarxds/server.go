@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -49,25 +50,20 @@ func (s server) ports(v *ir.View, m *translate.Memo) (out []inboundPort) {
 		return withFormerPorts(s.lookup(v).Pod(s.pod.Namespace, s.pod.Name), last)
 	})
 	if pod == nil { // it was deleted just after its sidecar had connected
-		nobody := ir.NewServerPolicy(nil, access.Server{TrustDomain: v.TrustDomain, Callers: []string{}})
-		return []inboundPort{{strict: true, mtls: envoy.ServedPolicy{ServerPolicy: nobody}}}
+		nobody := serverport.Port{TrustDomain: v.TrustDomain}.PolicyFor([]string{})
+		return []inboundPort{{strict: true, mtls: envoy.ServedPolicy{Policy: nobody}}}
 	}
 	cond := s.lookup(v).Conditions()
 	for _, port := range append(slices.Clone(pod.Ports), sidecar.PodPort{}) {
-		in := inboundPort{number: port.Number}
-		var described access.Server
-		described, in.strict = pod.Server(port, cond, v.TrustDomain, s.cluster)
-		for _, scope := range described.Scopes {
-			in.ports = append(in.ports, scope.Port)
-		}
+		governed := serverport.OfSidecar(pod.Namespace, port.Uses, cond, v.TrustDomain, s.cluster)
+		in := inboundPort{number: port.Number, strict: governed.Strict(), ports: governed.ServicePorts()}
 		for _, use := range port.Uses {
 			m.Follow(ir.Topic{Aspect: ir.ConfigOf, Service: use.Service})
 			in.services = append(in.services, v.Local.Service(use.Service, ""), v.Service(use.Service))
 		}
 		in.services = slices.DeleteFunc(in.services, func(s *ir.Service) bool { return s == nil })
-		in.mtls = s.observer.ServedPolicy(ir.NewServerPolicy(cond.Access, described), in.services, in.ports)
-		described.Callers = nil
-		in.plaintext = s.observer.ServedPolicy(ir.NewServerPolicy(cond.Access, described), in.services, in.ports)
+		in.mtls = s.observer.ServedPolicy(governed.Policy(), in.services, in.ports)
+		in.plaintext = s.observer.ServedPolicy(governed.PolicyFor(nil), in.services, in.ports)
 		out = append(out, in)
 	}
 	return out

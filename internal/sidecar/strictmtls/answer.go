@@ -14,7 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/plaintextpb"
-	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/plaintext"
 )
@@ -46,36 +46,36 @@ func (s *Surveyor) answer(ctx context.Context, r *plaintextpb.SurveyRequest) (*p
 
 // addPods examines the pods that the ports lead to, by the cluster IP and by the clusterset IP.
 func (s *Surveyor) addPods(out *plaintextpb.SurveyResponse, name catalog.ServiceName, wanted func(uint16) bool) {
-	var uses []catalog.PortUse
-	services := []*catalog.Service{s.Catalog.Service(name)}
-	if s.Cluster != nil {
-		services = append(services, s.Cluster.Directory.Service(name, ""))
-	}
-	for _, service := range services {
-		if service != nil {
-			uses = append(uses, tenancy.GovernedUses(service)...)
-		}
-	}
-	declared, bare := map[catalog.ServiceName]bool{}, map[string]bool{}
-	for _, use := range uses { // those of the export come first, and only it can declare identities
-		for _, b := range use.Version.Backends {
-			port, exposed := b.Set.Exposes(use.VersionPort)
-			if !exposed || !wanted(use.Port.Number) || b.Set.Cluster != s.Members.Self.Cluster {
+	declared := map[catalog.ServiceName]bool{}
+	bare := map[string]bool{}
+	for _, link := range governedLinks(s.Catalog, s.Directory(), name) { // only an export can declare identities
+		for pool := range link.Pools() {
+			if !wanted(link.Port.Number) || pool.Set.Cluster != s.Members.Self.Cluster {
 				continue
 			}
-			declared[use.Version.Name] = declared[use.Version.Name] || len(b.Set.Identities) > 0
-			for i, e := range b.Set.Endpoints {
+			version := link.Version.Name
+			declared[version] = declared[version] || len(pool.Set.Identities) > 0
+			for e := range pool.Endpoints() {
 				switch {
-				case e.Sidecar != "":
+				case e.Sidecar:
 					out.HasSidecars = true
-				case !declared[use.Version.Name] && !b.Closed(i):
-					bare[s.nameOf(netip.AddrPortFrom(e.Address, e.PortNumber(port)), name.Namespace)] = true
+				case !declared[version] && !e.IsClosed():
+					bare[s.nameOf(e.At, name.Namespace)] = true
 				}
 			}
 		}
 	}
 	names := slices.Sorted(maps.Keys(bare))
 	out.BarePods, out.BarePodCount = names[:min(len(names), maxListed)], uint32(len(names))
+}
+
+// governedLinks returns the links of an exported service, and then those of the Service of that name. directory may be nil.
+func governedLinks(c *catalog.Catalog, directory sidecar.Directory, name catalog.ServiceName) []serverport.Link {
+	links := serverport.Governed(c.Service(name))
+	if directory != nil {
+		links = append(links, serverport.Governed(directory.Service(name, ""))...)
+	}
+	return links
 }
 
 // nameOf returns the pod that has an address, or else the address.

@@ -1,4 +1,4 @@
-package operator
+package strictmtls
 
 import (
 	"context"
@@ -6,10 +6,32 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc/codes"
+
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/rpc"
 )
+
+// maxSuggested is how many names a message lists.
+const maxSuggested = 5
+
+// ErrPodsNotListed is the answer to a command that needs a [Cluster] which is not ready.
+var ErrPodsNotListed = rpc.Error(codes.Unavailable, "UNAVAILABLE", "this replica has not listed the Services and pods of its cluster yet; "+
+	"try again, or see why with: federator check")
+
+// Policies answers "federator mtls".
+type Policies struct {
+	*objectapi.Store
+	// Sidecars may be nil.
+	Sidecars *Surveyor
+	// XDSClients asks all replicas of the region for their clients.
+	XDSClients func(context.Context) []*pb.XDSServer
+}
 
 // mtlsFromClusters returns the Kubernetes clusters' policies that require mTLS, by service.
 func mtlsFromClusters(cond *catalog.Conditions) map[string][]*pb.MTLSSource {
@@ -30,36 +52,39 @@ func mtlsFromClusters(cond *catalog.Conditions) map[string][]*pb.MTLSSource {
 
 // addMTLSSources makes a policy show the combined requirement of all sources. info has the admin's
 // policy, if there is one.
-func (s *Server) addMTLSSources(info *pb.MTLSInfo, cond *catalog.Conditions, sources []*pb.MTLSSource) *pb.MTLSInfo {
+func (s *Policies) addMTLSSources(info *pb.MTLSInfo, cond *catalog.Conditions, sources []*pb.MTLSSource) *pb.MTLSInfo {
 	if len(sources) == 0 {
 		return info
 	}
 	merged := s.describeMTLS(info.GetService(), cond.MTLS[info.GetService()])
-	merged.Callers, merged.Meta, merged.Clusters = info.GetCallers(), info.GetMeta(), sources
+	merged.Callers = info.GetCallers()
+	merged.Meta = info.GetMeta()
+	merged.Clusters = sources
 	return merged
 }
 
-// ListMTLS lists the services that require mTLS.
-func (s *Server) ListMTLS(_ context.Context, r *pb.ListMTLSRequest) (*pb.ListMTLSResponse, error) {
-	cond, all := s.Catalog.Conditions(), map[string]*pb.MTLSInfo{}
+// List lists the services that require mTLS.
+func (s *Policies) List(r *pb.ListMTLSRequest) (*pb.ListMTLSResponse, error) {
+	cond := s.Catalog.Conditions()
+	all := map[string]*pb.MTLSInfo{}
 	sources := mtlsFromClusters(cond)
 	for service := range sources {
 		all[service] = &pb.MTLSInfo{Service: service}
 	}
-	for _, o := range living(s.objects(), catalog.KindMTLS) {
+	for _, o := range objectapi.Living(s.All(), catalog.KindMTLS) {
 		all[o.Name] = s.mtlsInfo(o)
 	}
-	part, next, err := list(r.GetPage(), slices.Sorted(maps.Keys(all)), func(service string) string { return service }, func(service string) *pb.MTLSInfo {
-		return s.addMTLSSources(all[service], cond, sources[service])
-	})
+	name := func(service string) string { return service }
+	describe := func(service string) *pb.MTLSInfo { return s.addMTLSSources(all[service], cond, sources[service]) }
+	part, next, err := objectapi.Page(r.GetPage(), slices.Sorted(maps.Keys(all)), name, describe)
 	return &pb.ListMTLSResponse{Policies: part, NextPage: next}, err
 }
 
-// DeleteMTLS deletes an admin's mTLS policy for a service, and the requirements that remain from
+// Delete deletes an admin's mTLS policy for a service, and the requirements that remain from
 // deleted Kubernetes objects. Nothing else turns mTLS off. It reports the clusters that still require it.
-func (s *Server) DeleteMTLS(ctx context.Context, r *pb.DeleteMTLSRequest) (*pb.DeleteMTLSResponse, error) {
+func (s *Policies) Delete(ctx context.Context, r *pb.DeleteMTLSRequest) (*pb.DeleteMTLSResponse, error) {
 	var keys []catalog.ObjectKey
-	o, notFound := s.object(catalog.KindMTLS, r.GetService())
+	o, notFound := s.Get(catalog.KindMTLS, r.GetService())
 	if notFound == nil {
 		keys = append(keys, o.ObjectKey)
 	}
@@ -74,13 +99,14 @@ func (s *Server) DeleteMTLS(ctx context.Context, r *pb.DeleteMTLSRequest) (*pb.D
 	switch {
 	case len(keys) > 0:
 	case len(out.GetRequiredBy()) > 0:
-		return nil, unmet("REQUIRED_BY_CLUSTER", "%s requires mTLS because of the %s objects in these Kubernetes clusters: %s; delete them there, and then repeat this command",
-			r.GetService(), access.MTLSPolicy, strings.Join(most(out.GetRequiredBy(), maxSuggested), ", "))
+		return nil, apierror.Unmet("REQUIRED_BY_CLUSTER", "%s requires mTLS because of the %s objects in these Kubernetes clusters: %s; "+
+			"delete them there, and then repeat this command",
+			r.GetService(), access.MTLSPolicy, strings.Join(brief.Most(out.GetRequiredBy(), maxSuggested), ", "))
 	default:
 		return nil, notFound
 	}
 	for _, key := range keys {
-		if _, err := s.write(ctx, key, nil); err != nil {
+		if _, err := s.Write(ctx, key, nil); err != nil {
 			return nil, err
 		}
 	}

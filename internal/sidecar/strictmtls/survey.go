@@ -1,5 +1,3 @@
-// Package strictmtls finds out what would fail if ports of a service with sidecars became strict. It asks
-// every replica of the federation for the callers that still use plaintext, and for the pods without a sidecar.
 package strictmtls
 
 import (
@@ -17,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/plaintextpb"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/plaintext"
@@ -53,6 +52,14 @@ type Cluster struct {
 	// Describe asks the API server for a pod, which need not have a sidecar. The workload is KIND/NAME, or
 	// empty. ok is false if there is no such pod, or no answer.
 	Describe func(context.Context, sidecar.PodName) (workload string, address netip.Addr, ok bool)
+}
+
+// Directory returns nil unless the replica serves the sidecars of pods. s may be nil.
+func (s *Surveyor) Directory() sidecar.Directory {
+	if s == nil || s.Cluster == nil {
+		return nil
+	}
+	return s.Cluster.Directory
 }
 
 // Feature returns the service that the other replicas call.
@@ -121,11 +128,8 @@ func (s *Surveyor) ask(ctx context.Context, replica catalog.Replica, r *plaintex
 
 func clustersWithSidecars(s *catalog.Service) map[string]bool {
 	clusters := map[string]bool{}
-	if s == nil {
-		return clusters
-	}
-	for _, use := range s.PortUses() {
-		for _, b := range use.Version.Backends {
+	for _, link := range serverport.Links(s) {
+		for _, b := range link.Version.Backends {
 			if b.Set.HasSidecars() {
 				clusters[b.Set.Cluster] = true
 			}

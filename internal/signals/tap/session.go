@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/xds/ir"
 )
 
@@ -113,20 +113,19 @@ func (s *session) refresh() {
 		if service == nil {
 			continue
 		}
-		for _, use := range service.Input.Service.PortUses() {
-			s.index(use)
+		for _, link := range serverport.Links(service.Input.Service) {
+			s.index(link)
 		}
 	}
 }
 
-func (s *session) index(use catalog.PortUse) {
-	for _, b := range use.Version.Backends {
-		port, exposed := b.Set.Exposes(use.VersionPort)
-		if !exposed || b.Region != s.region {
+func (s *session) index(link serverport.Link) {
+	for pool := range link.Pools() {
+		if pool.Region != s.region {
 			continue
 		}
-		for _, e := range b.Set.Endpoints {
-			s.servers[netip.AddrPortFrom(e.Address, e.PortNumber(port))] = server{use.Version.Name, b.Set.Cluster, use.Port.Number}
+		for e := range pool.Endpoints() {
+			s.servers[e.At] = server{link.Version.Name, pool.Set.Cluster, link.Port.Number}
 		}
 	}
 }
@@ -230,17 +229,14 @@ func (s *session) explainDenial(r *tappb.Request, sentTLS bool, called catalog.S
 }
 
 // decide applies the policies of a service. A sidecar knows a caller's identity also on a permissive port.
-func decide(s *ir.Service, to server, r access.Request, identified bool) access.Decision {
-	service, conditions := s.Input.Service, s.Input.Conditions
-	port := service.TCPPort(to.port)
-	if s.MTLS.Covers(port) {
-		return conditions.Authorize(service, port, to.cluster, r)
-	}
-	if !identified {
+func decide(s *ir.Service, to server, r access.Request, identified bool) serverport.Verdict {
+	service := s.Input.Service
+	port := serverport.OfService(service, service.TCPPort(to.port), s.Input.Conditions, r.TrustDomain, to.cluster)
+	port.Sidecar = true
+	if !identified && !port.Strict() {
 		r.Caller = ""
 	}
-	scope := access.Scope{Service: traffic.Name(service.Name), Port: service.AccessPort(port), Clusters: []string{to.cluster}}
-	return conditions.Access.Decide(scope, r)
+	return port.Decide(r)
 }
 
 // take returns what has been kept since its last call.

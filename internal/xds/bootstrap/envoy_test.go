@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/peering/pb"
@@ -21,9 +21,9 @@ func TestAServedPortKeepsItsSocketWhileAnOlderReplicaMayServeIt(t *testing.T) {
 	older := envoy.Proxy{Serve: map[netip.AddrPort]netip.AddrPort{at: netip.MustParseAddrPort("127.0.0.1:8080")}}
 	mixed := &Config{Servers: []*pb.XDSServer{{ListenerKeepalive: true}, {}}}
 	for name, p := range map[string]envoy.Proxy{"an older bootstrap": older, "a region with an older replica": mixed.withCapabilities(older)} {
-		for _, callers := range [][]string{nil, ir.EveryWorkload("acme.example")} {
+		for _, callers := range [][]string{nil, serverport.EveryWorkload("acme.example")} {
 			found := &listenerv3.Listener{}
-			if err := (envoy.ServedPort{At: at}).Listeners(&p, envoy.ServedPolicy{ServerPolicy: ir.NewServerPolicy(nil, access.Server{Callers: callers})}, "acme.example")[0].Body.UnmarshalTo(found); err != nil {
+			if err := (envoy.ServedPort{At: at}).Listeners(&p, envoy.ServedPolicy{Policy: serverport.Port{}.PolicyFor(callers)}, "acme.example")[0].Body.UnmarshalTo(found); err != nil {
 				t.Fatal(err)
 			}
 			found.FilterChains = nil

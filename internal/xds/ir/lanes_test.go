@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 )
@@ -86,9 +87,10 @@ func TestALaneHasOnePositionOnAHashRing(t *testing.T) {
 
 func TestAServerIsNotMatchedByAnAddressOfAnotherNetwork(t *testing.T) {
 	in := behindGateways(input(backend("a", 1, "h"), backend("b", 2, "h")), 1, 1)
-	guard := newInbound(&catalog.MTLS{}, in.Service, in.Conditions.Topology, trustDomain)
+	in.Conditions.MTLS = map[string]*catalog.MTLS{in.Service.Name.String(): {}}
+	guard := serverport.ServersOf(in.Service.Name, in.Service, in.Conditions, trustDomain, in.Conditions.Topology.Network())
 	for address, want := range map[string]bool{"10.0.1.0:80": true, "10.0.2.0:80": false} {
-		if got := guard.requiresMTLS("spiffe://"+trustDomain+"/ns/other/sa/other", netip.MustParseAddrPort(address)); got != want {
+		if got := guard.RequiresMTLS("spiffe://"+trustDomain+"/ns/other/sa/other", netip.MustParseAddrPort(address)); got != want {
 			t.Errorf("%s requires mTLS: got %v, want %v", address, got, want)
 		}
 	}

@@ -55,12 +55,12 @@ func (v *View) CallerLimits(id string, at netip.AddrPort) (limits []ServerLimit)
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	byService := map[catalog.ServiceName][]ServerLimit{}
-	for name, in := range v.inbounds {
+	for name, servers := range v.servers.Services {
 		s := v.services[name]
-		if s == nil || len(s.Policy.CallerLimits()) == 0 || !in.requiresMTLS(id, at) {
+		if s == nil || len(s.Policy.CallerLimits()) == 0 || !servers.RequiresMTLS(id, at) {
 			continue
 		}
-		if ports, _ := in.portsOf(id, at); !slices.ContainsFunc(ports, func(p access.Port) bool { return p.Protocol == access.TCP }) {
+		if !slices.ContainsFunc(servers.PortsOf(id, at), func(p access.Port) bool { return p.Protocol == access.TCP }) {
 			byService[name] = s.ServerLimits()
 		}
 	}
@@ -100,12 +100,4 @@ func limitsCallers(policies *access.Set, s *catalog.Service) bool {
 		}
 	}
 	return limits(s)
-}
-
-// telemetryOf returns nil if Envoy records nothing about a service.
-func telemetryOf(config *traffic.Config) *traffic.TelemetrySettings {
-	if t := config.ServiceTelemetry(); t != nil && t.TelemetrySettings != (traffic.TelemetrySettings{}) {
-		return &t.TelemetrySettings
-	}
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 )
@@ -74,12 +75,13 @@ func newService(in locality.Input, scope, trustDomain string, now time.Time) *Se
 	s.CompileRules(in.Service.Traffic, now)
 	s.addShares(in.Service.Traffic)
 	s.limitEjection(trustDomain)
-	s.Telemetry, s.SeparateNetworks = telemetryOf(in.Service.Traffic), in.Conditions.Topology.Separate()
+	s.Telemetry = in.Service.Traffic.ActiveTelemetry()
+	s.SeparateNetworks = in.Conditions.Topology.Separate()
 	s.Sidecars = sidecarIdentities(in.Service, trustDomain)
 	s.OnlySidecars = len(s.Sidecars) > 0 && !hasEndpointWithoutSidecar(in.Service)
 	if s.MTLS != nil {
 		s.LimitsCallers = limitsCallers(in.Conditions.Access, in.Service)
-		s.Servers = SortedOrDenyAll(serverIdentities(in.Service, trustDomain), trustDomain)
+		s.Servers = serverport.SortedOrDenyAll(serverIdentities(in.Service, trustDomain), trustDomain)
 	}
 	return s
 }

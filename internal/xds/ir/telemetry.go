@@ -1,7 +1,6 @@
 package ir
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -44,20 +43,9 @@ func (v *View) ObservedAmong(patterns []string) (all []*Service) {
 	return all
 }
 
-// TelemetryAt returns the service whose telemetry a server records, its settings, and the ports that lead to the
-// server. The settings are nil if there is no such service. A policy applies only to servers that run in its own
-// namespace. If several services share the port, the first by name decides.
+// TelemetryAt is [serverport.Index.TelemetryAt] for the servers of this region.
 func (v *View) TelemetryAt(id string, at netip.AddrPort) (catalog.ServiceName, *traffic.TelemetrySettings, []access.Port) {
-	_, namespace := WorkloadName(id)
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	for _, name := range slices.SortedFunc(maps.Keys(v.observed), catalog.ServiceName.Compare) {
-		if name.Namespace != namespace {
-			continue
-		}
-		if ports, _ := v.inbounds[name].portsOf(id, at); len(ports) > 0 {
-			return name, v.observed[name], ports
-		}
-	}
-	return catalog.ServiceName{}, nil, nil
+	return v.servers.TelemetryAt(id, at)
 }

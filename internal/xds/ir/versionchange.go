@@ -1,11 +1,10 @@
 package ir
 
 import (
-	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/tenancy"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 )
@@ -27,7 +26,7 @@ func nextService(in locality.Input, previous *Service, scope, trustDomain string
 	s := newService(in, scope, trustDomain, now)
 	if now.Before(until) {
 		s.joining, s.expires = joining, earliest(s.expires, until)
-		s.Servers = SortedOrDenyAll(append(s.Servers, serverIdentities(latest, trustDomain)...), trustDomain)
+		s.Servers = serverport.SortedOrDenyAll(append(s.Servers, serverIdentities(latest, trustDomain)...), trustDomain)
 	}
 	s.followSplitChange(previous, now)
 	s.keepFormerServers(previous, trustDomain, now)
@@ -46,9 +45,9 @@ func joiningVersions(in locality.Input, previous *Service, now time.Time) (joini
 		known[version.Name] = true
 	}
 	joining = map[catalog.ServiceName]time.Time{}
-	for _, use := range tenancy.GovernedUses(in.Service) {
-		name := use.Version.Name
-		if known[name] || !policy.Covers(use.Port) || in.Conditions.MTLS[name.String()].Covers(use.VersionPort) {
+	for _, link := range serverport.Governed(in.Service) {
+		name := link.Version.Name
+		if known[name] || !link.RejectsDirectCalls(in.Conditions.MTLS) {
 			continue
 		}
 		if joining[name] = previous.joining[name]; joining[name].IsZero() {
@@ -72,30 +71,4 @@ func withRoutesOf(previous, latest *catalog.Service) *catalog.Service {
 		s.Versions[target] = version
 	}
 	return &s
-}
-
-// keepFormerGroups lets the servers of a backend require mTLS for [RemovalTimeout] after it has left
-// the routes of a service. It returns when the first of them stops, or zero.
-func (in *inbound) keepFormerGroups(previous *inbound, service catalog.ServiceName, policy *catalog.MTLS, now time.Time) (expires time.Time) {
-	if previous == nil {
-		return expires
-	}
-	current := in.groups
-	for _, g := range previous.groups {
-		if !g.mtls || g.version == service || !policy.Covers(catalog.Port{Protocol: catalog.TCP, Number: g.port.Number}) {
-			continue
-		}
-		if slices.ContainsFunc(current, func(c serverGroup) bool {
-			return c.version == g.version && c.cluster == g.cluster && c.port.Number == g.port.Number
-		}) {
-			continue
-		}
-		if g.until.IsZero() {
-			g.until = now.Add(RemovalTimeout)
-		}
-		if now.Before(g.until) {
-			in.groups, expires = append(in.groups, g), earliest(expires, g.until)
-		}
-	}
-	return expires
 }

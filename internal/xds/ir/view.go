@@ -64,7 +64,7 @@ type View struct {
 func NewView(c *catalog.Catalog, trustDomain string) *View {
 	return &View{
 		Catalog: c, Follower: follow.New(c, follow.SameForClients), TrustDomain: trustDomain,
-		rebuildAt: map[catalog.ServiceName]time.Time{}, services: map[catalog.ServiceName]*Service{}, inboundView: newInboundView(),
+		rebuildAt: map[catalog.ServiceName]time.Time{}, services: map[catalog.ServiceName]*Service{}, inboundView: newInboundView(trustDomain),
 		dormant: map[catalog.ServiceName]dormantService{}, Gateways: newGatewayView(c),
 	}
 }

@@ -179,7 +179,7 @@ func (a *instance) forwardListener(at netip.AddrPort) *translate.Resource {
 // serveListeners returns the listeners of a port that Envoy serves. The first one accepts the
 // connections, and is drained when Envoy's own identity is removed from the service.
 func (a *instance) serveListeners(at netip.AddrPort) []*translate.Resource {
-	policy := ServedPolicy{ServerPolicy: a.view.PolicyOf(a.Identity, a.EndpointAt(at), false)}
+	policy := ServedPolicy{Policy: a.view.PolicyOf(a.Identity, a.EndpointAt(at), false)}
 	policy.enforce(a.view.CallerLimits(a.Identity, a.EndpointAt(at)))
 	policy.telemetry = a.serverTelemetry(at)
 	if a.signals {

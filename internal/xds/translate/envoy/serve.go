@@ -24,6 +24,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -118,7 +119,7 @@ func (s ServedPort) tlsAddress() *corev3.Address {
 func (s ServedPort) tlsListener(secrets, trustDomain string) *translate.Resource {
 	proxy := TCPProxy(s.callersName())
 	proxy.UpstreamConnectMode, proxy.MaxEarlyDataBytes = tcpv3.UpstreamConnectMode_ON_DOWNSTREAM_TLS_HANDSHAKE, wrapperspb.UInt32(InternalBufferKiB<<10)
-	chains := TerminatingTLS(proxy, secrets, ir.EveryWorkload(trustDomain))
+	chains := TerminatingTLS(proxy, secrets, serverport.EveryWorkload(trustDomain))
 	chains[0].Filters = slices.Insert(chains[0].Filters, 0, RecordCaller())
 	return translate.Encode(s.tlsName(), &listenerv3.Listener{
 		Name: s.tlsName(), Address: s.tlsAddress(), EnableReusePort: wrapperspb.Bool(false), FilterChains: chains,
@@ -303,7 +304,7 @@ func ListenerCluster(name string, listener *endpointv3.Endpoint) *clusterv3.Clus
 
 // ServedPolicy is what Envoy enforces and records on one port.
 type ServedPolicy struct {
-	ir.ServerPolicy
+	serverport.Policy
 	// telemetry is nil if it records nothing.
 	telemetry *serverTelemetry
 	// limited is true if Envoy enforces rate limits, and regional if the replicas count some of them.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -113,8 +114,8 @@ func (a Observer) DialedRoutes(s *ir.Service, p catalog.Port, name, zone, cluste
 
 // ServedPolicy returns what a sidecar enforces and records for some callers of a port. services are those whose
 // requests reach the port, and ports are the ports of these.
-func (a Observer) ServedPolicy(policy ir.ServerPolicy, services []*ir.Service, ports []access.Port) ServedPolicy {
-	served := ServedPolicy{ServerPolicy: policy}
+func (a Observer) ServedPolicy(policy serverport.Policy, services []*ir.Service, ports []access.Port) ServedPolicy {
+	served := ServedPolicy{Policy: policy}
 	served.enforce(CallerLimits(services, ports))
 	if s := ObservedService(services); s != nil {
 		served.telemetry = a.ofServer(s.Name, s.Telemetry, ports)
@@ -124,7 +125,7 @@ func (a Observer) ServedPolicy(policy ir.ServerPolicy, services []*ir.Service, p
 
 // AllowsAll reports whether the policy lets every caller that it describes send anything.
 func (p ServedPolicy) AllowsAll(trustDomain string) bool {
-	everyone := p.Table.ClassOf(ir.EveryWorkload(trustDomain)[0])
+	everyone := p.Table.ClassOf(serverport.EveryWorkload(trustDomain)[0])
 	restricts := func(c access.Class) bool { return c.Denied || c.NeedsHTTP() }
 	return !p.limited && !everyone.Denied && !slices.ContainsFunc(p.Table, restricts)
 }

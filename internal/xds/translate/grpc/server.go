@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/xds/translate"
 )
 
@@ -22,7 +22,7 @@ import (
 // The RBAC filter is present even if every workload may call. A server without xDS credentials
 // ignores the TLS settings, and would otherwise serve everyone in plaintext. The filter is not
 // optional, so a server that cannot enforce it rejects the listener.
-func grpcServerListener(name string, at *corev3.Address, policy ir.ServerPolicy, inListener access.Table) *listenerv3.Listener {
+func grpcServerListener(name string, at *corev3.Address, policy serverport.Policy, inListener access.Table) *listenerv3.Listener {
 	manager := &hcmv3.HttpConnectionManager{
 		StatPrefix:     "server",
 		RouteSpecifier: &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: grpcServerRoutes(name, nil)},
@@ -40,7 +40,7 @@ func grpcServerListener(name string, at *corev3.Address, policy ir.ServerPolicy,
 }
 
 // needsRoutes reports whether a gRPC server has anything to enforce.
-func needsRoutes(p *ir.ServerPolicy) bool {
+func needsRoutes(p *serverport.Policy) bool {
 	return p.Callers != nil || p.Table[0].Denied || p.Table[0].NeedsHTTP()
 }
 

@@ -10,6 +10,7 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -48,7 +49,7 @@ func (b serverBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Resourc
 
 // listener drains the server's connections when a caller loses access or the server's own
 // identity is removed. The routes alone would deny new calls, but let open streams continue.
-func (b serverBuilder) listener(v *ir.View, policy ir.ServerPolicy) *translate.Resource {
+func (b serverBuilder) listener(v *ir.View, policy serverport.Policy) *translate.Resource {
 	build := func(revocations int) *listenerv3.Listener {
 		var inListener access.Table
 		if b.nodeJS {

@@ -1,0 +1,36 @@
+package operator
+
+import (
+	"context"
+
+	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/explain"
+	"github.com/federator/federator/peering/pb"
+)
+
+func (s *Server) explainer() *explain.Explainer {
+	e := &explain.Explainer{
+		Self:        s.Self,
+		TrustDomain: s.TrustDomain,
+		Zone:        s.Zone,
+		Catalog:     s.Catalog,
+		Known:       s.Known,
+		Now:         s.Now,
+		XDSClients:  s.xdsClients,
+		Ingress:     s.Ingress,
+		VIPs:        s.VIPs,
+		Ramp:        s.Ramp,
+	}
+	if s.Sidecars != nil {
+		e.Cluster = s.Sidecars.Cluster
+	}
+	return e
+}
+
+// Resolve explains where the clients in a locality are sent.
+func (s *Server) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
+	return s.explainer().Resolve(r)
+}
+
+// RoutesServer returns the service behind "federator resolve --path".
+func (s *Server) RoutesServer() routespb.RoutesServer { return s.explainer() }

@@ -1,0 +1,102 @@
+package explain
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/ingress/ingresscheck"
+	"github.com/federator/federator/internal/policy/serverport"
+	"github.com/federator/federator/internal/region/membership"
+	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/strictmtls"
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/peering/pb"
+)
+
+// maxSuggested is how many names a message lists.
+const maxSuggested = 5
+
+// Explainer answers "federator resolve" and "federator explain" for one replica. It is safe for concurrent use.
+type Explainer struct {
+	routespb.UnimplementedRoutesServer
+
+	Self        catalog.Replica
+	TrustDomain string
+	// Zone is the DNS zone.
+	Zone    string
+	Catalog *catalog.Catalog
+	Known   *membership.Members
+	Now     func() time.Time
+	// XDSClients asks all replicas of the region for their clients.
+	XDSClients func(context.Context) []*pb.XDSServer
+
+	// Cluster is nil unless the replica serves the sidecars of pods.
+	Cluster *strictmtls.Cluster
+	// Ingress may be nil.
+	Ingress *ingresscheck.Gateways
+	// VIPs returns the clusterset IPs of a service. It is nil outside Kubernetes.
+	VIPs func(catalog.ServiceName) []netip.Addr
+	// Ramp returns the share of a service's recovering capacity that DNS currently uses. It may be nil.
+	Ramp func(catalog.ServiceName) locality.Factors
+}
+
+// servers finds the ports of servers for one explanation.
+type servers struct {
+	serverport.Federation
+	cluster string
+	// directory has the pods of that cluster. It may be nil.
+	directory sidecar.Directory
+	// replicas asks the region's replicas for their xDS clients, once.
+	replicas func() []*pb.XDSServer
+}
+
+func (s *Explainer) newServers(ctx context.Context) *servers {
+	replicas := sync.OnceValue(func() []*pb.XDSServer { return s.XDSClients(ctx) })
+	out := &servers{cluster: s.Self.Cluster, replicas: replicas, Federation: serverport.Federation{
+		Services:    s.Catalog.Services(),
+		Conditions:  s.Catalog.Conditions(),
+		TrustDomain: s.TrustDomain,
+		Region:      s.Self.Region,
+		Running:     sync.OnceValue(func() serverport.Running { return feature.KnownXDSServers(replicas()) }),
+	}}
+	if s.Cluster != nil && s.Cluster.Directory.Ready() {
+		out.directory = s.Cluster.Directory
+	}
+	return out
+}
+
+// mayEnforce is true for a sidecar, for a connected xDS server, and for a server in another region that declares an identity.
+func (s *servers) mayEnforce(e serverport.Endpoint) bool {
+	return e.Sidecar || len(e.Set.Identities) > 0 && e.Region != s.Region || s.Running().Enforces(e)
+}
+
+// portsAt returns the ports that an endpoint may have, for a caller in a namespace.
+func (s *servers) portsAt(e serverport.Endpoint, namespace string) []serverport.Port {
+	if !e.Sidecar {
+		return s.At(e)
+	}
+	if e.Set.Cluster == s.cluster {
+		if port, found := s.podPort(e.At, namespace); found {
+			return []serverport.Port{port}
+		}
+	}
+	return []serverport.Port{s.OfPool(e.Pool)}
+}
+
+// podPort returns the port of a pod with a sidecar in this replica's cluster, or false.
+func (s *servers) podPort(at netip.AddrPort, namespace string) (serverport.Port, bool) {
+	if s.directory == nil {
+		return serverport.Port{}, false
+	}
+	name := s.directory.Destination(at, namespace).Pod
+	pod := s.directory.Pod(name.Namespace, name.Name)
+	if pod == nil {
+		return serverport.Port{}, false
+	}
+	return serverport.OfSidecar(pod.Namespace, pod.Port(at.Port()).Uses, s.directory.Conditions(), s.TrustDomain, s.cluster), true
+}

@@ -1,0 +1,86 @@
+package ir
+
+import (
+	"net/netip"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/serverport"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/locality"
+)
+
+// inboundView is the part of the view that servers depend on. The view's mutex guards it.
+type inboundView struct {
+	servers serverport.Index
+	// observed has the services with telemetry.
+	observed map[catalog.ServiceName]*traffic.TelemetrySettings
+}
+
+func newInboundView(trustDomain string) inboundView {
+	return inboundView{
+		servers: serverport.Index{
+			TrustDomain: trustDomain,
+			Conditions:  &catalog.Conditions{},
+			Services:    map[catalog.ServiceName]*serverport.Servers{},
+		},
+		observed: map[catalog.ServiceName]*traffic.TelemetrySettings{},
+	}
+}
+
+// addInboundNames adds the services that have or had a policy, even if they are not exported.
+func (v *View) addInboundNames(names map[catalog.ServiceName]bool) {
+	for name := range v.servers.Services {
+		names[name] = true
+	}
+	for written := range v.Follower.Conditions().MTLS {
+		if name, err := catalog.ParseServiceName(written); err == nil {
+			names[name] = true
+		}
+	}
+}
+
+// updateInbound applies the current policy of a service, after the service itself was updated.
+// It adds the topics that this affects to changed, and returns when to call it again, or zero.
+func (v *View) updateInbound(name catalog.ServiceName, in locality.Input, now time.Time, changed map[Topic]bool) (again time.Time) {
+	previous := v.servers.Services[name]
+	next := serverport.ServersOf(name, in.Service, in.Conditions, v.TrustDomain, in.Conditions.Topology.Network())
+	if next != nil {
+		again = next.KeepFormer(previous, name, now, RemovalTimeout)
+	}
+	clustersMayDiffer := in.Conditions.Access != nil && in.Conditions != v.servers.Conditions
+	if !reflect.DeepEqual(previous, next) || clustersMayDiffer || next != nil && changed[Topic{Aspect: ConfigOf, Service: name}] {
+		changed[Topic{Aspect: AnyInbound}] = true
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	Put(v.servers.Services, name, next)
+	v.updateObserved(name, next.Telemetry(), changed)
+	v.servers.Conditions = in.Conditions
+	v.servers.Region = in.Conditions.Region
+	return again
+}
+
+// PolicyOf returns what all policies of a server allow together.
+func (v *View) PolicyOf(id string, at netip.AddrPort, grpc bool) serverport.Policy {
+	v.mu.RLock()
+	port := v.servers.At(id, at)
+	v.mu.RUnlock()
+	port.GRPC = grpc
+	return port.Policy()
+}
+
+// RejectsServer reports whether a server belongs to a service whose clients do not accept its
+// identity. A service that is not exported at the moment rejects no server.
+func (v *View) RejectsServer(id string, at netip.AddrPort) bool {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for name, servers := range v.servers.Services {
+		if s := v.services[name]; s != nil && servers.RequiresMTLS(id, at) && !slices.Contains(s.Servers, id) {
+			return true
+		}
+	}
+	return false
+}
