@@ -16,11 +16,10 @@ import (
 var problemComment = regexp.MustCompile(`(?s)^Problems? ([a-z, -]+?)(?: \((.*?)\))?: (.*)`)
 
 func TestTheReferenceOfProblemsIsCurrent(t *testing.T) {
-	ofReplicas := filesWithChecks(t)
+	ofReplicas, ofClusters := filesWithChecks(t)
 	table := problemTable(t, ofReplicas, append(problems(ofReplicas), builtCodes()...), manual.Header("code", "severity", "meaning"))
 	manual.Generated(t, "problems.md", "replicas", table, *update)
 
-	ofClusters := packages(t)["../kube/link"]
 	table = problemTable(t, ofClusters, notedCodes(ofClusters), manual.Header("code", "meaning"))
 	manual.Generated(t, "problems.md", "clusters", table, *update)
 }
@@ -50,25 +49,33 @@ func problemTable(t *testing.T, files []*ast.File, codes []string, header string
 	return header
 }
 
-// filesWithChecks returns the sources of package diagnose, and the files that use package feature.
-func filesWithChecks(t *testing.T) (files []*ast.File) {
-	isFeature := func(i *ast.ImportSpec) bool { return strings.HasSuffix(text(i.Path), "/internal/feature") }
+// filesWithChecks returns the sources of packages diagnose and link, and the files that use their mechanisms.
+func filesWithChecks(t *testing.T) (ofReplicas, ofClusters []*ast.File) {
 	for dir, all := range packages(t) {
 		for _, f := range all {
-			if dir == "../federation/internal/diagnose" || slices.ContainsFunc(f.Imports, isFeature) {
-				files = append(files, f)
+			uses := func(pkg string) bool {
+				return slices.ContainsFunc(f.Imports, func(i *ast.ImportSpec) bool { return strings.HasSuffix(text(i.Path), pkg) })
+			}
+			switch {
+			case dir == "../kube/link", dir == "../internal/kube/installed", uses("/internal/kube/installed"):
+				ofClusters = append(ofClusters, f)
+			case dir == "../federation/internal/diagnose", uses("/internal/feature"):
+				ofReplicas = append(ofReplicas, f)
 			}
 		}
 	}
-	return files
+	return ofReplicas, ofClusters
 }
 
-// notedCodes returns the codes in calls such as l.note(warning, "code", ...).
+// notedCodes returns the codes in calls such as e.Note(feature.Warning, "code", expected, found, action).
 func notedCodes(files []*ast.File) (codes []string) {
 	for _, f := range files {
 		ast.Inspect(f, func(n ast.Node) bool {
-			if call, is := n.(*ast.CallExpr); is && called(call) == "note" && len(call.Args) > 1 && text(call.Args[1]) != "" {
-				codes = append(codes, text(call.Args[1]))
+			call, is := n.(*ast.CallExpr)
+			if is && slices.Contains([]string{"Note", "note", "noteIn"}, called(call)) && len(call.Args) > 4 {
+				if code := text(call.Args[len(call.Args)-4]); code != "" {
+					codes = append(codes, code)
+				}
 			}
 			return true
 		})

@@ -3,6 +3,9 @@ package feature
 import (
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/pb"
@@ -39,6 +42,11 @@ type Examination struct {
 	Problems []Problem
 }
 
+// Note adds a problem that has neither a subject nor a scope of its own.
+func (e *Examination) Note(severity, code, expected, found, action string) {
+	e.Problems = append(e.Problems, Problem{Severity: severity, Code: code, Expected: expected, Found: found, Action: action})
+}
+
 // Area places an examination in the list of what was checked. Within an area, features keep their order.
 type Area int
 
@@ -70,3 +78,40 @@ type Problem struct {
 	Since                   time.Time
 	Affects                 Scope
 }
+
+// SameAs reports whether two problems say the same.
+func (p Problem) SameAs(o Problem) bool {
+	return p.Severity == o.Severity && p.Code == o.Code && p.Subject == o.Subject && p.Found == o.Found && p.Action == o.Action
+}
+
+// Proto converts a problem that the named examination found.
+func (p Problem) Proto(check string) *pb.Problem {
+	out := &pb.Problem{
+		Severity: p.Severity, Code: p.Code, Subject: p.Subject,
+		Expected: p.Expected, Found: p.Found, Action: p.Action, Since: Timestamp(p.Since), Check: check,
+		Regions: p.Affects.Regions, Clusters: p.Affects.Clusters, Objects: p.Affects.Objects,
+	}
+	for _, name := range p.Affects.Services {
+		out.Services = append(out.Services, name.String())
+	}
+	return out
+}
+
+// Timestamp converts a time to protobuf. The zero time becomes nil.
+func Timestamp(t time.Time) *timestamppb.Timestamp {
+	if t.IsZero() {
+		return nil
+	}
+	return timestamppb.New(t)
+}
+
+// Duration converts a duration to protobuf. Zero becomes nil.
+func Duration(d time.Duration) *durationpb.Duration {
+	if d == 0 {
+		return nil
+	}
+	return durationpb.New(d)
+}
+
+// IsAvailable reports whether an endpoint with this health can receive traffic.
+func IsAvailable(h catalog.Health) bool { return h == catalog.Healthy || h == catalog.Degraded }

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/corefile"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -23,17 +24,17 @@ const managedBy = "app.kubernetes.io/managed-by"
 // ChangeDNS applies a change. It fails if the ConfigMap was modified after the change was
 // planned.
 func ChangeDNS(ctx context.Context, c *laptop.Cluster, change Change) error {
-	system, at := c.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem), commandTargetOf(c)
+	system, at := c.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem), installed.TargetOf(c)
 	if change.Create {
 		_, err := system.Create(ctx, &corev1.ConfigMap{
 			ObjectMeta: metav1.ObjectMeta{Name: change.ConfigMap, Labels: map[string]string{managedBy: "federator"}},
 			Data:       map[string]string{change.Key: change.After},
 		}, metav1.CreateOptions{FieldManager: fieldManager})
-		return at.refusal(err, inSystem("create"))
+		return refusal(at, err, inSystem("create"))
 	}
 	found, err := system.Get(ctx, change.ConfigMap, metav1.GetOptions{})
 	if err != nil {
-		return at.refusal(err, inSystem("get"))
+		return refusal(at, err, inSystem("get"))
 	}
 	if found.Data[change.Key] != change.Before {
 		return fmt.Errorf("ConfigMap kube-system/%s was changed meanwhile by another client; nothing was changed by this command, so run it again", change.ConfigMap)
@@ -42,7 +43,7 @@ func ChangeDNS(ctx context.Context, c *laptop.Cluster, change Change) error {
 		delete(found.Data, change.Key)
 		if len(found.Data)+len(found.BinaryData) == 0 && found.Labels[managedBy] == "federator" {
 			err := system.Delete(ctx, change.ConfigMap, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &found.UID, ResourceVersion: &found.ResourceVersion}})
-			return at.refusal(err, inSystem("delete"))
+			return refusal(at, err, inSystem("delete"))
 		}
 	} else {
 		if found.Data == nil {
@@ -53,7 +54,7 @@ func ChangeDNS(ctx context.Context, c *laptop.Cluster, change Change) error {
 	// The update carries the resourceVersion that was read, so that a concurrent change is not
 	// lost.
 	_, err = system.Update(ctx, found, metav1.UpdateOptions{FieldManager: fieldManager})
-	return at.refusal(err, inSystem("update"))
+	return refusal(at, err, inSystem("update"))
 }
 
 // ErrUnseen means that the reload of CoreDNS cannot be observed.
@@ -108,8 +109,8 @@ func (r *Reading) look(ctx context.Context, c *laptop.Cluster) (map[string]int, 
 		good := []byte("Reloading complete")
 		out[p.Name] = bytes.Count(log, good)
 		if rest := log[max(0, bytes.LastIndex(log, good)):]; r.sees && bytes.Contains(rest, []byte("Corefile changed but reload failed")) {
-			at := commandTargetOf(c)
-			return nil, fmt.Errorf("%w: see %s; to undo the change, run %s", errRefused, at.kubectl("-n kube-system logs "+p.Name), at.federator("dns remove", ""))
+			at := installed.TargetOf(c)
+			return nil, fmt.Errorf("%w: see %s; to undo the change, run %s", errRefused, at.Kubectl("-n kube-system logs "+p.Name), at.Federator("dns remove", ""))
 		}
 	}
 	return out, nil

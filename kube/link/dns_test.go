@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/kube/installed"
 )
 
 const plainCorefile = ".:53 {\n    errors\n    reload\n}\n"
@@ -31,7 +33,7 @@ func TestWhereTheZoneGoesIntoAClustersDNS(t *testing.T) {
 		"something else":                     {DNSFacts{Missing: true}, "", "no ConfigMap kube-system/coredns", "", ""},
 		"not to be seen":                     {DNSFacts{Problem: "forbidden"}, "", "forbidden", "", ""},
 	} {
-		test.f.Service, test.f.at = here, commandTarget{"west", "fed"}
+		test.f.Service, test.f.at = here, installed.Target{Context: "west", Namespace: "fed"}
 		c, err := PlanDNS(test.f, DefaultZone)
 		if test.err != "" {
 			if err == nil || !strings.Contains(err.Error(), test.err) {
@@ -64,7 +66,7 @@ func TestWhereTheZoneGoesIntoAClustersDNS(t *testing.T) {
 			t.Errorf("%s: out again: %v, %+v", name, err, out)
 		}
 	}
-	if _, err := PlanDNS(DNSFacts{at: commandTarget{"west", "fed"}, Corefile: plainCorefile}, DefaultZone); err == nil || !strings.Contains(err.Error(), "federator install --context west --federator-namespace fed") {
+	if _, err := PlanDNS(DNSFacts{at: installed.Target{Context: "west", Namespace: "fed"}, Corefile: plainCorefile}, DefaultZone); err == nil || !strings.Contains(err.Error(), "federator install --context west --federator-namespace fed") {
 		t.Errorf("without a Service: %v", err)
 	}
 	if c, err := PlanNoDNS(DNSFacts{Corefile: plainCorefile}); err != nil || !c.None() {

@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/corefile"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -31,7 +32,7 @@ const (
 
 // DNSFacts describe a cluster's DNS configuration.
 type DNSFacts struct {
-	at commandTarget
+	at installed.Target
 	// Problem says why the configuration cannot be read. The other fields are then empty.
 	Problem string
 	// Missing is true if there is no ConfigMap coredns. Other then names the DNS server that
@@ -56,7 +57,7 @@ type DNSFacts struct {
 
 // lookDNS collects the facts about a cluster's DNS.
 func lookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
-	f := DNSFacts{at: commandTargetOf(c)}
+	f := DNSFacts{at: installed.TargetOf(c)}
 	system := c.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	found, err := system.Get(ctx, dnsName, metav1.GetOptions{})
 	switch {
@@ -66,7 +67,7 @@ func lookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
 			f.Other = "kube-dns"
 		}
 	case err != nil:
-		f.Problem = f.at.refusal(err, inSystem("get")).Error()
+		f.Problem = refusal(f.at, err, inSystem("get")).Error()
 		return f
 	default:
 		f.Corefile = found.Data[dnsKey]
@@ -85,7 +86,7 @@ func lookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
 	case err == nil:
 		f.Service = addressesOf(s)
 	case !apierrors.IsNotFound(err):
-		f.Unseen = f.at.refusal(err, Right{Verb: "get", Resource: "services", Namespace: c.Namespace}).Error()
+		f.Unseen = refusal(f.at, err, Right{Verb: "get", Resource: "services", Namespace: c.Namespace}).Error()
 	}
 	return f
 }
@@ -158,7 +159,7 @@ func PlanDNS(f DNSFacts, zone string) (Change, error) {
 		return Change{}, fmt.Errorf("cannot read the Service federator-dns, which is the target of the forwarding rule: %s", f.Unseen)
 	}
 	if len(f.Service) == 0 {
-		return Change{}, fmt.Errorf("there is no Service federator-dns with an address in this cluster; install federator first: %s", f.at.federator("install", ""))
+		return Change{}, fmt.Errorf("there is no Service federator-dns with an address in this cluster; install federator first: %s", f.at.Federator("install", ""))
 	}
 	s := f.stub(zone)
 	c := Change{ConfigMap: dnsName, Key: dnsKey, Before: f.Corefile, Warnings: f.warnings(zone)}
@@ -198,7 +199,7 @@ func (f *DNSFacts) warnings(zone string) []string {
 		out = append(out, fmt.Sprintf("this cluster has NodeLocal DNSCache, which forwards only the cluster's own domain to CoreDNS: add a block for %s to its ConfigMap kube-system/node-local-dns too, with forward . %s", zone, joinAddresses(f.Service)))
 	}
 	if parsed, err := corefile.Parse(f.Corefile); err == nil && !parsed.Reloads() {
-		out = append(out, "the Corefile has no reload plugin, so restart CoreDNS to apply the change: "+f.at.kubectl("-n kube-system rollout restart deployment coredns"))
+		out = append(out, "the Corefile has no reload plugin, so restart CoreDNS to apply the change: "+f.at.Kubectl("-n kube-system rollout restart deployment coredns"))
 	}
 	return out
 }
@@ -240,4 +241,30 @@ func PlanNoDNS(f DNSFacts) (Change, error) {
 		return Change{}, fmt.Errorf("ConfigMap kube-system/%s: %w; nothing was changed", dnsName, err)
 	}
 	return Change{ConfigMap: dnsName, Key: dnsKey, Before: f.Corefile, After: after}, nil
+}
+
+// Problems dns-zone, dns-node-local: CoreDNS does not [forward the zone](kubernetes.md#4-forward-the-dns-zone) to federator, or pods use
+// NodeLocal DNSCache.
+
+// examine reports whether the cluster's DNS forwards the zone to federator. served is the zone of the replicas, or "".
+func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
+	if f.usable() != nil {
+		return
+	}
+	zone := DefaultZone
+	if served != "" {
+		zone = strings.TrimSuffix(served, ".")
+	}
+	switch has, right := f.Has(zone); {
+	case !has:
+		l.noteIn(checksDNS, info, "dns-zone", "the cluster's DNS to forward "+zone, "no forwarding rule, so pods cannot resolve the names of exported services", at.Federator("dns install", ""))
+	case f.Unseen != "": // where it is to lead
+	case !right && f.lacksCache(zone):
+		l.noteIn(checksDNS, info, "dns-zone", "a forwarding rule that keeps answering while the replicas are down", "the rule of an earlier release, which has no cache",
+			"run "+at.Federator("dns install", "")+" again")
+	case !right:
+		l.noteIn(checksDNS, warning, "dns-zone", "the cluster's DNS to forward "+zone+" to "+joinAddresses(f.Service), "it forwards the zone to another address", "run "+at.Federator("dns install", "")+" again")
+	case f.NodeLocal:
+		l.noteIn(checksDNS, info, "dns-node-local", "pods that send their DNS queries to CoreDNS", "pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])
+	}
 }

@@ -6,6 +6,8 @@
 // The caller executes that step and collects the facts again. A command can therefore be
 // interrupted and repeated at any point.
 //
+// The facts and the problems of a feature are in its own package, as an [installed.Snapshot] that Look takes.
+//
 // Only the join token passes from one cluster to another. It pins the root of the trust domain,
 // and is valid once, for one hour, for one region and cluster. It goes from a replica's
 // response directly into a Secret, and never appears in process arguments, output or files.

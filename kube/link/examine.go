@@ -7,8 +7,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/ingress/provisioner"
+	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/sidecar/sidecarcheck"
 	"github.com/federator/federator/kube/api/v1alpha1"
-	"github.com/federator/federator/kube/pod"
+	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -40,12 +44,7 @@ import (
 //
 // Problems agent-silent, agent-not-ready: No replica responds, or the replica is not ready.
 //
-// Problems no-balancer, balancer-pending: A LoadBalancer Service is missing, has no port for a pod, or has no address.
-//
 // Problem no-disruption-budget: The PodDisruptionBudget is missing, so a node drain can break the quorum.
-//
-// Problems dns-zone, dns-node-local: CoreDNS does not [forward the zone](kubernetes.md#4-forward-the-dns-zone) to federator, or pods use
-// NodeLocal DNSCache.
 
 // What federator needs of a cluster.
 const (
@@ -60,9 +59,24 @@ const (
 
 // The severities of problems.
 const (
-	severe  = "error"
-	warning = "warning"
-	info    = "info"
+	severe  = feature.Error
+	warning = feature.Warning
+	info    = feature.Info
+)
+
+// The examinations of the cluster and of the replicas. Features name their own.
+const (
+	checksAPIServer = "API server"
+	checksVersion   = "Kubernetes version"
+	checksRights    = "operator's rights"
+	checksClock     = "clock"
+	checksMCS       = "MCS CRDs"
+	checksOwnCRDs   = "CRDs of federator"
+	checksPods      = "pods"
+	checksBudget    = "disruption budget"
+	checksAddresses = "addresses"
+	checksDNS       = "cluster DNS"
+	checksRoutes    = "routes and policies"
 )
 
 // problemList collects problems.
@@ -71,43 +85,39 @@ type problemList struct {
 	problems []*pb.Problem
 }
 
-// note adds a problem.
-func (l *problemList) note(severity, code, expected, is, do string) {
-	l.problems = append(l.problems, &pb.Problem{Severity: severity, Code: code, Subject: l.subject, Expected: expected, Found: is, Action: do, Check: checkOf(code)})
+// add adds what examinations have found.
+func (l *problemList) add(examinations ...feature.Examination) {
+	for _, e := range examinations {
+		for _, p := range e.Problems {
+			p.Subject = l.subject
+			l.problems = append(l.problems, p.Proto(e.Name))
+		}
+	}
 }
 
-// checkOf returns the entry of [Checked] that reports a code.
-func checkOf(code string) string {
-	switch code {
-	case "api-unreachable":
-		return "API server"
-	case "kubernetes-version":
-		return "Kubernetes version"
-	case "rights", "rights-unknown":
-		return "operator's rights"
-	case "clock":
-		return "clock"
-	case "crds-missing", "crds-version":
-		return "MCS CRDs"
-	case "own-crds":
-		return "CRDs of federator"
-	case "gateway-crds", "not-accepted":
-		return "routes and policies"
-	case "replicas", "paused", "pod", "gateway-pod", "agent-silent":
-		return "pods"
-	case "no-disruption-budget":
-		return "disruption budget"
-	case "no-balancer", "balancer-pending", "balancer-unused":
-		return "addresses"
-	case "sidecar", "sidecars-unknown", "sidecars-disabled", "sidecar-missing", "sidecar-old", "webhook", "cni", "pod-security",
-		"network-plugin", "sidecar-label", "sidecar-refused", "port-protocol":
-		return "sidecars of workloads"
-	case "ingress-disabled", "ingress-controller", "ingress-crds", "gateway-not-programmed":
-		return "ingress controller"
-	case "dns-zone", "dns-node-local":
-		return "cluster DNS"
+// examine adds the problems of snapshots. It skips a nil snapshot, which was not taken.
+func (l *problemList) examine(f *Facts, snapshots ...installed.Snapshot) {
+	facts := &installed.Facts{Target: f.at(), Now: f.now(time.Now()), Cluster: f.Cluster}
+	if f.Current >= f.Replicas {
+		facts.Release = f.Agent.GetSelf().GetBuild()
 	}
-	return "installation"
+	for _, s := range snapshots {
+		if s != nil {
+			l.add(s.Examine(facts)...)
+		}
+	}
+}
+
+// noteIn adds a problem of the named examination.
+func (l *problemList) noteIn(check, severity, code, expected, found, action string) {
+	e := feature.Examination{Name: check}
+	e.Note(severity, code, expected, found, action)
+	l.add(e)
+}
+
+// note adds a problem of the installation as a whole.
+func (l *problemList) note(severity, code, expected, found, action string) {
+	l.noteIn(installed.Check, severity, code, expected, found, action)
 }
 
 // Severe are the problems that are errors.
@@ -115,20 +125,12 @@ func Severe(problems []*pb.Problem) []*pb.Problem {
 	return slices.DeleteFunc(slices.Clone(problems), func(p *pb.Problem) bool { return p.GetSeverity() != severe })
 }
 
-// commandTarget returns the cluster and namespace for suggested commands.
-func (f *Facts) commandTarget() commandTarget { return commandTarget{f.Context, f.Namespace} }
-
-func (f *Facts) kubectl(args string) string { return f.commandTarget().kubectl(args) }
-func (f *Facts) kubectlInNamespace(args string) string {
-	return f.commandTarget().kubectlInNamespace(args)
-}
-func (f *Facts) federator(command, more string) string {
-	return f.commandTarget().federator(command, more)
-}
-
 // Checked returns the names of the checks that Examine runs.
 func Checked() []string {
-	return []string{"API server", "Kubernetes version", "operator's rights", "clock", "MCS CRDs", "CRDs of federator", "installation", "pods", "disruption budget", "addresses", "cluster DNS", "sidecars of workloads", "routes and policies", "ingress controller"}
+	return []string{
+		checksAPIServer, checksVersion, checksRights, checksClock, checksMCS, checksOwnCRDs, installed.Check, checksPods,
+		checksBudget, checksAddresses, checksDNS, sidecarcheck.Check, checksRoutes, provisioner.Check,
+	}
 }
 
 // Examine returns the problems of a cluster in which federator should be running.
@@ -145,23 +147,23 @@ func Examine(f *Facts) []*pb.Problem {
 		f.misplaced(l)
 		return l.problems
 	default:
-		l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none", "to join a federation: "+f.federator("join", "--to CLUSTER --install")+"\nto create a federation: "+f.federator("install", "--trust-domain NAME --recovery-key-file FILE"))
+		l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none", "to join a federation: "+f.at().Federator("join", "--to CLUSTER --install")+"\nto create a federation: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
 		return l.problems
 	}
 	f.examineOwnDefinitions(l)
 	f.examinePods(l)
-	f.examineVolumes(l)
-	f.examineAddresses(l)
-	f.gateway.examine(l, f.GatewayReplicas, f)
-	f.examineUnusedBalancers(l)
-	f.examineSidecars(l)
-	f.examineInjection(l)
-	f.examineRoutes(l)
-	f.examineIngress(l)
-	if !f.Disruptions {
-		l.note(warning, "no-disruption-budget", "PodDisruptionBudget federator", "none, so a node drain can break the region's quorum", f.viaChart("", "run "+f.federator("install", "")+" again"))
+	if found, action := f.conflictWithVolumes(); found != "" {
+		l.note(warning, "kept-volumes", "replicas that agree with their installation", found, action)
 	}
-	f.examineDNS(l)
+	f.balancers().examine(l)
+	f.gateway.examine(l, f.GatewayReplicas, f.at())
+	f.balancers().examineUnused(l)
+	l.examine(f, f.features...)
+	l.examine(f, &f.ingress)
+	if !f.Disruptions {
+		l.noteIn(checksBudget, warning, "no-disruption-budget", "PodDisruptionBudget federator", "none, so a node drain can break the region's quorum", f.at().Reinstall())
+	}
+	f.DNS.examine(l, f.at(), f.Agent.GetZone())
 	return l.problems
 }
 
@@ -178,55 +180,59 @@ func Obstacles(f *Facts) []*pb.Problem {
 	if f.Unreachable == "" && f.Elsewhere != "" {
 		f.misplaced(l)
 	}
-	f.refuseHelmInstall(l)
+	l.add(f.at().ExamineInstall())
 	f.warnOfKeptVolumes(l)
-	f.warnOfInjected(l)
-	f.warnOfGateways(l)
+	l.examine(f, f.injected)
+	l.add(f.ingress.ExamineRemoval())
 	return l.problems
 }
+
+// warnOfDependents names the workloads that stop working without the cluster's replicas.
+func (f *Facts) warnOfDependents(l *problemList) {
+	l.examine(f, f.injected)
+	l.add(f.ingress.ExamineRemoval())
+	l.examine(f, f.dependents)
+}
+
+// AdaptAdvice rewrites the actions of a replica's problems for the way in which its cluster was installed.
+func (f *Facts) AdaptAdvice(problems []*pb.Problem) { f.at().AdaptAdvice(problems) }
 
 // misplaced reports an installation in another namespace. A second one would overwrite the
 // first one's ClusterRoleBinding.
 func (f *Facts) misplaced(l *problemList) {
 	l.note(severe, "other-namespace", "federator in namespace "+f.Namespace+", or nowhere in the cluster", "the ClusterRoleBinding federator belongs to an installation in namespace "+f.Elsewhere,
-		"pass --federator-namespace "+f.Elsewhere+"; see whether it runs: "+f.kubectl("-n "+f.Elsewhere+" get pods")+
-			"; if that installation no longer exists: "+f.kubectl("delete clusterrolebinding federator"))
+		"pass --federator-namespace "+f.Elsewhere+"; see whether it runs: "+f.at().Kubectl("-n "+f.Elsewhere+" get pods")+
+			"; if that installation no longer exists: "+f.at().Kubectl("delete clusterrolebinding federator"))
 }
 
 // examineBasics reports the problems that affect every operation.
 func (f *Facts) examineBasics(l *problemList) {
 	if f.Unreachable != "" {
-		l.note(severe, "api-unreachable", "an API server that answers", f.Unreachable, "see kubectl --context "+f.Context+" get --raw /readyz; check your network or VPN, and that the context's credentials are still valid")
+		l.noteIn(checksAPIServer, severe, "api-unreachable", "an API server that answers", f.Unreachable, "see kubectl --context "+f.Context+" get --raw /readyz; check your network or VPN, and that the context's credentials are still valid")
 		return
 	}
 	if f.Minor < oldestMinor {
-		l.note(severe, "kubernetes-version", fmt.Sprintf("Kubernetes 1.%d or later", oldestMinor), f.Server, "upgrade the cluster")
+		l.noteIn(checksVersion, severe, "kubernetes-version", fmt.Sprintf("Kubernetes 1.%d or later", oldestMinor), f.Server, "upgrade the cluster")
 	}
 	if len(f.Denied) > 0 {
 		texts := make([]string, len(f.Denied))
 		for i, r := range f.Denied {
 			texts[i] = r.String()
 		}
-		l.note(severe, "rights", "to be allowed to "+strings.Join(texts, ", to "), "the user of the context is not allowed to", "use an administrator's context; see kubectl --context "+f.Context+" auth can-i "+texts[0])
+		l.noteIn(checksRights, severe, "rights", "to be allowed to "+strings.Join(texts, ", to "), "the user of the context is not allowed to", "use an administrator's context; see kubectl --context "+f.Context+" auth can-i "+texts[0])
 	}
 	if f.Unknown != "" {
-		l.note(warning, "rights-unknown", "a successful check of the user's permissions", f.Unknown, "continue; a missing permission is reported when it is needed")
+		l.noteIn(checksRights, warning, "rights-unknown", "a successful check of the user's permissions", f.Unknown, "continue; a missing permission is reported when it is needed")
 	}
-	if f.HasClock {
-		f.examineClock(l)
-	}
-	if f.Ending {
-		l.note(severe, "namespace-ending", "namespace "+f.Namespace, "it is being deleted", "wait until it is gone; if the deletion is stuck, see "+f.kubectl("get namespace "+f.Namespace+" -o yaml"))
-	}
-}
-
-func (f *Facts) examineClock(l *problemList) {
-	if by := f.Ahead.Abs(); by > clockWarning {
+	if by := f.Ahead.Abs(); f.HasClock && by > clockWarning {
 		severity := warning
 		if by > clockError {
 			severity = severe
 		}
-		l.note(severity, "clock", "the API server's clock to match this machine's within "+clockWarning.String(), ahead(f.Ahead), "find out which clock is wrong, and synchronize it with NTP")
+		l.noteIn(checksClock, severity, "clock", "the API server's clock to match this machine's within "+clockWarning.String(), ahead(f.Ahead), "find out which clock is wrong, and synchronize it with NTP")
+	}
+	if f.Ending {
+		l.note(severe, "namespace-ending", "namespace "+f.Namespace, "it is being deleted", "wait until it is gone; if the deletion is stuck, see "+f.at().Kubectl("get namespace "+f.Namespace+" -o yaml"))
 	}
 }
 
@@ -243,9 +249,9 @@ func (f *Facts) examineMCSDefinitions(l *problemList) {
 		versions, ok := f.Definitions[plural]
 		switch name := plural + ".multicluster.x-k8s.io"; {
 		case !ok:
-			l.note(severe, "crds-missing", "the CustomResourceDefinition "+name, "none", f.viaChart("crds.multiCluster=true", f.federator("install", "")+" installs it, or "+f.kubectl("apply -k deploy/clusters/crds")))
+			l.noteIn(checksMCS, severe, "crds-missing", "the CustomResourceDefinition "+name, "none", f.at().ViaChart("crds.multiCluster=true", f.at().Federator("install", "")+" installs it, or "+f.at().Kubectl("apply -k deploy/clusters/crds")))
 		case !slices.Contains(versions, mcsVersion):
-			l.note(severe, "crds-version", name+" served as "+mcsVersion, strings.Join(versions, ", "), "upgrade the CRD from deploy/clusters/crds, after checking that the software that installed it supports the new version")
+			l.noteIn(checksMCS, severe, "crds-version", name+" served as "+mcsVersion, strings.Join(versions, ", "), "upgrade the CRD from deploy/clusters/crds, after checking that the software that installed it supports the new version")
 		}
 	}
 }
@@ -259,15 +265,15 @@ func (f *Facts) examineOwnDefinitions(l *problemList) {
 		}
 	}
 	if len(missing) > 0 {
-		l.note(info, "own-crds", "the CustomResourceDefinitions of "+v1alpha1.GroupVersion().String(), "no "+strings.Join(missing, " and no ")+", so users cannot create these objects",
-			f.viaChart("crds.federator=true", f.federator("install", "")+" installs them, or "+f.kubectl("apply -k deploy/clusters/crds")))
+		l.noteIn(checksOwnCRDs, info, "own-crds", "the CustomResourceDefinitions of "+v1alpha1.GroupVersion().String(), "no "+strings.Join(missing, " and no ")+", so users cannot create these objects",
+			f.at().ViaChart("crds.federator=true", f.at().Federator("install", "")+" installs them, or "+f.at().Kubectl("apply -k deploy/clusters/crds")))
 	}
 }
 
 // examinePods reports the pods that are not ready, with the cause.
 func (f *Facts) examinePods(l *problemList) {
 	if f.Region == "" || f.Cluster == "" {
-		l.note(severe, "no-config", "ConfigMap federator with region and cluster", fmt.Sprintf("region %q, cluster %q", f.Region, f.Cluster), f.viaChart("", f.federator("install", "--region REGION")))
+		l.note(severe, "no-config", "ConfigMap federator with region and cluster", fmt.Sprintf("region %q, cluster %q", f.Region, f.Cluster), f.at().ViaChart("", f.at().Federator("install", "--region REGION")))
 	}
 	if f.Ready < f.Replicas {
 		severity := warning
@@ -276,21 +282,21 @@ func (f *Facts) examinePods(l *problemList) {
 		}
 		action := "see the problems that are reported for each pod"
 		if len(f.Pods) == 0 {
-			action = "find out why no pod is created: " + f.kubectlInNamespace("describe statefulset federator")
+			action = "find out why no pod is created: " + f.at().KubectlInNamespace("describe statefulset federator")
 		}
-		l.note(severity, "replicas", fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprintf("%d", f.Ready), action)
+		l.noteIn(checksPods, severity, "replicas", fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprintf("%d", f.Ready), action)
 	}
 	if f.Replicas == 0 {
-		l.note(warning, "paused", "at least one pod", "the StatefulSet is scaled to zero", f.resume())
+		l.noteIn(checksPods, warning, "paused", "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
 	}
 	for _, p := range f.Pods {
 		p.Says = cmp.Or(p.warning, p.Says)
 		if is := p.waitingFor(); is != "" && !p.Ready {
-			l.note(severe, "pod", "pod "+p.Name+" ready", is, "see "+f.kubectlInNamespace("describe pod "+p.Name)+" and "+f.kubectlInNamespace("logs "+p.Name))
+			l.noteIn(checksPods, severe, "pod", "pod "+p.Name+" ready", is, "see "+f.at().KubectlInNamespace("describe pod "+p.Name)+" and "+f.at().KubectlInNamespace("logs "+p.Name))
 		}
 	}
 	if f.Agent == nil && f.Silent != "" {
-		l.note(severe, "agent-silent", "a replica that answers", f.Silent, "see the problems of the pods above; connecting to a replica requires the permission to create pods/exec")
+		l.noteIn(checksPods, severe, "agent-silent", "a replica that answers", f.Silent, "see the problems of the pods above; connecting to a replica requires the permission to create pods/exec")
 	}
 }
 
@@ -305,50 +311,8 @@ func (p *Pod) waitingFor() string {
 	return p.Says
 }
 
-// examineAddresses reports load balancers that are missing or have no address.
-func (f *Facts) examineAddresses(l *problemList) {
-	switch {
-	case !pod.Exposure(f.Expose).UsesLoadBalancer():
-	case f.sharedBalancerGap() != "":
-		f.reportSharedBalancerGap(l)
-	case f.Expose == string(pod.ByLoadBalancer) && (len(f.Balancers) < f.Replicas || len(f.NoBalancer) > 0):
-		found := fmt.Sprint(len(f.Balancers))
-		if len(f.NoBalancer) > 0 {
-			found = "no Service named " + strings.Join(f.NoBalancer, ", ")
-		}
-		l.note(severe, "no-balancer", fmt.Sprintf("Services of type LoadBalancer for each of %d pods", f.Replicas), found, f.viaChart("", "run "+f.federator("install", "")+" again"))
-	default:
-		for _, name := range sorted(f.Balancers) {
-			if f.Balancers[name] == "" {
-				is := "none yet"
-				if lacks := f.BalancerLacks[name]; lacks != "" {
-					is = "its load balancer has yet to " + lacks
-				}
-				l.note(severe, "balancer-pending", "Service "+name+" with an external address", is, "see "+f.kubectlInNamespace("describe service "+name)+"; a cluster without a load balancer controller needs "+f.exposeSetting("hostport")+" or pod")
-			}
-		}
-	}
-}
-
-// examineDNS reports whether the cluster's DNS forwards the zone to federator.
-func (f *Facts) examineDNS(l *problemList) {
-	if f.DNS.usable() != nil {
-		return
-	}
-	zone := DefaultZone
-	if z := f.Agent.GetZone(); z != "" {
-		zone = strings.TrimSuffix(z, ".")
-	}
-	switch installed, right := f.DNS.Has(zone); {
-	case !installed:
-		l.note(info, "dns-zone", "the cluster's DNS to forward "+zone, "no forwarding rule, so pods cannot resolve the names of exported services", f.federator("dns install", ""))
-	case f.DNS.Unseen != "": // where it is to lead
-	case !right && f.DNS.lacksCache(zone):
-		l.note(info, "dns-zone", "a forwarding rule that keeps answering while the replicas are down", "the rule of an earlier release, which has no cache",
-			"run "+f.federator("dns install", "")+" again")
-	case !right:
-		l.note(warning, "dns-zone", "the cluster's DNS to forward "+zone+" to "+joinAddresses(f.DNS.Service), "it forwards the zone to another address", "run "+f.federator("dns install", "")+" again")
-	case f.DNS.NodeLocal:
-		l.note(info, "dns-node-local", "pods that send their DNS queries to CoreDNS", "pods send their queries to NodeLocal DNSCache", f.DNS.warnings(zone)[0])
-	}
+// Command returns a federator command for a cluster, to suggest to the user. more follows the
+// flags.
+func Command(c *laptop.Cluster, command, more string) string {
+	return installed.TargetOf(c).Federator(command, more)
 }

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/exports"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
@@ -34,20 +35,20 @@ func Export(ctx context.Context, c *laptop.Cluster, zone, namespace, name string
 		return Exported{}, err
 	}
 	out := Exported{Service: namespace + "/" + name, Context: c.Context, Name: name + "." + namespace + ".svc." + zone}
-	all, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), commandTargetOf(c)
+	all, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), installed.TargetOf(c)
 	_, err := all.Create(ctx, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{FieldManager: fieldManager})
 	switch {
 	case apierrors.IsAlreadyExists(err):
 		out.Already = true
 	case apierrors.IsNotFound(err):
-		return out, fmt.Errorf("context %s lacks the ServiceExport CRD or the namespace %s; to install the CRD, run %s", c.Context, namespace, at.federator("install", ""))
+		return out, fmt.Errorf("context %s lacks the ServiceExport CRD or the namespace %s; to install the CRD, run %s", c.Context, namespace, at.Federator("install", ""))
 	case err != nil:
-		return out, fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, at.refusal(err, onExports("create", namespace)))
+		return out, fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, refusal(at, err, onExports("create", namespace)))
 	}
 	err = poll(ctx, func(ctx context.Context) (string, error) {
 		export, err := all.Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
-			return "", fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, at.refusal(err, onExports("get", namespace)))
+			return "", fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, refusal(at, err, onExports("get", namespace)))
 		}
 		waiting, err := exportProgress(export)
 		out.Notes = notes(export)
@@ -64,7 +65,7 @@ func exportable(ctx context.Context, c *laptop.Cluster, namespace, name string) 
 		return fmt.Errorf("context %s has no Service %s/%s; see kubectl --context %[1]s -n %[2]s get services", c.Context, namespace, name)
 	case err != nil:
 		wanted := Right{Verb: "get", Resource: "services", Namespace: namespace}
-		return fmt.Errorf("context %s: Service %s/%s: %w", c.Context, namespace, name, commandTargetOf(c).refusal(err, wanted))
+		return fmt.Errorf("context %s: Service %s/%s: %w", c.Context, namespace, name, refusal(installed.TargetOf(c), err, wanted))
 	case s.Spec.Type == corev1.ServiceTypeExternalName:
 		return fmt.Errorf("context %s: Service %s/%s is of type ExternalName, which has no endpoints to export", c.Context, namespace, name)
 	}
@@ -114,13 +115,13 @@ func notes(export *mcsv1beta1.ServiceExport) []string {
 // Unexport deletes a Service's ServiceExport and waits until it is gone. It reports whether one
 // existed.
 func Unexport(ctx context.Context, c *laptop.Cluster, namespace, name string, progress func(string)) (bool, error) {
-	all, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), commandTargetOf(c)
+	all, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), installed.TargetOf(c)
 	err := all.Delete(ctx, name, metav1.DeleteOptions{})
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, at.refusal(err, onExports("delete", namespace)))
+		return false, fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, refusal(at, err, onExports("delete", namespace)))
 	}
 	return true, poll(ctx, func(ctx context.Context) (string, error) {
 		_, err := all.Get(ctx, name, metav1.GetOptions{})
@@ -128,7 +129,7 @@ func Unexport(ctx context.Context, c *laptop.Cluster, namespace, name string, pr
 		case apierrors.IsNotFound(err):
 			return "", nil
 		case err != nil:
-			return "", fmt.Errorf("context %s: ServiceExport %s/%s was deleted, but the deletion cannot be verified: %w", c.Context, namespace, name, at.refusal(err, onExports("get", namespace)))
+			return "", fmt.Errorf("context %s: ServiceExport %s/%s was deleted, but the deletion cannot be verified: %w", c.Context, namespace, name, refusal(at, err, onExports("get", namespace)))
 		}
 		return "the ServiceExport to be deleted; a finalizer is delaying it", nil
 	}, progress)

@@ -7,6 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/federator/federator/internal/ingress/provisioner"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/peering/pb"
 )
@@ -33,8 +35,6 @@ type Facts struct {
 	Definitions map[string][]string
 	// Own are those of federator's own kinds.
 	Own map[string][]string
-	// routes is what the cluster says about its routes and their policies.
-	routes routeFacts
 	// Denied lists the required permissions that the user lacks. Unknown says why they could
 	// not be checked.
 	Denied  []Right
@@ -106,13 +106,13 @@ type Facts struct {
 	unusedBalancers []string
 	// withoutSharedPort are the pods for which the shared load balancer has no port.
 	withoutSharedPort []string
-	sidecars          sidecarFacts
 	sidecarSettings   inject.Installation
-	ingress           ingressFacts
-	injected          injectedFacts
-	injection         injectionFacts
-	dependents        dependentFacts
 	gateway           gatewayFacts
+	ingress           provisioner.Snapshot
+	// features has what check examines in each feature. A feature adds no field of its own.
+	features []installed.Snapshot
+	// injected and dependents are the workloads that need the replicas. They are nil unless the purpose would harm them.
+	injected, dependents installed.Snapshot
 	// kept are the replicas' volumes, if their StatefulSet is gone.
 	kept []corev1.PersistentVolumeClaim
 	// passesNetwork is true if the StatefulSet passes the network to its replicas. templateNetwork
@@ -179,6 +179,11 @@ func (r Right) String() string {
 	return s
 }
 
+// at returns the installation, for suggested commands.
+func (f *Facts) at() installed.Target {
+	return installed.Target{Context: f.Context, Namespace: f.Namespace, Helm: f.helm, HelmRelease: f.helmRelease}
+}
+
 // now converts a local time to the API server's clock, if the offset is known. The replicas'
 // clocks are close to that clock.
 func (f *Facts) now(here time.Time) time.Time { return here.Add(f.Ahead) }
@@ -200,16 +205,6 @@ func (f *Facts) region(name string) *pb.RegionStatus {
 // removed reports whether a region was removed and has not rejoined.
 func (f *Facts) removed(name string) bool {
 	return f.region(name) == nil && slices.ContainsFunc(f.Agent.GetRegions(), func(r *pb.RegionStatus) bool { return r.GetName() == name })
-}
-
-// first is the pod of ordinal 0, if it is there.
-func (f *Facts) first() *Pod {
-	for i := range f.Pods {
-		if f.Pods[i].Name == firstPod {
-			return &f.Pods[i]
-		}
-	}
-	return nil
 }
 
 // firstPod is the pod that joins or creates the trust domain. It then invites the other pods.

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 )
@@ -30,13 +31,8 @@ const (
 // gatewayFacts describe the Deployment of the gateways, its pods and its load balancer.
 type gatewayFacts struct {
 	installed bool
-	// available counts the pods that have been ready long enough to carry traffic.
-	available int
-	// rolledOut is true if all pods have the current template.
-	rolledOut bool
-	hostPort  bool
-	// refusal says why the Deployment cannot create pods, such as a quota.
-	refusal string
+	installed.Rollout
+	hostPort bool
 	// hasBalancer is true if the Service exists. balancerLacks is "" once it has an address.
 	hasBalancer   bool
 	balancerLacks string
@@ -67,24 +63,15 @@ func (g *gatewayFacts) lookAtBalancer(ctx context.Context, c *laptop.Cluster) {
 
 // readDeployment returns the wanted number of gateways and their image.
 func (g *gatewayFacts) readDeployment(d *appsv1.Deployment) (replicas int, image string) {
-	status := d.Status
-	g.installed, g.available, g.hostPort = true, int(status.AvailableReplicas), len(hostPorts(&d.Spec.Template.Spec)) > 0
-	replicas = 1
-	if d.Spec.Replicas != nil {
-		replicas = int(*d.Spec.Replicas)
-	}
-	g.rolledOut = status.ObservedGeneration >= d.Generation && int(status.UpdatedReplicas) >= replicas && status.Replicas == status.UpdatedReplicas
+	g.installed = true
+	g.Rollout = installed.RolloutOf(d)
+	g.hostPort = len(hostPorts(&d.Spec.Template.Spec)) > 0
 	for _, container := range d.Spec.Template.Spec.Containers {
 		if container.Name == envoyContainer {
 			image = container.Image
 		}
 	}
-	for _, condition := range status.Conditions {
-		if condition.Type == appsv1.DeploymentReplicaFailure && condition.Status == corev1.ConditionTrue {
-			g.refusal = condition.Message
-		}
-	}
-	return replicas, image
+	return g.Replicas, image
 }
 
 // lookAtPods finds out why gateways are not ready.
@@ -101,7 +88,7 @@ func (g *gatewayFacts) lookAtPods(ctx context.Context, c *laptop.Cluster) {
 		if laptop.Ready(p) || p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded {
 			continue // the Deployment has replaced an evicted pod
 		}
-		unready := Pod{Name: p.Name, Trouble: gatewayTrouble(commandTargetOf(c), p)}
+		unready := Pod{Name: p.Name, Trouble: gatewayTrouble(installed.TargetOf(c), p)}
 		if s := p.Status.InitContainerStatuses; len(s) > 0 && s[0].State.Running != nil {
 			options := &corev1.PodLogOptions{Container: s[0].Name, TailLines: new(int64(10)), LimitBytes: new(int64(64 << 10))}
 			log, _ := c.Core.CoreV1().Pods(c.Namespace).GetLogs(p.Name, options).DoRaw(ctx) // the log is optional
@@ -112,14 +99,14 @@ func (g *gatewayFacts) lookAtPods(ctx context.Context, c *laptop.Cluster) {
 }
 
 // gatewayTrouble returns the reason that Kubernetes gives for a gateway that is not ready.
-func gatewayTrouble(at commandTarget, p *corev1.Pod) string {
+func gatewayTrouble(at installed.Target, p *corev1.Pod) string {
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		switch w := c.State.Waiting; {
 		case w == nil || w.Reason == "PodInitializing" || w.Reason == "ContainerCreating":
 		case w.Reason == "CreateContainerConfigError" && strings.Contains(w.Message, gatewayName+"-trust"):
 			return "it waits for the replicas to join and to publish their root pins"
 		default:
-			text := waiting(w, c.LastTerminationState.Terminated, at.kubectlInNamespace("logs "+p.Name+" -c "+c.Name+" --previous"))
+			text := installed.Waiting(w, c.LastTerminationState.Terminated, at.KubectlInNamespace("logs "+p.Name+" -c "+c.Name+" --previous"))
 			if c.Name == envoyContainer {
 				text = strings.Replace(text, "with --image", "with --gateway-image", 1)
 			}
@@ -134,7 +121,7 @@ func gatewayTrouble(at commandTarget, p *corev1.Pod) string {
 	case len(s) > 0:
 		return "it is starting"
 	}
-	return podTrouble(at, p)
+	return installed.PodTrouble(at, p)
 }
 
 // awaited returns what the gateways are waiting for, or "" if they are ready or not installed.
@@ -142,62 +129,54 @@ func (g *gatewayFacts) awaited(replicas int) string {
 	switch {
 	case !g.installed || replicas == 0:
 		return ""
-	case g.available < replicas || !g.rolledOut:
-		cause := g.refusal
+	case g.Available < replicas || !g.Finished:
+		cause := g.Refusal
 		if len(g.unready) > 0 {
 			cause = "pod " + g.unready[0].Name + ": " + g.unready[0].waitingFor()
 		}
-		if g.available >= replicas {
+		if g.Available >= replicas {
 			return "the gateways to be replaced" + parenthesized(cause)
 		}
-		return fmt.Sprintf("all %d gateways to be ready: %d are", replicas, g.available) + parenthesized(cause)
+		return fmt.Sprintf("all %d gateways to be ready: %d are", replicas, g.Available) + parenthesized(cause)
 	case g.balancerLacks != "" && !g.hostPort:
 		return "the load balancer of Service " + gatewayName + " to " + g.balancerLacks
 	}
 	return ""
 }
 
-// installAdvice words the commands that fix an installation, which differ if Helm manages it.
-type installAdvice interface {
-	viaChart(setting, otherwise string) string
-	exposeSetting(mode string) string
-	federator(command, more string) string
-	kubectlInNamespace(args string) string
-}
-
 // examine reports gateways that do not run, and a load balancer that is missing or has no address.
-func (g *gatewayFacts) examine(l *problemList, replicas int, advice installAdvice) {
+func (g *gatewayFacts) examine(l *problemList, replicas int, advice installed.Target) {
 	if !g.installed {
 		return
 	}
 	severity := warning
-	if g.available == 0 {
+	if g.Available == 0 {
 		severity = severe
 	}
 	switch {
 	case replicas == 0:
-		l.note(warning, "gateway-pod", "at least one gateway", "Deployment "+gatewayName+" is scaled to zero", advice.viaChart("", advice.federator("install", "--gateway-replicas 2")))
-	case g.refusal != "":
-		l.note(severity, "gateway-pod", fmt.Sprintf("%d pods of Deployment %s", replicas, gatewayName), g.refusal, "see "+advice.kubectlInNamespace("describe deployment "+gatewayName))
+		l.noteIn(checksPods, warning, "gateway-pod", "at least one gateway", "Deployment "+gatewayName+" is scaled to zero", advice.ViaChart("", advice.Federator("install", "--gateway-replicas 2")))
+	case g.Refusal != "":
+		l.noteIn(checksPods, severity, "gateway-pod", fmt.Sprintf("%d pods of Deployment %s", replicas, gatewayName), g.Refusal, "see "+advice.KubectlInNamespace("describe deployment "+gatewayName))
 	}
 	for _, p := range g.unready {
-		l.note(severity, "gateway-pod", "pod "+p.Name+" ready", cmp.Or(p.waitingFor(), "it is not ready"),
-			"see "+advice.kubectlInNamespace("describe pod "+p.Name)+" and "+advice.kubectlInNamespace("logs "+p.Name+" --all-containers"))
+		l.noteIn(checksPods, severity, "gateway-pod", "pod "+p.Name+" ready", cmp.Or(p.waitingFor(), "it is not ready"),
+			"see "+advice.KubectlInNamespace("describe pod "+p.Name)+" and "+advice.KubectlInNamespace("logs "+p.Name+" --all-containers"))
 	}
 	switch {
 	case g.hostPort:
 	case !g.hasBalancer:
-		l.note(severe, "no-balancer", "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", advice.viaChart("", "run "+advice.federator("install", "")+" again"))
+		l.noteIn(checksAddresses, severe, "no-balancer", "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", advice.Reinstall())
 	case g.balancerLacks != "":
-		l.note(severe, "balancer-pending", "Service "+gatewayName+" with an external address", "its load balancer has yet to "+g.balancerLacks,
-			"see "+advice.kubectlInNamespace("describe service "+gatewayName)+"; a cluster without a load balancer controller needs "+advice.exposeSetting("hostport"))
+		l.noteIn(checksAddresses, severe, "balancer-pending", "Service "+gatewayName+" with an external address", "its load balancer has yet to "+g.balancerLacks,
+			"see "+advice.KubectlInNamespace("describe service "+gatewayName)+"; a cluster without a load balancer controller needs "+advice.ExposeSetting("hostport"))
 	}
 }
 
 // hasUnusedBalancer finds a load balancer that the gateways no longer use, whoever applied it. omitted
 // is true if the cluster was installed without gateways.
 func (g *gatewayFacts) hasUnusedBalancer(ctx context.Context, c *laptop.Cluster, omitted bool) bool {
-	if unused := omitted || g.hostPort && g.rolledOut; !unused {
+	if unused := omitted || g.hostPort && g.Finished; !unused {
 		return false
 	}
 	s, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, gatewayName, metav1.GetOptions{})
@@ -213,7 +192,7 @@ func stopGateways(ctx context.Context, c *laptop.Cluster, progress func(string))
 	progress("stopping the gateways of " + c.Context)
 	_, err := c.Core.AppsV1().Deployments(c.Namespace).Patch(ctx, gatewayName, types.MergePatchType, []byte(`{"spec":{"replicas":0}}`), metav1.PatchOptions{FieldManager: fieldManager})
 	if err != nil {
-		progress("the gateways keep running: " + err.Error() + "; to stop them: " + commandTargetOf(c).kubectlInNamespace("scale deployment "+gatewayName+" --replicas=0"))
+		progress("the gateways keep running: " + err.Error() + "; to stop them: " + installed.TargetOf(c).KubectlInNamespace("scale deployment "+gatewayName+" --replicas=0"))
 	}
 }
 

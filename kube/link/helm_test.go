@@ -21,7 +21,7 @@ func TestHelmInstallationIsRecognizedWithAndWithoutARelease(t *testing.T) {
 		f := Facts{Context: "west"}
 		f.set(&appsv1.StatefulSet{ObjectMeta: meta})
 		var l problemList
-		if f.refuseHelmUninstall(&l); len(l.problems) != 1 || !strings.Contains(l.problems[0].GetAction(), want) {
+		if l.add(f.at().ExamineUninstall()); len(l.problems) != 1 || !strings.Contains(l.problems[0].GetAction(), want) {
 			t.Errorf("got %v, want a fix with %q", l.problems, want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/internal/ingress/provisioner"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -39,17 +40,17 @@ func clusterWithGateways(t *testing.T) *laptop.Cluster {
 }
 
 func TestCheckReportsWhatKeepsGatewaysFromRunning(t *testing.T) {
-	for want, facts := range map[string]ingressFacts{
+	for want, facts := range map[string]provisioner.Snapshot{
 		"warning ingress-disabled: shop/web":                                    {},
-		"warning gateway-not-programmed: listener https: InvalidCertificateRef": {enabled: true},
-		"error ingress-controller: no ready pod":                                {enabled: true, controllerLacks: "it has no ready pod"},
-		"error ingress-crds: EdgePolicy":                                        {enabled: true, missingKinds: []string{"edgepolicies"}},
-		"warning ingress-crds: gateways":                                        {enabled: true, missingKinds: []string{"gateways"}},
-		"info ingress-crds: tcproutes":                                          {enabled: true, missingKinds: []string{"tcproutes"}},
+		"warning gateway-not-programmed: listener https: InvalidCertificateRef": {Enabled: true},
+		"error ingress-controller: no ready pod":                                {Enabled: true, ControllerLacks: "it has no ready pod"},
+		"error ingress-crds: EdgePolicy":                                        {Enabled: true, MissingKinds: []string{"edgepolicies"}},
+		"warning ingress-crds: gateways":                                        {Enabled: true, MissingKinds: []string{"gateways"}},
+		"info ingress-crds: tcproutes":                                          {Enabled: true, MissingKinds: []string{"tcproutes"}},
 	} {
 		f := member("a")
 		f.ingress = facts
-		f.ingress.lookAtGateways(t.Context(), clusterWithGateways(t))
+		f.ingress.LookAtGateways(t.Context(), clusterWithGateways(t))
 		problems := Examine(f)
 		code, text, _ := strings.Cut(want, ": ")
 		i := slices.Index(codes(problems), code)

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/sidecar/sidecarcheck"
 )
 
 func webhookObject(t *testing.T, policy string, expires time.Time) string {
@@ -108,10 +111,10 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 	} {
 		f := member("a")
 		f.Agent.Self.Build, f.Current = "new", f.Replicas
-		f.sidecarSettings = inject.Installation{Enabled: c.capture != "", Capture: c.capture}
+		settings := inject.Installation{Enabled: c.capture != "", Capture: c.capture}
 		cluster := clusterOf(t, c.objects...)
 		cluster.Dynamic = dynamicfake.NewSimpleDynamicClient(runtime.NewScheme())
-		f.lookAtInjection(t.Context(), cluster)
+		f.features = []installed.Snapshot{sidecarcheck.LookAtInjection(t.Context(), cluster, settings, time.Now())}
 		problems := Examine(f)
 		if c.code == "" && len(problems) == 0 {
 			continue
@@ -134,9 +137,9 @@ func TestCalicosConnectTimeLoadBalancerIsFound(t *testing.T) {
 		}
 		cluster := clusterOf(t)
 		cluster.Dynamic = dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), &felix[0])
-		var in injectionFacts
-		in.lookAtNetworkPlugin(t.Context(), cluster)
-		if got := in.socketBalancer != ""; got != want {
+		f := member("a")
+		f.features = []installed.Snapshot{sidecarcheck.LookAtInjection(t.Context(), cluster, inject.Installation{Enabled: true}, time.Now())}
+		if got := slices.Contains(codes(Examine(f)), "error network-plugin"); got != want {
 			t.Errorf("%s: got %t, want %t", spec, got, want)
 		}
 	}
@@ -146,8 +149,7 @@ func TestRemovingSidecarsWarnsOfTheirPodsAndDeletesTheWebhookFirst(t *testing.T)
 	c := clusterOf(t, webhookObject(t, "Fail", time.Now()), labelledNamespace("shop", ""), labelledNamespace("kube-system", ""),
 		injectedPod("new", true), "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: federator-sidecars}}")
 	f := member("a")
-	f.sidecarSettings.Enabled = true
-	f.lookAtInjected(t.Context(), c)
+	f.injected = sidecarcheck.LookAtInjected(t.Context(), c)
 	for _, problems := range []string{summary(Obstacles(f)), summary((&Uninstall{}).blockers(f, nil))} {
 		for _, want := range []string{"label namespace shop federator.dev/inject-", "1 in shop", "-n shop rollout restart"} {
 			if !strings.Contains(problems, want) {

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/restmapper"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
@@ -120,7 +121,7 @@ func withAdvice(err error, kind string) error {
 // installCRD creates a missing CRD, or updates one of federator's own, and waits until it is
 // established.
 func installCRD(ctx context.Context, c *laptop.Cluster, crd unstructured.Unstructured, progress func(string)) (err error) {
-	resource := c.Dynamic.Resource(definitions())
+	resource := c.Dynamic.Resource(installed.Definitions())
 	if strings.HasSuffix(crd.GetName(), "."+v1alpha1.Group) {
 		_, err = resource.Apply(ctx, crd.GetName(), &crd, metav1.ApplyOptions{FieldManager: fieldManager})
 	} else if _, err = resource.Create(ctx, &crd, metav1.CreateOptions{FieldManager: fieldManager}); apierrors.IsAlreadyExists(err) {
@@ -200,12 +201,12 @@ func Objects(text []byte) ([]unstructured.Unstructured, error) {
 func MayInstall(f *Facts, region, cluster, trustDomain, recipient string) error {
 	switch {
 	case f.Installed && f.Region != "" && (f.Region != region || f.Cluster != cluster) && !f.runsAs(region, cluster):
-		return fmt.Errorf("context %s is installed as region %s, cluster %s, which cannot become region %s, cluster %s; remove it first (%s)", f.Context, f.Region, f.Cluster, region, cluster, f.federator("unlink", "--from CLUSTER --uninstall"))
+		return fmt.Errorf("context %s is installed as region %s, cluster %s, which cannot become region %s, cluster %s; remove it first (%s)", f.Context, f.Region, f.Cluster, region, cluster, f.at().Federator("unlink", "--from CLUSTER --uninstall"))
 	case trustDomain == "":
 		return nil
 	case f.holdsKeptReplicas():
 		return fmt.Errorf("context %s still has the volumes of an earlier installation, which would resume its federation instead of creating %s; to resume it, omit --trust-domain and the key; otherwise %s",
-			f.Context, trustDomain, f.discardVolumes())
+			f.Context, trustDomain, f.at().DiscardVolumes())
 	case f.Agent != nil && f.trustDomain() != trustDomain:
 		return fmt.Errorf("context %s is a member of %s, so it cannot create the trust domain %s", f.Context, f.trustDomain(), trustDomain)
 	case f.Founding != "" && f.Founding != trustDomain:
@@ -214,7 +215,7 @@ func MayInstall(f *Facts, region, cluster, trustDomain, recipient string) error 
 		return fmt.Errorf("context %s is joining a federation, so it cannot create the trust domain %s", f.Context, trustDomain)
 	case f.Installed && f.Founding == "" && f.Agent == nil && f.mayBeMember():
 		return fmt.Errorf("context %s: the replicas do not respond (%s), so they may already belong to a trust domain, and %s would be a second one; find the cause with %s, and start them with %s; to discard the installation and its data instead, remove the cluster (%s, or, if it is the only cluster, kubectl delete namespace %s)",
-			f.Context, cmp.Or(f.Silent, "the cause is unknown"), trustDomain, f.federator("check", ""), f.federator("install", "without --trust-domain and the key"), f.federator("unlink", "--from CLUSTER --uninstall"), f.Namespace)
+			f.Context, cmp.Or(f.Silent, "the cause is unknown"), trustDomain, f.at().Federator("check", ""), f.at().Federator("install", "without --trust-domain and the key"), f.at().Federator("unlink", "--from CLUSTER --uninstall"), f.Namespace)
 	case f.Founding != "" && recipient != strings.TrimSpace(f.Recipient):
 		return f.otherKey(recipient)
 	case f.Founding == "" && f.Agent != nil:
@@ -247,7 +248,7 @@ func (f *Facts) otherKey(recipient string) error {
 		is = "no such file"
 	}
 	if !f.Founded {
-		instead = "if the trust domain has not been created yet, start over: " + f.kubectlInNamespace("delete configmap "+pod.InitName)
+		instead = "if the trust domain has not been created yet, start over: " + f.at().KubectlInNamespace("delete configmap "+pod.InitName)
 	}
 	return fmt.Errorf("context %s: expected the recovery key of %s, whose public key is %s, found %s; pass the original key, or %s", f.Context, f.Founding, strings.TrimSpace(f.Recipient), is, instead)
 }
@@ -293,18 +294,13 @@ func (f *Facts) awaited() string {
 	case f.Agent == nil && f.Founding == "" && f.Waits:
 		return ""
 	case f.Agent != nil && f.Agent.GetReady() && f.Ready >= f.Replicas && f.Current >= f.Replicas:
-		return cmp.Or(f.gateway.awaited(f.GatewayReplicas), f.ingress.awaited())
+		return cmp.Or(f.gateway.awaited(f.GatewayReplicas), f.ingress.Awaited())
 	}
-	return f.unfinished()
-}
-
-// unfinished says what an installation waits for.
-func (f *Facts) unfinished() string {
 	said := fmt.Sprintf("all %d replicas to be ready: %d are", f.Replicas, f.Ready)
 	if f.Revision != "" && f.Current < f.Replicas {
 		said += fmt.Sprintf(", and %d still have the previous configuration", f.Replicas-f.Current)
 	}
-	return said + parenthesized(f.firstStuck())
+	return said + parenthesized(podList(f.Pods).firstStuck())
 }
 
 // stalePods returns the stuck pods of an older revision. A StatefulSet's rolling update waits
@@ -316,8 +312,8 @@ func (f *Facts) stalePods() []Pod {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(f.Pods), func(p Pod) bool {
-		oldBalancer := (p.balanced && f.Expose != string(pod.ByLoadBalancer) || f.awaitsOldSharedBalancer(p)) && f.Ready == 0
-		return p.Ready || p.Trouble == "" && !oldBalancer && !f.staleNetwork(p) || p.Trouble == terminating || p.Revision == f.Revision
+		oldBalancer := (p.balanced && f.Expose != string(pod.ByLoadBalancer) || p.awaitsOldSharedBalancer(f.Expose)) && f.Ready == 0
+		return p.Ready || p.Trouble == "" && !oldBalancer && !f.staleNetwork(p) || p.Trouble == installed.Terminating || p.Revision == f.Revision
 	})
 }
 

@@ -8,6 +8,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/internal/kube/installed"
 )
 
 func TestHowFarAnInstallationIs(t *testing.T) {
@@ -18,7 +20,7 @@ func TestHowFarAnInstallationIs(t *testing.T) {
 		"it runs":                     {func(*Facts) {}, ""},
 		"it waits for a token":        {func(f *Facts) { *f = *waitingCluster("b") }, ""},
 		"it is paused":                {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Ready = 0, 0 }, ""},
-		"its pods end":                {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Pods = 0, []Pod{{Trouble: terminating}} }, ""},
+		"its pods end":                {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Pods = 0, []Pod{{Trouble: installed.Terminating}} }, ""},
 		"it is not there any more":    {func(f *Facts) { *f = Facts{} }, "replicas to be ready"},
 		"its API server is away":      {func(f *Facts) { *f = Facts{Unreachable: "refused"} }, "the API server: refused"},
 		"a pod is missing":            {func(f *Facts) { f.Ready = 2 }, "2 are"},

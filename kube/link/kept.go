@@ -11,7 +11,6 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/pod"
 )
 
 // Problem kept-volumes: The [volumes of an earlier installation](kubernetes.md#volumes-of-an-earlier-installation) will be resumed, or
@@ -37,18 +36,11 @@ func keptVolumes(ctx context.Context, c *laptop.Cluster) (kept []corev1.Persiste
 // holdsKeptReplicas reports whether kept volumes would resume a region.
 func (f *Facts) holdsKeptReplicas() bool { return len(f.kept) > 0 && f.Ran }
 
-func (f *Facts) discardVolumes() string {
-	if f.helm {
-		return "remove the cluster with its volumes, as in docs/helm.md"
-	}
-	return "delete the volumes with " + f.federator("uninstall", "--force") + ", adding --from CLUSTER if the region is still part of a federation"
-}
-
 // warnOfKeptVolumes says that an installation will not be a new one.
 func (f *Facts) warnOfKeptVolumes(l *problemList) {
 	if f.holdsKeptReplicas() {
 		l.note(warning, "kept-volumes", "no volumes of an earlier installation", "the volume "+f.kept[0].Name+", whose region will be resumed",
-			"no action is needed to resume it; otherwise "+f.discardVolumes())
+			"no action is needed to resume it; otherwise "+f.at().DiscardVolumes())
 	}
 }
 
@@ -59,11 +51,11 @@ func (f *Facts) examineKeptVolumes(l *problemList, claims []corev1.PersistentVol
 		switch {
 		case len(claims) == 0 && f.Ran:
 			l.note(severe, "kept-volumes", "no volumes of an earlier installation", "the volume "+kept.Name+", which --ephemeral would leave unused",
-				"omit --ephemeral to resume its region, or "+f.discardVolumes())
+				"omit --ephemeral to resume its region, or "+f.at().DiscardVolumes())
 			return
 		case len(claims) > 0 && cmp.Or(valueOf(claims[0].Spec.StorageClassName), class) != class:
 			l.note(severe, "kept-volumes", "volumes of the class "+valueOf(claims[0].Spec.StorageClassName),
-				fmt.Sprintf("the volume %s of an earlier installation, of the class %q", kept.Name, class), "omit --storage-class to use it, or "+f.discardVolumes())
+				fmt.Sprintf("the volume %s of an earlier installation, of the class %q", kept.Name, class), "omit --storage-class to use it, or "+f.at().DiscardVolumes())
 			return
 		}
 	}
@@ -97,7 +89,7 @@ func (f *Facts) overridden() (names, values []string) {
 func (f *Facts) conflictWithVolumes() (found, action string) {
 	if wanted := strings.TrimSpace(f.Founding); f.Agent != nil && wanted != "" && wanted != f.trustDomain() {
 		return fmt.Sprintf("the volumes hold the trust domain %s, so %s was not created, and its recovery key opens nothing", f.trustDomain(), wanted),
-			"to keep " + f.trustDomain() + ", " + f.dropFounding() + "; otherwise " + f.discardVolumes()
+			"to keep " + f.trustDomain() + ", " + f.at().DropFounding() + "; otherwise " + f.at().DiscardVolumes()
 	}
 	names, values := f.overridden()
 	if len(names) == 0 {
@@ -107,19 +99,8 @@ func (f *Facts) conflictWithVolumes() (found, action string) {
 	for i, name := range names {
 		facts, settings, flags = append(facts, name+" "+values[i]), append(settings, name+"="+values[i]), append(flags, "--"+name+" "+values[i])
 	}
-	keep := f.viaChart(strings.Join(settings, " and "), "run "+f.federator("install", strings.Join(flags, " ")))
-	return "the volumes hold a replica of " + strings.Join(facts, ", ") + ", which the installation cannot change", "to keep it, " + keep + "; otherwise " + f.discardVolumes()
-}
-
-// dropFounding returns how to withdraw the request to create a trust domain.
-func (f *Facts) dropFounding() string {
-	return f.viaChart(`trustDomain="" and recoveryRecipient=""`, "run "+f.kubectlInNamespace("delete configmap "+pod.InitName))
-}
-
-func (f *Facts) examineVolumes(l *problemList) {
-	if found, action := f.conflictWithVolumes(); found != "" {
-		l.note(warning, "kept-volumes", "replicas that agree with their installation", found, action)
-	}
+	keep := f.at().ViaChart(strings.Join(settings, " and "), "run "+f.at().Federator("install", strings.Join(flags, " ")))
+	return "the volumes hold a replica of " + strings.Join(facts, ", ") + ", which the installation cannot change", "to keep it, " + keep + "; otherwise " + f.at().DiscardVolumes()
 }
 
 // overriddenByVolumes returns an error if the running replicas are not those that the installation describes.

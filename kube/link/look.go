@@ -2,7 +2,6 @@ package link
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -14,14 +13,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/rest"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/sidecar/sidecarcheck"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
@@ -34,11 +32,6 @@ const (
 	trustDomainAnnotation = "federator.dev/trust-domain"
 	exposeAnnotation      = "federator.dev/expose"
 )
-
-// Definitions of custom resources.
-func definitions() schema.GroupVersionResource {
-	return schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
-}
 
 // lookTimeout limits the collection of one cluster's facts.
 const lookTimeout = 30 * time.Second
@@ -57,7 +50,7 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	if f.sidecarSettings.Enabled && slices.Contains(purposes, ToUninstall) {
 		purposes = append(slices.Clone(purposes), ToRemoveSidecars)
 	}
-	if f.ingress.enabled && slices.Contains(purposes, ToUninstall) {
+	if f.ingress.Enabled && slices.Contains(purposes, ToUninstall) {
 		purposes = append(slices.Clone(purposes), ToRemoveIngress)
 	}
 	missing, err := denied(ctx, c, wanted(c.Namespace, purposes, &f.DNS))
@@ -70,26 +63,29 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	f.Elsewhere = elsewhere(ctx, c)
 	f.state(ctx, c)
 	if f.Installed && slices.Contains(purposes, ToAsk) {
-		f.lookAtUnusedBalancers(ctx, c)
+		f.unusedBalancers = f.balancers().lookAtUnused(ctx, c)
 		if f.gateway.hasUnusedBalancer(ctx, c, f.NoGateway) {
 			f.unusedBalancers = append(f.unusedBalancers, gatewayName)
 		}
-		f.lookAtSidecars(ctx, c)
-		f.lookAtInjection(ctx, c)
-		f.routes = lookAtRoutes(ctx, c)
-		f.ingress.lookAtKinds(ctx, c)
+		now := f.now(time.Now())
+		f.features = []installed.Snapshot{
+			sidecarcheck.LookAtMeshed(ctx, c, now),
+			sidecarcheck.LookAtInjection(ctx, c, f.sidecarSettings, now),
+			lookAtRoutes(ctx, c),
+		}
+		f.ingress.LookAtKinds(ctx, c)
 	}
 	if slices.ContainsFunc(purposes, func(p Purpose) bool { return p == ToAsk || p == ToRemoveIngress || p == ToUnlink }) {
-		f.ingress.lookAtGateways(ctx, c)
+		f.ingress.LookAtGateways(ctx, c)
 	}
 	if f.HasNamespace && !f.Installed {
 		f.kept = keptVolumes(ctx, c)
 	}
 	if slices.Contains(purposes, ToUninstall) || slices.Contains(purposes, ToUnlink) {
-		f.lookAtDependents(ctx, c)
+		f.dependents = sidecarcheck.LookAtDependents(ctx, c)
 	}
-	if slices.Contains(purposes, ToRemoveSidecars) || slices.Contains(purposes, ToUnlink) {
-		f.lookAtInjected(ctx, c)
+	if f.sidecarSettings.Enabled && (slices.Contains(purposes, ToRemoveSidecars) || slices.Contains(purposes, ToUnlink)) {
+		f.injected = sidecarcheck.LookAtInjected(ctx, c)
 	}
 	return f
 }
@@ -154,8 +150,8 @@ func dateOf(ctx context.Context, config *rest.Config) (time.Time, error) {
 
 // kinds finds which custom resources are served.
 func (f *Facts) kinds(ctx context.Context, c *laptop.Cluster) {
-	f.Definitions = served(ctx, c, mcsv1beta1.GroupName, mcsVersion, "serviceexports", "serviceimports")
-	f.Own = served(ctx, c, v1alpha1.Group, v1alpha1.Version, ownKinds()...)
+	f.Definitions = installed.Served(ctx, c, mcsv1beta1.GroupName, mcsVersion, "serviceexports", "serviceimports")
+	f.Own = installed.Served(ctx, c, v1alpha1.Group, v1alpha1.Version, ownKinds()...)
 }
 
 // ownKinds are the plural names of federator's own kinds.
@@ -167,29 +163,6 @@ func ownKinds() []string {
 		}
 	}
 	return plurals
-}
-
-// served returns the served versions of each kind in an API group. spoken is the version that
-// federator uses.
-func served(ctx context.Context, c *laptop.Cluster, group, spoken string, plurals ...string) map[string][]string {
-	out := map[string][]string{}
-	for _, plural := range plurals {
-		o, err := c.Dynamic.Resource(definitions()).Get(ctx, plural+"."+group, metav1.GetOptions{})
-		switch {
-		case apierrors.IsNotFound(err):
-			continue
-		case err != nil: // not readable: assume that it exists
-			out[plural] = []string{spoken}
-			continue
-		}
-		versions, _, _ := unstructured.NestedSlice(o.Object, "spec", "versions") // none is as good as a mistake
-		for _, v := range versions {
-			if m, ok := v.(map[string]any); ok && m["served"] == true {
-				out[plural] = append(out[plural], fmt.Sprint(m["name"]))
-			}
-		}
-	}
-	return out
 }
 
 // network finds the pod networks and the addresses of nodes, as far as the operator
@@ -236,10 +209,15 @@ func (f *Facts) installed(ctx context.Context, c *laptop.Cluster) {
 	if peers, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, "federator-peers", metav1.GetOptions{}); err == nil {
 		f.Monitored = peers.Labels["federator.dev/metrics"] != ""
 	}
-	if f.Expose == string(pod.ByLoadBalancer) {
-		f.balancers(ctx, c)
+	b := f.balancers()
+	if b.expose == pod.ByLoadBalancer {
+		b.lookAtOwn(ctx, c)
 	}
-	f.lookAtSharedBalancer(ctx, c)
+	b.lookAtShared(ctx, c)
+	f.Balancers = b.addresses
+	f.BalancerLacks = b.lacks
+	f.NoBalancer = b.missing
+	f.withoutSharedPort = b.withoutSharedPort
 }
 
 // exists reports whether a Get found its object. NotFound and Forbidden count as absent. Any other
@@ -266,38 +244,12 @@ func (f *Facts) set(set *appsv1.StatefulSet) {
 		f.Image, f.passesNetwork = container.Image, f.passesNetwork || slices.Contains(container.Args, "--network")
 	}
 	f.sidecarSettings = installed.SidecarsOf(set, nil)
-	f.ingress.enabled = installed.IngressEnabledIn(set)
+	f.ingress.Enabled = installed.IngressEnabledIn(set)
 	f.templateNetwork = set.Spec.Template.Annotations[networkAnnotation]
 	f.Ephemeral = len(set.Spec.VolumeClaimTemplates) == 0
 	for _, claim := range set.Spec.VolumeClaimTemplates {
 		if class := claim.Spec.StorageClassName; class != nil {
 			f.StorageClass = *class
-		}
-	}
-}
-
-// balancers finds where the Services of the pods are reached.
-func (f *Facts) balancers(ctx context.Context, c *laptop.Cluster) {
-	f.Balancers, f.BalancerLacks = map[string]string{}, map[string]string{}
-	look := func(name string, protocol corev1.Protocol) *corev1.Service {
-		s, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			f.NoBalancer = append(f.NoBalancer, name)
-			return nil
-		}
-		hosts, lacks := pod.Outside(s, protocol)
-		f.Balancers[name] = ""
-		if len(hosts) > 0 {
-			f.Balancers[name] = hosts[0]
-		} else {
-			f.BalancerLacks[name] = lacks
-		}
-		return s
-	}
-	for n := range f.Replicas {
-		name := fmt.Sprintf("federator-%d", n)
-		if s := look(name, corev1.ProtocolTCP); s == nil || !pod.Passes(s, corev1.ProtocolUDP) { // release 0.1 has one Service for both protocols
-			look(pod.GossipService(name), corev1.ProtocolUDP)
 		}
 	}
 }
@@ -331,7 +283,7 @@ func (f *Facts) state(ctx context.Context, c *laptop.Cluster) {
 	}
 	f.ran(ctx, c)
 	f.gateway.lookAtPods(ctx, c)
-	f.ingress.lookAtController(ctx, c)
+	f.ingress.LookAtController(ctx, c)
 	pods, err := c.Pods(ctx)
 	if err != nil {
 		f.Silent = err.Error()
@@ -367,7 +319,7 @@ func (f *Facts) ask(ctx context.Context, c *laptop.Cluster) {
 func podOf(ctx context.Context, c *laptop.Cluster, p *corev1.Pod) Pod {
 	out := Pod{
 		Name: p.Name, UID: string(p.UID), Ready: laptop.Ready(p), Running: p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil,
-		Revision: p.Labels[appsv1.ControllerRevisionHashLabelKey], Trouble: podTrouble(commandTargetOf(c), p),
+		Revision: p.Labels[appsv1.ControllerRevisionHashLabelKey], Trouble: installed.PodTrouble(installed.TargetOf(c), p),
 		balanced: p.Annotations[exposeAnnotation] == string(pod.ByLoadBalancer),
 
 		sharesBalancer: p.Annotations[exposeAnnotation] == string(pod.BySharedLoadBalancer),

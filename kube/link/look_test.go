@@ -27,6 +27,7 @@ import (
 	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -84,10 +85,11 @@ func TestTheLoadBalancersOfEachPodAreFound(t *testing.T) {
 	add("federator-1-gossip", "192.0.2.3", corev1.ProtocolUDP)
 	f := Facts{Expose: "loadbalancer", Replicas: 2}
 	problems := func() (said string) {
-		f.Balancers, f.BalancerLacks, f.NoBalancer = nil, nil, nil
-		f.balancers(t.Context(), c)
+		b := f.balancers()
+		b.lookAtOwn(t.Context(), c)
+		f.Balancers = b.addresses
 		var l problemList
-		f.examineAddresses(&l)
+		b.examine(&l)
 		for _, p := range l.problems {
 			said += p.GetCode() + ": " + p.GetExpected() + "; " + p.GetFound() + "\n"
 		}
@@ -209,7 +211,7 @@ func TestAFirstRequestThatTakesLongDoesNotMakeAClockWrong(t *testing.T) {
 func TestPodsThatDoNotRunAndAreNotAsTheyAreToBeAreMadeAnew(t *testing.T) {
 	f := &Facts{Revision: "r2", Pods: []Pod{
 		{Name: "federator-0", Revision: "r1", Trouble: "ImagePullBackOff"}, {Name: "federator-1", Revision: "r1", Running: true, Says: "it waits for a token"},
-		{Name: "federator-2", Revision: "r2", Trouble: "ImagePullBackOff"}, {Name: "federator-3", Revision: "r1", Trouble: terminating}, {Name: "federator-4", Revision: "r1", Ready: true, Trouble: "CrashLoopBackOff"},
+		{Name: "federator-2", Revision: "r2", Trouble: "ImagePullBackOff"}, {Name: "federator-3", Revision: "r1", Trouble: installed.Terminating}, {Name: "federator-4", Revision: "r1", Ready: true, Trouble: "CrashLoopBackOff"},
 	}}
 	if found := f.stalePods(); len(found) != 1 || found[0].Name != "federator-0" {
 		t.Errorf("expected federator-0, found %+v", found)
@@ -219,7 +221,7 @@ func TestPodsThatDoNotRunAndAreNotAsTheyAreToBeAreMadeAnew(t *testing.T) {
 		t.Errorf("how they are to be is not known, found %+v", f.stalePods())
 	}
 	f = &Facts{Replicas: 3, Ready: 3, Current: 1, Revision: "r2"}
-	if found := f.unfinished(); found != "all 3 replicas to be ready: 3 are, and 2 still have the previous configuration" {
+	if found := f.awaited(); found != "all 3 replicas to be ready: 3 are, and 2 still have the previous configuration" {
 		t.Errorf("found %q", found)
 	}
 	c, core := installedIn(laptop.DefaultNamespace)
@@ -246,11 +248,11 @@ func TestWhichCRDsAreServedIsFound(t *testing.T) {
 		}}
 	}
 	version := func(name string, served bool) any { return map[string]any{"name": name, "served": served} }
-	kinds := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{definitions(): "CustomResourceDefinitionList"},
+	kinds := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{installed.Definitions(): "CustomResourceDefinitionList"},
 		crd("serviceexports.multicluster.x-k8s.io", version("v1alpha1", true), version("v1beta1", true)), crd("drills.federator.dev", version("v1alpha0", true), version("v1alpha1", false)))
 	kinds.PrependReactor("get", "customresourcedefinitions", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		if name := a.(clienttesting.GetAction).GetName(); name == "resolutionpolicies.federator.dev" {
-			return true, nil, apierrors.NewForbidden(definitions().GroupResource(), name, nil)
+			return true, nil, apierrors.NewForbidden(installed.Definitions().GroupResource(), name, nil)
 		}
 		return false, nil, nil
 	})

@@ -70,8 +70,8 @@ func TestThePlanOfUninstallNamesMeshedWorkloadsAndTheCA(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = `detach them first:
-federator mesh deployment/web -n shop --context c --remove
-federator mesh statefulset/db -n shop --context c --remove
+federator mesh deployment/web -n shop --context c --delete
+federator mesh statefulset/db -n shop --context c --delete
 remove federator's volume and containers from the manifest of daemonset ops/logs
 remove federator's volume and containers from the manifest of cronjob ops/report`
 	if found := problems[len(problems)-1]; found.GetCode() != "meshed" || found.GetAction() != want {

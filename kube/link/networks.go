@@ -48,7 +48,7 @@ func MayInstallNetwork(f *Facts, network, image string) error {
 		return nil
 	case network != is && f.hasJoined():
 		return fmt.Errorf("context %s has joined in the network %s, and a region cannot change its network; pass --network %[2]s, or remove the cluster (%s) and join it again with --network %s",
-			f.Context, is, f.federator("unlink", "--from CLUSTER --uninstall"), network)
+			f.Context, is, f.at().Federator("unlink", "--from CLUSTER --uninstall"), network)
 	case protocol > 0 && protocol < catalog.NetworkProtocol && image == f.Image:
 		return fmt.Errorf("context %s runs the image %s, which does not support networks; also pass --image with the current release", f.Context, f.Image)
 	}
@@ -78,9 +78,9 @@ func (w Wanted) networkOf(f *Facts) string {
 func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
 	network := w.networkOf(joining)
 	if w.Network != "" && w.Network != network {
-		action := joining.viaChart("network="+w.Network, "add --install")
+		action := joining.at().ViaChart("network="+w.Network, "add --install")
 		if joining.hasJoined() {
-			action = "a region cannot change its network: omit --network, or remove the cluster (" + joining.removal(to.Context) + ") and join it again"
+			action = "a region cannot change its network: omit --network, or remove the cluster (" + joining.at().Removal(to.Context) + ") and join it again"
 		}
 		l.note(severe, "network", "network "+w.Network, "it is installed in the network "+network, action)
 		return
@@ -93,10 +93,10 @@ func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
 	joining.examineNetworkAccess(l, to.Agent, network, is, gateway)
 	other := problemList{subject: "context " + to.Context}
 	if protocol := int(to.Agent.GetBuild().GetMaxProtocol()); protocol > 0 && protocol < catalog.NetworkProtocol {
-		other.note(severe, "protocol", "a release that supports networks in every cluster", "it runs "+to.Image, "upgrade all clusters first: "+to.viaChart("image.tag=VERSION", to.federator("install", "--image IMAGE")))
+		other.note(severe, "protocol", "a release that supports networks in every cluster", "it runs "+to.Image, "upgrade all clusters first: "+to.at().ViaChart("image.tag=VERSION", to.at().Federator("install", "--image IMAGE")))
 	}
 	to.examineNetworkAccess(&other, to.Agent, to.networkName(), Wanted{}.target(to), to.gateway.installed)
-	to.gateway.examine(&other, to.GatewayReplicas, to)
+	to.gateway.examine(&other, to.GatewayReplicas, to.at())
 	l.problems = append(l.problems, other.problems...)
 }
 
@@ -111,20 +111,20 @@ func (f *Facts) examineNetworkAccess(l *problemList, federation *pb.StatusRespon
 		l.note(severe, "no-gateway", "a gateway in the network "+network, "none, so its workloads could not call or be called from other networks", "add one: "+f.addGateway(network))
 	case byPod:
 		l.note(warning, "pod-addresses", "replicas that other networks can reach", "they are exposed at their pod addresses (--expose pod)",
-			"no action is needed if other networks can reach those; otherwise "+f.viaChart("expose=shared-loadbalancer", "run "+f.federator("install", "--expose shared-loadbalancer")))
+			"no action is needed if other networks can reach those; otherwise "+f.at().ViaChart("expose=shared-loadbalancer", "run "+f.at().Federator("install", "--expose shared-loadbalancer")))
 	}
 }
 
 // addGateway returns the command that adds gateways to an installation.
 func (f *Facts) addGateway(network string) string {
 	if f.NoGateway {
-		return f.viaChart("gateway.replicas=2", f.federator("install", "--gateway-replicas 2"))
+		return f.at().ViaChart("gateway.replicas=2", f.at().Federator("install", "--gateway-replicas 2"))
 	}
 	values := "network=" + network
 	if f.Expose == string(pod.ByPod) {
 		values += " and expose=shared-loadbalancer"
 	}
-	return f.viaChart(values, f.federator("install", "--network "+network))
+	return f.at().ViaChart(values, f.at().Federator("install", "--network "+network))
 }
 
 // pathProgress returns what the gateways of two linked clusters are still waiting for, or "".

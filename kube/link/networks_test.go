@@ -10,13 +10,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/peering/pb"
 )
 
 // inNetwork gives a cluster a network and two ready gateways.
 func inNetwork(f *Facts, network string) *Facts {
 	f.Network, f.passesNetwork, f.templateNetwork, f.GatewayReplicas = network, true, network, 2
-	f.gateway = gatewayFacts{installed: true, available: 2, rolledOut: true, hasBalancer: true}
+	f.gateway = gatewayFacts{installed: true, Rollout: installed.Rollout{Available: 2, Finished: true}, hasBalancer: true}
 	for i := range f.Pods {
 		f.Pods[i].network = network
 	}
@@ -74,7 +75,7 @@ func TestNoPodOfAnotherNetworkGetsAToken(t *testing.T) {
 		{func() { joining.Network = "gcp" }, stepInstall}, // interrupted before the StatefulSet was applied
 		{func() { joining.templateNetwork, joining.Revision = "gcp", "" }, stepWait},
 		{func() { joining.Revision = "2" }, stepRestart},
-		{func() { joining.Pods[0].Trouble = terminating }, stepWait},
+		{func() { joining.Pods[0].Trouble = installed.Terminating }, stepWait},
 		{func() { joining.Pods[0] = Pod{Name: firstPod, Revision: "2", Running: true, network: "gcp"} }, stepInvite},
 	} {
 		stage.change()
@@ -89,8 +90,8 @@ func TestJoinWaitsForTheGatewaysAndBothPaths(t *testing.T) {
 		return []*pb.PathStatus{{Region: region, State: "down", RemoteAddresses: []string{"lb.example:7445"}}}
 	}
 	for want, change := range map[string]func(joining, to *Facts){
-		"b: all 2 gateways to be ready: 1 are":     func(j, _ *Facts) { j.gateway.available = 1 },
-		"b: the gateways to be replaced":           func(j, _ *Facts) { j.gateway.rolledOut = false },
+		"b: all 2 gateways to be ready: 1 are":     func(j, _ *Facts) { j.gateway.Available = 1 },
+		"b: the gateways to be replaced":           func(j, _ *Facts) { j.gateway.Finished = false },
 		"federator-gateway to get an address":      func(j, _ *Facts) { j.gateway.balancerLacks = "get an address" },
 		"b: the path to region a to be up":         func(j, _ *Facts) { j.Agent.Topology.Paths = down("a") },
 		"must be able to connect to lb.example:74": func(_, to *Facts) { to.Agent.Topology.Paths = down("b") },
@@ -154,7 +155,7 @@ func TestCheckExplainsWhyAGatewayIsNotReady(t *testing.T) {
 	} {
 		f, p := inNetwork(member("a"), "aws"), &corev1.Pod{Status: status}
 		p.Name = "gw"
-		f.gateway.available, f.gateway.unready = 0, []Pod{{Name: p.Name, Trouble: gatewayTrouble(f.commandTarget(), p)}}
+		f.gateway.Available, f.gateway.unready = 0, []Pod{{Name: p.Name, Trouble: gatewayTrouble(f.at(), p)}}
 		problems := Examine(f)
 		if !slices.Equal(codes(problems), []string{"error gateway-pod"}) || !strings.Contains(problems[0].GetFound(), want) {
 			t.Errorf("got %v, want an error with %q", problems, want)

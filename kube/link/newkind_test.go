@@ -25,8 +25,8 @@ func TestCheckKnowsANewPolicyKind(t *testing.T) {
 		t.Fatal(err)
 	}
 	var l problemList
-	facts := &Facts{routes: lookAtRoutes(t.Context(), c)}
-	facts.examineRoutes(&l)
+	facts := &Facts{}
+	l.examine(facts, lookAtRoutes(t.Context(), c))
 	facts.examineOwnDefinitions(&l)
 	var got string
 	for _, p := range l.problems {

@@ -45,7 +45,7 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 	case w.changesNetwork(joining):
 		return stepInstall, joining.Context + " is not installed in the network " + w.Network
 	case joining.Agent == nil && !joining.networkApplied():
-		return stepWait, joining.Context + ": the StatefulSet to use the network " + joining.Network + "; " + joining.viaChart("", "run "+joining.federator("install", "")+" again")
+		return stepWait, joining.Context + ": the StatefulSet to use the network " + joining.Network + "; " + joining.at().Reinstall()
 	case slices.ContainsFunc(joining.stalePods(), joining.staleNetwork):
 		return stepRestart, "the pods of " + joining.Context + " were started for another network"
 	case slices.ContainsFunc(joining.Pods, joining.staleNetwork):
@@ -64,35 +64,27 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 		case to.Agent != nil && (s.TrustDomain != to.trustDomain() || s.Expose != to.Expose), s.Expires.Sub(now) < minTokenLife && joining.Waits:
 			return stepReplace, "the token in " + joining.Context + " is no longer valid"
 		}
-		said := joining.firstPodStatus()
+		said := podList(joining.Pods).firstPodStatus()
 		if said == "" || strings.Contains(said, secretName()) { // it looks every two seconds
 			said = "it has a token"
 		}
 		if strings.Contains(said, enroll.ErrUnreachable.Error()) {
 			said += fmt.Sprintf("; the replicas of %s use --expose %s; if %s cannot reach those addresses, %s (or loadbalancer), and use the same mode in both clusters",
-				to.Context, cmp.Or(to.Expose, string(pod.ByPod)), joining.Context, to.viaChart("expose=hostport", "run "+to.federator("install", "--expose hostport")))
+				to.Context, cmp.Or(to.Expose, string(pod.ByPod)), joining.Context, to.at().ViaChart("expose=hostport", "run "+to.at().Federator("install", "--expose hostport")))
 			if joining.networkName() == to.networkName() {
 				said += "; if the pods of the clusters cannot reach each other at all, join with --network"
 			}
 		}
 		return stepWait, fmt.Sprintf("%s: pod %s to join: %s", joining.Context, firstPod, said)
 	}
-	switch first := joining.first(); {
+	switch first := podList(joining.Pods).first(); {
 	// The pod can ask for a token before its kubelet has reported its address, which the test of the network needs.
 	case joining.Waits && to.Agent != nil && (first == nil || first.Running):
 		return stepInvite, "pod " + firstPod + " of " + joining.Context + " waits for a token"
 	case to.Agent == nil:
 		return stepWait, to.Context + ": a replica that answers: " + to.Silent
 	}
-	return stepWait, fmt.Sprintf("%s: pod %s to start: %s", joining.Context, firstPod, cmp.Or(joining.firstPodStatus(), "it has not reported a status yet"))
-}
-
-// firstPodStatus returns what the first pod is waiting for.
-func (f *Facts) firstPodStatus() string {
-	if p := f.first(); p != nil {
-		return p.waitingFor()
-	}
-	return "the pod does not exist yet"
+	return stepWait, fmt.Sprintf("%s: pod %s to start: %s", joining.Context, firstPod, cmp.Or(podList(joining.Pods).firstPodStatus(), "it has not reported a status yet"))
 }
 
 // linkProgress returns what two members of a federation are still waiting for, or "" if each has the

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )
@@ -222,7 +223,7 @@ func TestWhatIsNotExportedAsItIsIsSaid(t *testing.T) {
 }
 
 func TestWhyAPodDoesNotRun(t *testing.T) {
-	west := commandTarget{"west", "fed"}
+	west := installed.Target{Context: "west", Namespace: "fed"}
 	waiting := func(reason, message string) corev1.PodStatus {
 		return corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}}}}
 	}
@@ -234,11 +235,11 @@ func TestWhyAPodDoesNotRun(t *testing.T) {
 		"exit code 3":                                               {ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3}}}}},
 		"no node has started it":                                    {Phase: corev1.PodPending},
 	} {
-		if found := podTrouble(west, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-1"}, Status: status}); !strings.Contains(found, want) {
+		if found := installed.PodTrouble(west, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-1"}, Status: status}); !strings.Contains(found, want) {
 			t.Errorf("expected %q, found %q", want, found)
 		}
 	}
-	if found := podTrouble(west, &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}); found != "" {
+	if found := installed.PodTrouble(west, &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}); found != "" {
 		t.Errorf("found %q", found)
 	}
 	log := `{"level":"INFO","msg":"waiting","for":"the Secret"}

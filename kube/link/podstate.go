@@ -2,60 +2,10 @@ package link
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
-	"fmt"
 	"strings"
 	"time"
-
-	corev1 "k8s.io/api/core/v1"
 )
-
-// terminating is the Trouble of a pod that is being deleted.
-const terminating = "it is being deleted"
-
-// podTrouble returns the reason that Kubernetes gives for a pod that is not running, or "".
-func podTrouble(at commandTarget, p *corev1.Pod) string {
-	if p.DeletionTimestamp != nil {
-		return terminating
-	}
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-			return "it is not scheduled: " + cmp.Or(c.Message, c.Reason)
-		}
-	}
-	for _, c := range p.Status.ContainerStatuses {
-		if w := c.State.Waiting; w != nil {
-			return waiting(w, c.LastTerminationState.Terminated, at.kubectlInNamespace("logs "+p.Name+" --previous"))
-		}
-		if t := c.State.Terminated; t != nil {
-			return fmt.Sprintf("its container has terminated: %s, exit code %d", t.Reason, t.ExitCode)
-		}
-	}
-	if p.Status.Phase == corev1.PodPending {
-		return "it is pending: " + cmp.Or(p.Status.Message, p.Status.Reason, "no node has started it yet")
-	}
-	return ""
-}
-
-// waiting describes a waiting container, with a fix for the known reasons. before is the
-// command that shows the previous container's log.
-func waiting(w *corev1.ContainerStateWaiting, last *corev1.ContainerStateTerminated, before string) string {
-	said := w.Reason
-	if w.Message != "" {
-		said += ": " + w.Message
-	}
-	switch w.Reason {
-	case "ImagePullBackOff", "ErrImagePull", "ErrImageNeverPull", "InvalidImageName":
-		return said + "; put the image on the nodes or in a registry that they can reach, and pass its name with --image"
-	case "CrashLoopBackOff":
-		if last != nil {
-			said += fmt.Sprintf(" (last exit code %d)", last.ExitCode)
-		}
-		return said + "; see " + before
-	}
-	return said
-}
 
 // logEntry is a line of a replica's log, which is JSON and has no secrets.
 type logEntry struct {
@@ -106,4 +56,35 @@ func lastMatch(log []byte, matches func(*logEntry) bool) string {
 		}
 	}
 	return word
+}
+
+// podList has the pods of the replicas.
+type podList []Pod
+
+// first is the pod of ordinal 0, if it is there.
+func (pods podList) first() *Pod {
+	for i := range pods {
+		if pods[i].Name == firstPod {
+			return &pods[i]
+		}
+	}
+	return nil
+}
+
+// firstPodStatus returns what the first pod is waiting for.
+func (pods podList) firstPodStatus() string {
+	if p := pods.first(); p != nil {
+		return p.waitingFor()
+	}
+	return "the pod does not exist yet"
+}
+
+// firstStuck says what the first pod that waits for something is waiting for.
+func (pods podList) firstStuck() string {
+	for _, p := range pods {
+		if is := p.waitingFor(); is != "" {
+			return "pod " + p.Name + ": " + is
+		}
+	}
+	return ""
 }

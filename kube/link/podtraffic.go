@@ -34,7 +34,7 @@ type podTraffic struct {
 // addresses. It runs once, and only while the first pod of the joining cluster waits for a token,
 // because that pod's peer port is then free.
 func (j *Join) testPodTraffic(ctx context.Context, joining, to *Facts) []*pb.Problem {
-	first := joining.first()
+	first := podList(joining.Pods).first()
 	ready := slices.DeleteFunc(slices.Clone(to.Pods), func(p Pod) bool { return !p.Ready || !p.Address.IsValid() })
 	switch {
 	case j.Report == nil || j.tested || j.Wanted.changesNetwork(joining) || joining.networkName() != to.networkName():
@@ -137,7 +137,7 @@ func (t podTraffic) examine(l *problemList, joining, to *Facts) {
 		l.note(severe, "pods-unreachable", "pods that can connect to each other, because both clusters would be in the network "+to.networkName(), strings.Join(found, "; "), action)
 		return
 	}
-	action += "\nthis join continues, and a region cannot change its network afterwards: first run " + joining.federator("unlink", "--from "+to.Context+" --uninstall")
+	action += "\nthis join continues, and a region cannot change its network afterwards: first run " + joining.at().Federator("unlink", "--from "+to.Context+" --uninstall")
 	l.note(warning, "pods-unreachable", "pods that can connect to each other, because both clusters are in the network "+to.networkName(), strings.Join(found, "; "), action)
 }
 
@@ -147,5 +147,5 @@ func separateNetworks(joining, to *Facts) string {
 	if !to.gateway.installed && len(to.Agent.GetTopology().GetGateways()) == 0 {
 		steps += "\n  " + to.addGateway(to.networkName())
 	}
-	return steps + "\n  " + joining.viaChart("network=NAME", joining.federator("join", "--to "+to.Context+" --install --network NAME"))
+	return steps + "\n  " + joining.at().ViaChart("network=NAME", joining.at().Federator("join", "--to "+to.Context+" --install --network NAME"))
 }

@@ -85,25 +85,16 @@ func Preflight(joining, to *Facts, w Wanted) []*pb.Problem {
 func (f *Facts) examineInviter(l *problemList) {
 	switch {
 	case !f.Installed:
-		l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none", "create the federation there first: "+f.federator("install", "--trust-domain NAME --recovery-key-file FILE"))
+		l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none", "create the federation there first: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
 	case f.Agent == nil:
-		l.note(severe, "agent-silent", "a replica that answers", cmp.Or(f.firstStuck(), f.Silent), f.federator("check", ""))
+		l.noteIn(checksPods, severe, "agent-silent", "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.Silent), f.at().Federator("check", ""))
 	case !f.Agent.GetReady():
-		l.note(severe, "agent-not-ready", "a replica that is ready", "it waits for "+strings.Join(f.Agent.GetWaitingFor(), "; "), f.federator("check", ""))
+		l.note(severe, "agent-not-ready", "a replica that is ready", "it waits for "+strings.Join(f.Agent.GetWaitingFor(), "; "), f.at().Federator("check", ""))
 	case f.Agent.GetIsolated():
-		l.note(severe, "isolated", "a region that can reach the other regions", "all other regions are unreachable from there", f.federator("check", ""))
+		l.note(severe, "isolated", "a region that can reach the other regions", "all other regions are unreachable from there", f.at().Federator("check", ""))
 	case f.Ready < f.Replicas:
-		l.note(warning, "replicas", fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprint(f.Ready), f.federator("check", ""))
+		l.noteIn(checksPods, warning, "replicas", fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprint(f.Ready), f.at().Federator("check", ""))
 	}
-}
-
-func (f *Facts) firstStuck() string {
-	for _, p := range f.Pods {
-		if is := p.waitingFor(); is != "" {
-			return "pod " + p.Name + ": " + is
-		}
-	}
-	return ""
 }
 
 // examineJoiner reports why a cluster cannot join.
@@ -120,21 +111,21 @@ func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
 	}
 	switch other := f.trustDomain(); {
 	case !f.Installed && !w.Install:
-		l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none", "pass --install, or install it yourself:\n  "+f.federator("install", "--region "+cmp.Or(w.Region, "REGION"))+"\n  "+f.federator("join", "--to "+to.Context))
+		l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none", "pass --install, or install it yourself:\n  "+f.at().Federator("install", "--region "+cmp.Or(w.Region, "REGION"))+"\n  "+f.at().Federator("join", "--to "+to.Context))
 	case !f.Installed && f.Elsewhere != "":
 		f.misplaced(l)
 	case !f.Installed:
 		f.warnOfKeptVolumes(l)
 	case other != "" && to.trustDomain() != "" && other != to.trustDomain():
-		l.note(severe, "other-federation", "a cluster that is in no federation, or in "+to.trustDomain(), "it is a member of "+other, "a cluster can belong to only one federation; remove it from that one first: "+f.removal("CLUSTER")+", where CLUSTER is another cluster of "+other)
+		l.note(severe, "other-federation", "a cluster that is in no federation, or in "+to.trustDomain(), "it is a member of "+other, "a cluster can belong to only one federation; remove it from that one first: "+f.at().Removal("CLUSTER")+", where CLUSTER is another cluster of "+other)
 	case (other != "" || f.Replicas == 0 && f.Ran && !f.Ephemeral) && to.removed(f.Region):
-		l.note(severe, "region-removed", "a region of "+to.trustDomain(), "region "+f.Region+" was removed from it, and this cluster's disks still hold that region's data", f.removal(to.Context)+", then install it and join again")
+		l.note(severe, "region-removed", "a region of "+to.trustDomain(), "region "+f.Region+" was removed from it, and this cluster's disks still hold that region's data", f.at().Removal(to.Context)+", then install it and join again")
 	case other == "" && f.Founding != "" && !f.Founded:
-		l.note(severe, "founds-itself", "a cluster that is waiting to join", "its ConfigMap "+pod.InitName+" tells it to create the trust domain "+f.Founding, f.dropFounding())
+		l.note(severe, "founds-itself", "a cluster that is waiting to join", "its ConfigMap "+pod.InitName+" tells it to create the trust domain "+f.Founding, f.at().DropFounding())
 	case other == "" && f.Replicas == 0:
-		l.note(severe, "paused", "at least one pod", "the StatefulSet is scaled to zero", f.resume())
+		l.noteIn(checksPods, severe, "paused", "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
 	case other == "" && f.Secret != nil && f.Secret.TrustDomain == "":
-		l.note(severe, "other-token", "no Secret "+pod.JoinSecret(firstPod), "the Secret exists, and this command did not create it", "if nobody else is joining this cluster: "+f.kubectlInNamespace("delete secret "+pod.JoinSecret(firstPod)))
+		l.note(severe, "other-token", "no Secret "+pod.JoinSecret(firstPod), "the Secret exists, and this command did not create it", "if nobody else is joining this cluster: "+f.at().KubectlInNamespace("delete secret "+pod.JoinSecret(firstPod)))
 	}
 	if image := w.target(f).Image; to.Image != "" && image != "" && image != to.Image {
 		l.note(warning, "image", "the image of "+to.Context+": "+to.Image, image, "no action is needed during an upgrade; otherwise install the same image")
@@ -149,7 +140,7 @@ func examineNames(l *problemList, joining, to *Facts, w Wanted) {
 	is := w.target(joining)
 	if is.Region == "" || is.Cluster == "" {
 		if joining.Installed || w.Install {
-			l.note(severe, "no-config", "a region and a cluster", fmt.Sprintf("region %q, cluster %q", is.Region, is.Cluster), joining.viaChart("", joining.federator("install", "--region REGION")))
+			l.note(severe, "no-config", "a region and a cluster", fmt.Sprintf("region %q, cluster %q", is.Region, is.Cluster), joining.at().ViaChart("", joining.at().Federator("install", "--region REGION")))
 		}
 		return
 	}
@@ -180,7 +171,7 @@ func overlapRemedy(joining, to *Facts, sameNetwork bool) string {
 	if sameNetwork {
 		return "without gateways, workloads need routable pod networks that do not overlap; " + separateNetworks(joining, to)
 	}
-	return "install both clusters with " + joining.exposeSetting("shared-loadbalancer") + ", so that their replicas can reach each other"
+	return "install both clusters with " + joining.at().ExposeSetting("shared-loadbalancer") + ", so that their replicas can reach each other"
 }
 
 // examineReachability reports overlapping addresses and missing load balancers.
@@ -196,17 +187,14 @@ func examineReachability(l *problemList, joining, to *Facts, is Wanted, sameNetw
 	if expose == string(pod.ByHostPort) && to.Expose == string(pod.ByHostPort) {
 		for _, a := range joining.Nodes {
 			if slices.Contains(to.Nodes, a) {
-				l.note(severe, "nodes-overlap", "node addresses that differ between the clusters", a.String()+" is a node of both clusters", "use "+joining.exposeSetting("shared-loadbalancer")+" instead of hostport; "+remedy)
+				l.note(severe, "nodes-overlap", "node addresses that differ between the clusters", a.String()+" is a node of both clusters", "use "+joining.at().ExposeSetting("shared-loadbalancer")+" instead of hostport; "+remedy)
 				return
 			}
 		}
 	}
-	f := *to
-	if pod.Exposure(f.Expose).UsesLoadBalancer() {
-		other := problemList{subject: "context " + to.Context}
-		f.examineAddresses(&other)
-		l.problems = append(l.problems, other.problems...)
-	}
+	other := problemList{subject: "context " + to.Context}
+	to.balancers().examine(&other)
+	l.problems = append(l.problems, other.problems...)
 }
 
 // podNetworks reports overlapping pod networks. A replica's actual address in the other

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,8 +17,6 @@ import (
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 )
-
-// Problem balancer-unused: No replica or gateway uses a LoadBalancer Service.
 
 // balancerName matches the Services of one pod, and captures the pod's ordinal.
 var balancerName = regexp.MustCompile(`^federator-(\d+)(-gossip)?$`)
@@ -146,7 +143,7 @@ func Prune(ctx context.Context, c *laptop.Cluster, manifests []byte, progress fu
 		}
 	}
 	if disks := unusedDisks(ctx, c); len(disks) > 0 {
-		progress("note: the disks of replicas that were scaled away are kept; to delete them: " + commandTargetOf(c).kubectlInNamespace("delete pvc "+strings.Join(disks, " ")))
+		progress("note: the disks of replicas that were scaled away are kept; to delete them: " + installed.TargetOf(c).KubectlInNamespace("delete pvc "+strings.Join(disks, " ")))
 	}
 	return nil
 }
@@ -161,7 +158,7 @@ func balancersInUse(ctx context.Context, c *laptop.Cluster, progress func(string
 		return "", err
 	}
 	for _, p := range f.Pods {
-		if p.balanced && (f.Expose != string(pod.ByLoadBalancer) || laptop.Ordinal(p.Name) >= f.Replicas) || f.awaitsOldSharedBalancer(p) {
+		if p.balanced && (f.Expose != string(pod.ByLoadBalancer) || laptop.Ordinal(p.Name) >= f.Replicas) || p.awaitsOldSharedBalancer(f.Expose) {
 			return "pod " + p.Name + " to stop using its load balancers", nil
 		}
 	}
@@ -181,33 +178,4 @@ func unusedDisks(ctx context.Context, c *laptop.Cluster) (names []string) {
 		}
 	}
 	return names
-}
-
-// lookAtUnusedBalancers finds the load balancers that no pod has, whoever applied them.
-func (f *Facts) lookAtUnusedBalancers(ctx context.Context, c *laptop.Cluster) {
-	list, err := c.Core.CoreV1().Services(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})
-	if err != nil {
-		return
-	}
-	for _, s := range list.Items {
-		if s.Name == pod.SharedService && s.DeletionTimestamp == nil && !f.needsSharedBalancer() {
-			f.unusedBalancers = append(f.unusedBalancers, s.Name)
-		}
-		match := balancerName.FindStringSubmatch(s.Name)
-		if match == nil || s.Spec.Type != corev1.ServiceTypeLoadBalancer || s.DeletionTimestamp != nil {
-			continue
-		}
-		ordinal, _ := strconv.Atoi(match[1]) // digits
-		inUse := slices.ContainsFunc(f.Pods, func(p Pod) bool { return p.balanced && laptop.Ordinal(p.Name) == ordinal })
-		if wanted := f.Expose == string(pod.ByLoadBalancer) && (f.Replicas == 0 || ordinal < f.Replicas); !wanted && !inUse {
-			f.unusedBalancers = append(f.unusedBalancers, s.Name)
-		}
-	}
-}
-
-func (f *Facts) examineUnusedBalancers(l *problemList) {
-	if len(f.unusedBalancers) > 0 {
-		l.note(warning, "balancer-unused", "Services of type LoadBalancer only for the pods that use them", "no pod uses "+strings.Join(f.unusedBalancers, ", ")+", which may cost money",
-			f.kubectlInNamespace("delete service "+strings.Join(f.unusedBalancers, " ")))
-	}
 }

@@ -27,7 +27,7 @@ func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l 
 		}
 		if _, limited := q.Spec.Hard[corev1.ResourceLimitsCPU]; limited && !f.Installed && !hasLimitRange(ctx, c) {
 			l.note(severe, "quota", "ResourceQuota "+q.Name+" to allow pods without a CPU limit", "it limits limits.cpu, and the namespace has no LimitRange with a default",
-				"create such a LimitRange, or remove that limit: "+f.kubectlInNamespace("edit resourcequota "+q.Name)+orSkip)
+				"create such a LimitRange, or remove that limit: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+orSkip)
 		}
 		var short []string
 		for _, name := range slices.Sorted(maps.Keys(needed)) {
@@ -42,7 +42,7 @@ func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l 
 				expected += fmt.Sprintf(" and %d gateways", t.gateways)
 			}
 			l.note(severe, "quota", expected, "too little "+strings.Join(short, ", "),
-				"raise it: "+f.kubectlInNamespace("edit resourcequota "+q.Name)+orSkip)
+				"raise it: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+orSkip)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func (t *installTarget) quotaUsage(f *Facts) map[corev1.ResourceName]int64 {
 	for name, each := range requestsOf(spec) {
 		needed[name], needed["requests."+name] = pods*each, pods*each
 	}
-	if t.expose == string(pod.BySharedLoadBalancer) && !f.needsSharedBalancer() {
+	if t.expose == string(pod.BySharedLoadBalancer) && !f.balancers().needsShared() {
 		needed[corev1.ResourceServicesLoadBalancers] = 1000
 	}
 	if t.expose == string(pod.ByLoadBalancer) {

@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	authv1 "k8s.io/api/authorization/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -164,4 +167,14 @@ func denied(ctx context.Context, c *laptop.Cluster, wanted []Right) ([]Right, er
 		}
 	}
 	return out, nil
+}
+
+// refusal adds the missing permission and a fix to an RBAC denial. It returns other errors
+// unchanged, including 403 responses from quotas, admission and terminating namespaces.
+func refusal(at installed.Target, err error, wanted Right) error {
+	if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), " cannot ") {
+		return err
+	}
+	return fmt.Errorf("expected to be allowed to %s, found that the user of the context is not (%w); use an administrator's context, or ask for this permission; see %s",
+		wanted, err, at.Kubectl("auth can-i "+wanted.String()))
 }

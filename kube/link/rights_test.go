@@ -17,6 +17,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 	mcsfake "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/fake"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -183,7 +184,7 @@ func TestWhoMayNotHearsWhatWasExpectedWhatWasFoundAndWhatToDo(t *testing.T) {
 		}
 	}
 	quota := apierrors.NewForbidden(corev1.Resource("configmaps"), "x", errors.New("exceeded quota"))
-	if found := (commandTarget{}).refusal(quota, Right{}); found != error(quota) {
+	if found := refusal(installed.Target{}, quota, Right{}); found != error(quota) {
 		t.Errorf("a quota is no missing right, found %v", found)
 	}
 }

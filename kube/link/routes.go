@@ -13,9 +13,11 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/internal/kinds/objectsync"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/kube/exports"
 	"github.com/federator/federator/kube/laptop"
@@ -113,7 +115,7 @@ func ownConditions(o *unstructured.Unstructured) (all []any) {
 
 func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 	for _, s := range routingStatuses(ctx, c) {
-		if s.resource == gatewayResource("gateways") { // see examineIngress
+		if s.resource == gatewayResource("gateways") { // see provisioner.Snapshot
 			continue
 		}
 		for _, condition := range ownConditions(s.object) {
@@ -137,20 +139,22 @@ func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 	return f
 }
 
-// examineRoutes reports what the replicas cannot see: an invalid object never reaches the federation.
-func (f *Facts) examineRoutes(l *problemList) {
-	if names := f.routes.withoutAPI; len(names) > 0 {
-		l.note(warning, "gateway-crds", "the CustomResourceDefinitions of the Gateway API", "none, although these ServiceExports opt in to routes: "+brief.List(names, maxNamed),
+// Examine reports what the replicas cannot see: an invalid object never reaches the federation.
+func (f routeFacts) Examine(facts *installed.Facts) []feature.Examination {
+	e := feature.Examination{Name: checksRoutes}
+	if names := f.withoutAPI; len(names) > 0 {
+		e.Note(warning, "gateway-crds", "the CustomResourceDefinitions of the Gateway API", "none, although these ServiceExports opt in to routes: "+brief.List(names, installed.MaxNamed),
 			"install the Gateway API's standard channel, version 1.1 or later (docs/routes.md)")
 	}
 	const most = 20
-	rejected := f.routes.rejected
+	rejected := f.rejected
 	for _, o := range rejected[:min(len(rejected), most)] {
 		kind, _, _ := strings.Cut(o.resource, ".")
-		l.note(warning, "not-accepted", fmt.Sprintf("%s/%s/%s to be accepted", kind, o.namespace, o.name), o.why,
-			"correct the object; see "+f.kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))
+		e.Note(warning, "not-accepted", fmt.Sprintf("%s/%s/%s to be accepted", kind, o.namespace, o.name), o.why,
+			"correct the object; see "+facts.Kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))
 	}
 	if more := len(rejected) - most; more > 0 {
-		l.note(warning, "not-accepted", "all routes and policies to be accepted", fmt.Sprintf("%d more that are not", more), "correct those above, and run the check again")
+		e.Note(warning, "not-accepted", "all routes and policies to be accepted", fmt.Sprintf("%d more that are not", more), "correct those above, and run the check again")
 	}
+	return []feature.Examination{e}
 }

@@ -54,7 +54,7 @@ func TestCheckReportsRejectedRoutesAndAMissingGatewayAPI(t *testing.T) {
 	expect := func(code, found string) {
 		t.Helper()
 		var l problemList
-		(&Facts{routes: lookAtRoutes(t.Context(), c)}).examineRoutes(&l)
+		l.examine(&Facts{}, lookAtRoutes(t.Context(), c))
 		if len(l.problems) != 1 || l.problems[0].GetCode() != code || !strings.Contains(l.problems[0].GetFound(), found) {
 			t.Errorf("got %v, want only %s with %q", l.problems, code, found)
 		}

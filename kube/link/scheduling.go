@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
@@ -100,7 +101,7 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 		t.examineNodes(ctx, c, l, nodes.Items)
 		t.examineGatewayNodes(ctx, c, l, nodes.Items)
 		if pod.Exposure(t.expose).UsesLoadBalancer() && !mayHaveBalancers(ctx, c, nodes.Items) {
-			l.note(warning, "balancer-pending", "a controller for Services of type LoadBalancer", "no sign of one: no node belongs to a cloud provider, and no such Service has an address",
+			l.noteIn(checksAddresses, warning, "balancer-pending", "a controller for Services of type LoadBalancer", "no sign of one: no node belongs to a cloud provider, and no such Service has an address",
 				"no action is needed if one is installed; otherwise the replicas never start: install one, such as MetalLB, or use --expose hostport or pod")
 		}
 	}
@@ -176,7 +177,7 @@ func refusalOf(n *corev1.Node, spec *corev1.PodSpec) string {
 // podsOn returns the pods that keep their place on a node: not federator's own, and none that
 // those would preempt.
 func podsOn(ctx context.Context, c *laptop.Cluster, node string) (pods []corev1.Pod) {
-	_ = eachPod(ctx, c, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}, func(p *corev1.Pod) { // none, if they cannot be listed
+	_ = installed.EachPod(ctx, c, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}, func(p *corev1.Pod) { // none, if they cannot be listed
 		own := p.Namespace == c.Namespace && laptop.Ordinal(p.Name) >= 0
 		leaves := p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed || p.Spec.Priority != nil && *p.Spec.Priority < 0
 		if p.Spec.NodeName == node && !own && !leaves {
@@ -248,6 +249,6 @@ func mayHaveBalancers(ctx context.Context, c *laptop.Cluster, nodes []corev1.Nod
 	}) {
 		return true
 	}
-	list, err := c.Core.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{Limit: pageSize})
+	list, err := c.Core.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{Limit: installed.PageSize})
 	return err != nil || list.Continue != "" || slices.ContainsFunc(list.Items, func(s corev1.Service) bool { return len(s.Status.LoadBalancer.Ingress) > 0 })
 }

@@ -25,11 +25,12 @@ func TestProblemsOfTheSharedLoadBalancerAreReported(t *testing.T) {
 		"used by an old pod":  {Facts{Expose: "pod", Replicas: 2, Pods: []Pod{{sharesBalancer: true}}}, ready, ""},
 	} {
 		var l problemList
-		f, cluster := c.facts, clusterOf(t, c.objects...)
-		f.lookAtSharedBalancer(t.Context(), cluster)
-		f.lookAtUnusedBalancers(t.Context(), cluster)
-		f.examineAddresses(&l)
-		f.examineUnusedBalancers(&l)
+		b := c.facts.balancers()
+		cluster := clusterOf(t, c.objects...)
+		b.lookAtShared(t.Context(), cluster)
+		b.unused = b.lookAtUnused(t.Context(), cluster)
+		b.examine(&l)
+		b.examineUnused(&l)
 		if got := summary(l.problems); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/sidecar/sidecarcheck"
 )
 
 func TestASidecarThatDoesNotRunIsReported(t *testing.T) {
@@ -19,10 +22,12 @@ func TestASidecarThatDoesNotRunIsReported(t *testing.T) {
 		"state: {running: {startedAt: '2020-01-01T00:00:00Z'}}, ready: true": "",
 		"state: {waiting: {reason: PodInitializing}}":                        "",
 	} {
-		for _, labels := range []string{sidecarLabel + ": 'true'", ""} {
+		for _, labels := range []string{"federator.dev/sidecar: 'true'", ""} {
 			f := member("a")
-			f.lookAtSidecars(t.Context(), clusterOf(t, "{apiVersion: v1, kind: Pod, metadata: {name: web-1, namespace: shop, labels: {"+labels+"}}, status: {phase: Pending, initContainerStatuses: ["+
-				"{name: migrate, state: {terminated: {exitCode: 0}}}, {name: federator, "+status+"}]}}"))
+			cluster := clusterOf(t, "{apiVersion: v1, kind: Pod, metadata: {name: web-1, namespace: shop, labels: {"+labels+"}}, status: {phase: Pending, initContainerStatuses: ["+
+				"{name: migrate, state: {terminated: {exitCode: 0}}}, {name: federator, "+status+"}]}}")
+			cluster.Context = f.Context
+			f.features = []installed.Snapshot{sidecarcheck.LookAtMeshed(t.Context(), cluster, time.Now())}
 			problems := Examine(f)
 			if found := summary(problems); !strings.Contains(found, want) || len(problems) != min(1, len(want)) || want != "" && !strings.Contains(found, "pod web-1 of namespace shop") {
 				t.Errorf("%s: expected %q, found %q", status, want, found)
@@ -70,8 +75,8 @@ func TestLoadBalancersThatNoPodUsesAreReported(t *testing.T) {
 		{Facts{Expose: "loadbalancer"}, ""},
 	} {
 		var l problemList
-		tt.facts.lookAtUnusedBalancers(t.Context(), clusterOf(t, services...))
-		tt.facts.examineUnusedBalancers(&l)
+		tt.facts.unusedBalancers = tt.facts.balancers().lookAtUnused(t.Context(), clusterOf(t, services...))
+		tt.facts.balancers().examineUnused(&l)
 		if found := summary(l.problems); !strings.Contains(found, tt.want) || tt.want == "" && found != "" {
 			t.Errorf("%s with %d replicas: expected %q, found %q", tt.facts.Expose, tt.facts.Replicas, tt.want, found)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/peering/pb"
 )
@@ -78,14 +79,14 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 	case f.Elsewhere != "":
 		f.misplaced(out)
 	case f.helm:
-		f.refuseHelmUninstall(out)
+		out.add(f.at().ExamineUninstall())
 	case f.mayBeForeignNamespace() && !u.Force:
 		out.noteForeignNamespace(f)
 	case len(linked) > 0:
-		out.note(severe, "linked", expected, "its federation also has the regions "+brief.List(linked, maxNamed),
+		out.note(severe, "linked", expected, "its federation also has the regions "+brief.List(linked, installed.MaxNamed),
 			"pass --from with the context of a cluster that stays; to remove the whole federation, uninstall the authority region last")
 	case len(outside) > 0:
-		out.note(severe, "others", expected, "its region also has the replicas "+brief.List(outside, maxNamed), "remove those replicas first with federator leave NAME")
+		out.note(severe, "others", expected, "its region also has the replicas "+brief.List(outside, installed.MaxNamed), "remove those replicas first with federator leave NAME")
 	case f.Installed && f.Agent == nil && !(f.Waits && !f.Ran) && !u.Force:
 		out.note(severe, "linked", expected, strings.TrimSuffix("no replica answers, so it may be linked: "+f.Silent, ": "),
 			"pass --from with the context of a cluster that stays, or --force if there is none")

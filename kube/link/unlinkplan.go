@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -14,9 +15,6 @@ import (
 // has replicas outside this cluster.
 //
 // Problem only-there: Some services have healthy endpoints only in the region that is being removed.
-
-// maxNamed is how many replicas or services a note names.
-const maxNamed = 10
 
 // unlinkStep is the next step in removing a region.
 type unlinkStep int
@@ -70,9 +68,9 @@ func (l *unlinkState) problems() []*pb.Problem {
 			f.problems[len(f.problems)-1].Action += "; if the cluster no longer exists: federator unlink --region " + l.region + " --from " + l.from.Context
 		}
 		if l.uninstall {
-			c.refuseHelmUninstall(f)
+			f.add(c.at().ExamineUninstall())
 		} else {
-			c.warnOfHelmRestart(f)
+			f.add(c.at().ExamineStop(c.Replicas))
 		}
 		c.warnOfDependents(f)
 		switch {
@@ -96,14 +94,14 @@ func (l *unlinkState) problems() []*pb.Problem {
 		f.note(severe, "own-region", "--from to name a cluster in another region", "it names a cluster in region "+l.region+" itself", "pass a cluster that stays in the federation to --from")
 	}
 	if len(l.others) > 0 {
-		f.note(severe, "others", "a region with replicas only in this cluster", "it also has "+brief.List(l.others, maxNamed), "remove those replicas first, with federator leave")
+		f.note(severe, "others", "a region with replicas only in this cluster", "it also has "+brief.List(l.others, installed.MaxNamed), "remove those replicas first, with federator leave")
 	}
 	if network, stranded := strandedRegions(l.from.Agent.GetTopology(), l.region); len(stranded) > 0 {
-		f.note(warning, "no-gateway", "another gateway in the network "+network, "the regions "+brief.List(stranded, maxNamed)+" use only the gateways of this region",
+		f.note(warning, "no-gateway", "another gateway in the network "+network, "the regions "+brief.List(stranded, installed.MaxNamed)+" use only the gateways of this region",
 			"add gateways to one of them first, or they lose the other networks: federator install --context CLUSTER --network "+network+" --gateway-replicas 2, or with Helm the value gateway.replicas=2")
 	}
 	if len(l.only) > 0 {
-		f.note(warning, "only-there", "every service to have healthy endpoints in another region", fmt.Sprintf("%d are served there only: %s", len(l.only), brief.List(l.only, maxNamed)), "export them from another cluster first, or they will have no endpoints")
+		f.note(warning, "only-there", "every service to have healthy endpoints in another region", fmt.Sprintf("%d are served there only: %s", len(l.only), brief.List(l.only, installed.MaxNamed)), "export them from another cluster first, or they will have no endpoints")
 	}
 	return f.problems
 }

@@ -1,5 +1,3 @@
-// Package installed reads the settings of the optional parts of an installation from a cluster,
-// and finds and deletes their objects.
 package installed
 
 import (

@@ -1,4 +1,4 @@
-package link
+package sidecarcheck
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -20,9 +22,6 @@ const (
 	sidecarLabel, sidecarName = "federator.dev/sidecar", "federator"
 	// sidecarStartup is how long a running sidecar may take to become ready.
 	sidecarStartup = time.Minute
-	// pageSize and maxPodPages bound one list of pods; maxSidecarProblems bounds the report.
-	pageSize, maxPodPages = 500, 10
-	maxSidecarProblems    = 20
 )
 
 // brokenSidecar is the sidecars of one workload that fail for one reason.
@@ -39,42 +38,25 @@ type sidecarFacts struct {
 	unseen string
 }
 
-// lookAtSidecars finds the sidecars that do not run. Pods from before the label existed are found
+// LookAtMeshed finds the sidecars of "federator mesh" that do not run. Pods from before the label existed are found
 // only while they are pending, because listing all pods of a large cluster takes too long.
-func (f *Facts) lookAtSidecars(ctx context.Context, c *laptop.Cluster) {
-	f.sidecars.broken = map[string]*brokenSidecar{}
+func LookAtMeshed(ctx context.Context, c *laptop.Cluster, now time.Time) installed.Snapshot {
+	s := &sidecarFacts{broken: map[string]*brokenSidecar{}}
+	visit := func(p *corev1.Pod) { s.add(installed.TargetOf(c).In(p.Namespace), p, now) }
 	for _, options := range []metav1.ListOptions{{LabelSelector: sidecarLabel}, {LabelSelector: "!" + sidecarLabel, FieldSelector: "status.phase=Pending"}} {
-		if err := eachPod(ctx, c, options, f.noteSidecar); err != nil {
-			f.sidecars.unseen = err.Error()
+		if err := installed.EachPod(ctx, c, options, visit); err != nil {
+			s.unseen = err.Error()
 		}
 	}
+	return s
 }
 
-// eachPod visits the pods of all namespaces, a page at a time.
-func eachPod(ctx context.Context, c *laptop.Cluster, options metav1.ListOptions, visit func(*corev1.Pod)) error {
-	options.Limit = pageSize
-	for range maxPodPages {
-		list, err := c.Core.CoreV1().Pods(metav1.NamespaceAll).List(ctx, options)
-		if err != nil {
-			return err
-		}
-		for i := range list.Items {
-			visit(&list.Items[i])
-		}
-		options.Continue = list.Continue
-		if list.Continue == "" {
-			return nil
-		}
-	}
-	return fmt.Errorf("only the first %d pods were checked", pageSize*maxPodPages)
-}
-
-func (f *Facts) noteSidecar(p *corev1.Pod) {
+func (s *sidecarFacts) add(at installed.Target, p *corev1.Pod, now time.Time) {
 	i := slices.IndexFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == sidecarName })
-	if i < 0 || p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
+	if i < 0 || !installed.IsActive(p) {
 		return
 	}
-	found, action := sidecarTrouble(commandTarget{f.Context, p.Namespace}, p.Name, &p.Status.InitContainerStatuses[i], f.now(time.Now()))
+	found, action := sidecarTrouble(at, p.Name, &p.Status.InitContainerStatuses[i], now)
 	if found == "" {
 		return
 	}
@@ -82,17 +64,17 @@ func (f *Facts) noteSidecar(p *corev1.Pod) {
 	if owner := metav1.GetControllerOf(p); owner != nil {
 		workload = p.Namespace + "/" + owner.Name
 	}
-	if f.sidecars.broken[workload] == nil {
-		f.sidecars.broken[workload] = &brokenSidecar{namespace: p.Namespace, found: found, action: action}
+	if s.broken[workload] == nil {
+		s.broken[workload] = &brokenSidecar{namespace: p.Namespace, found: found, action: action}
 	}
-	b := f.sidecars.broken[workload]
+	b := s.broken[workload]
 	b.pods = append(b.pods, p.Name)
 }
 
 // sidecarTrouble says why a sidecar does not do its work and what to do; nothing if it does, or is
 // still starting.
-func sidecarTrouble(at commandTarget, pod string, s *corev1.ContainerStatus, now time.Time) (found, action string) {
-	logs := at.kubectlInNamespace("logs " + pod + " -c " + sidecarName)
+func sidecarTrouble(at installed.Target, pod string, s *corev1.ContainerStatus, now time.Time) (found, action string) {
+	logs := at.KubectlInNamespace("logs " + pod + " -c " + sidecarName)
 	waiting, ended := s.State.Waiting, s.State.Terminated
 	if waiting != nil && waiting.Reason == "CrashLoopBackOff" {
 		ended, logs = s.LastTerminationState.Terminated, logs+" --previous"
@@ -103,28 +85,38 @@ func sidecarTrouble(at commandTarget, pod string, s *corev1.ContainerStatus, now
 	case ended != nil:
 		return fmt.Sprintf("it crashed with exit code %d, after %d restarts", ended.ExitCode, s.RestartCount), "see " + logs
 	case waiting != nil && strings.Contains(waiting.Reason, "Image"):
-		return "its image " + s.Image + " cannot be pulled: " + waiting.Reason + parenthesized(waiting.Message),
+		return "its image " + s.Image + " cannot be pulled: " + reasonOf(waiting),
 			"put the image in a registry that the nodes reach, and run the workload's mesh command again with --image"
 	case waiting != nil && !slices.Contains([]string{"", "PodInitializing", "ContainerCreating"}, waiting.Reason):
-		return "it does not start: " + waiting.Reason + parenthesized(waiting.Message), "see " + at.kubectlInNamespace("describe pod "+pod)
+		return "it does not start: " + reasonOf(waiting), "see " + at.KubectlInNamespace("describe pod "+pod)
 	case s.State.Running != nil && !s.Ready && now.Sub(s.State.Running.StartedAt.Time) > sidecarStartup:
 		return "it runs, but does not listen: it has probably received no configuration from a replica", "see " + logs
 	}
 	return "", ""
 }
 
-// examineSidecars reports the workloads whose sidecar does not run.
-func (f *Facts) examineSidecars(l *problemList) {
-	workloads := slices.Sorted(maps.Keys(f.sidecars.broken))
-	for i, workload := range workloads[:min(len(workloads), maxSidecarProblems)] {
-		b := f.sidecars.broken[workload]
+func reasonOf(w *corev1.ContainerStateWaiting) string {
+	if w.Message == "" {
+		return w.Reason
+	}
+	return w.Reason + " (" + w.Message + ")"
+}
+
+// Examine reports the workloads whose sidecar does not run.
+func (s *sidecarFacts) Examine(facts *installed.Facts) []feature.Examination {
+	e := feature.Examination{Name: Check}
+	workloads := slices.Sorted(maps.Keys(s.broken))
+	for i, workload := range workloads[:min(len(workloads), installed.MaxProblems)] {
+		b := s.broken[workload]
 		is := b.found
-		if rest := len(workloads) - maxSidecarProblems; i == maxSidecarProblems-1 && rest > 0 {
+		if rest := len(workloads) - installed.MaxProblems; i == installed.MaxProblems-1 && rest > 0 {
 			is += fmt.Sprintf("; the sidecars of %d more workloads fail too", rest)
 		}
-		l.note(severe, "sidecar", "a running sidecar in pod "+brief.List(b.pods, 3)+" of namespace "+b.namespace, is, b.action)
+		e.Note(feature.Error, "sidecar", "a running sidecar in pod "+brief.List(b.pods, 3)+" of namespace "+b.namespace, is, b.action)
 	}
-	if f.sidecars.unseen != "" {
-		l.note(info, "sidecars-unknown", "to check the sidecars in all namespaces", f.sidecars.unseen, "see "+f.kubectl("get pods --all-namespaces -l "+sidecarLabel))
+	if s.unseen != "" {
+		e.Note(feature.Info, "sidecars-unknown", "to check the sidecars in all namespaces", s.unseen,
+			"see "+facts.Kubectl("get pods --all-namespaces -l "+sidecarLabel))
 	}
+	return []feature.Examination{e}
 }

@@ -1,4 +1,4 @@
-package link
+package sidecarcheck
 
 import (
 	"crypto/x509"
@@ -13,6 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/sidecar/inject"
 )
@@ -43,33 +45,37 @@ import (
 // Problem pod-security: A labelled namespace enforces the baseline or restricted Pod Security Standard, which requires [the CNI
 // DaemonSet](sidecars.md#restricted-namespaces).
 //
-// Problem cni: That DaemonSet is missing, or is not ready on some nodes.
+// Problem cni: The CNI DaemonSet is missing, or is not ready on some nodes.
 //
 // Problem network-plugin: Cilium's socket load balancer, or Calico's connect-time load balancer, replaces a Service's address before the
 // sidecar sees it.
 //
 // Problem port-protocol: A Service whose pods have sidecars has a port without a declared protocol, which is forwarded as TCP.
 
-// examineInjection reports what keeps transparent sidecars from being injected, or from seeing their pods' calls.
-func (f *Facts) examineInjection(l *problemList) {
-	in := &f.injection
-	if !f.sidecarSettings.Enabled {
+// Examine reports what keeps transparent sidecars from being injected, or from seeing their pods' calls.
+func (in *injectionFacts) Examine(facts *installed.Facts) []feature.Examination {
+	e := feature.Examination{Name: Check}
+	if !in.settings.Enabled {
 		if len(in.namespaces) > 0 {
-			l.note(warning, "sidecars-disabled", "sidecars for the pods of namespace "+brief.List(namespaceNames(in.namespaces), maxNamed),
+			e.Note(feature.Warning, "sidecars-disabled",
+				"sidecars for the pods of namespace "+brief.List(namespaceNames(in.namespaces), installed.MaxNamed),
 				"the label "+inject.InjectLabel+" has no effect, because this installation injects no sidecars",
-				f.viaChart("sidecars.enabled=true", "run "+f.federator("install", "--sidecars")))
+				facts.ViaChart("sidecars.enabled=true", "run "+facts.Federator("install", "--sidecars")))
 		}
-		return
+		return []feature.Examination{e}
 	}
-	f.examineWebhook(l)
-	f.examineCapture(l)
-	f.examineRequests(l)
-	f.examineInjectedPods(l)
-	f.examinePortProtocols(l)
+	in.examineWebhook(&e, facts)
+	in.examineCapture(&e, facts)
+	in.examineRequests(&e, facts)
+	in.examineMissing(&e, facts)
+	running := feature.Examination{Name: Check}
+	in.examineInjectedPods(&running, facts)
+	in.examinePortProtocols(&running)
 	if in.unseen != nil {
-		l.note(info, "sidecars-unknown", "to check the injection of sidecars", in.unseen.Error(),
-			"see "+f.kubectl("get pods --all-namespaces -L "+inject.InjectedLabel))
+		running.Note(feature.Info, "sidecars-unknown", "to check the injection of sidecars", in.unseen.Error(),
+			"see "+facts.Kubectl("get pods --all-namespaces -L "+inject.InjectedLabel))
 	}
+	return []feature.Examination{e, in.examineStranded(facts), running}
 }
 
 func namespaceNames(namespaces []corev1.Namespace) (names []string) {
@@ -79,29 +85,29 @@ func namespaceNames(namespaces []corev1.Namespace) (names []string) {
 	return names
 }
 
-func (f *Facts) examineWebhook(l *problemList) {
+func (in *injectionFacts) examineWebhook(e *feature.Examination, facts *installed.Facts) {
 	const name = "MutatingWebhookConfiguration " + inject.ConfigurationName
-	reapply := f.viaChart("", "run "+f.federator("install", "")+" again")
-	if f.injection.noWebhook {
-		l.note(severe, "webhook", name, "none, so new pods get no sidecar", reapply)
+	if in.noWebhook {
+		e.Note(feature.Error, "webhook", name, "none, so new pods get no sidecar", facts.Reinstall())
 	}
-	if f.injection.webhook == nil {
+	if in.webhook == nil {
 		return
 	}
-	webhooks := f.injection.webhook.Webhooks
+	webhooks := in.webhook.Webhooks
 	if slices.ContainsFunc(webhooks, func(w admissionv1.MutatingWebhook) bool {
-		return !hasValidRoot(w.ClientConfig.CABundle, f.now(time.Now()))
+		return !hasValidRoot(w.ClientConfig.CABundle, facts.Now)
 	}) {
-		l.note(severe, "webhook", "a valid CA certificate in each caBundle of "+name, "none, so no pod that needs a sidecar can be created",
-			"the replicas write it once the cluster has joined a federation; see "+f.kubectlInNamespace("logs "+firstPod)+
+		e.Note(feature.Error, "webhook", "a valid CA certificate in each caBundle of "+name,
+			"none, so no pod that needs a sidecar can be created",
+			"the replicas write it once the cluster has joined a federation; see "+facts.KubectlInNamespace("logs federator-0")+
 				", and make sure that no other tool resets the field")
 	}
 	for i, w := range webhooks {
 		if w.FailurePolicy != nil && *w.FailurePolicy != admissionv1.Fail {
 			patch := fmt.Sprintf(`'[{"op":"replace","path":"/webhooks/%d/failurePolicy","value":"Fail"}]'`, i)
-			l.note(warning, "webhook", "failurePolicy Fail in the webhook "+w.Name,
+			e.Note(feature.Warning, "webhook", "failurePolicy Fail in the webhook "+w.Name,
 				string(*w.FailurePolicy)+", so pods start without a sidecar while the replicas are down",
-				f.kubectl("patch mutatingwebhookconfiguration "+inject.ConfigurationName+" --type json -p "+patch))
+				facts.Kubectl("patch mutatingwebhookconfiguration "+inject.ConfigurationName+" --type json -p "+patch))
 		}
 	}
 }
@@ -115,84 +121,95 @@ func hasValidRoot(bundle []byte, now time.Time) bool {
 	return false
 }
 
-func (f *Facts) examineCapture(l *problemList) {
-	in := &f.injection
+func (in *injectionFacts) examineCapture(e *feature.Examination, facts *installed.Facts) {
 	if in.socketBalancer != "" {
-		l.note(severe, "network-plugin", "connections that reach the sidecar with the address of their Service",
+		e.Note(feature.Error, "network-plugin", "connections that reach the sidecar with the address of their Service",
 			in.socketBalancer+" replaces that address first, so routes and traffic policies do not apply", in.socketBalancerFix)
 	}
 	guarded := slices.DeleteFunc(slices.Clone(in.namespaces), func(n corev1.Namespace) bool {
 		level := n.Labels["pod-security.kubernetes.io/enforce"]
 		return level != "baseline" && level != "restricted"
 	})
-	if len(guarded) > 0 && !f.sidecarSettings.UsesCNI() {
-		l.note(severe, "pod-security", "pods with a sidecar to be admitted in namespace "+brief.List(namespaceNames(guarded), maxNamed),
+	if len(guarded) > 0 && !in.settings.UsesCNI() {
+		e.Note(feature.Error, "pod-security", "pods with a sidecar to be admitted in namespace "+
+			brief.List(namespaceNames(guarded), installed.MaxNamed),
 			"its Pod Security Standard forbids the capability NET_ADMIN, which the capture mode init needs",
-			f.viaChart("sidecars.capture=cni", "run "+f.federator("install", "--sidecar-capture cni")))
+			facts.ViaChart("sidecars.capture=cni", "run "+facts.Federator("install", "--sidecar-capture cni")))
 	}
 	const expected = "a pod of the DaemonSet " + inject.DaemonSetName + " on every node"
 	if in.noDaemons {
-		l.note(severe, "cni", expected, "no such DaemonSet, so injected pods cannot start",
-			f.viaChart("", "run "+f.federator("install", "")+" again"))
+		e.Note(feature.Error, "cni", expected, "no such DaemonSet, so injected pods cannot start", facts.Reinstall())
 	}
 	if in.daemons != nil && in.daemons.Status.NumberReady < in.daemons.Status.DesiredNumberScheduled {
 		status := in.daemons.Status
-		l.note(warning, "cni", expected,
-			fmt.Sprintf("%d of %d are ready, and injected pods cannot start on the other nodes", status.NumberReady, status.DesiredNumberScheduled),
-			"see "+f.kubectl("-n "+inject.DaemonSetNamespace+" describe pods -l app.kubernetes.io/name="+inject.DaemonSetName))
+		e.Note(feature.Warning, "cni", expected,
+			fmt.Sprintf("%d of %d are ready, and injected pods cannot start on the other nodes", status.NumberReady,
+				status.DesiredNumberScheduled),
+			"see "+facts.Kubectl("-n "+inject.DaemonSetNamespace+" describe pods -l app.kubernetes.io/name="+inject.DaemonSetName))
 	}
 }
 
 // examineRequests reports the requests for a sidecar that are ignored or refused.
-func (f *Facts) examineRequests(l *problemList) {
-	in := &f.injection
+func (in *injectionFacts) examineRequests(e *feature.Examination, facts *installed.Facts) {
 	if len(in.mislabelled) > 0 {
-		l.note(warning, "sidecar-label", "the value "+inject.Enabled+" or "+inject.Disabled+" in the label "+inject.InjectLabel,
-			"another value, which injects no sidecar, on "+brief.List(in.mislabelled, maxNamed),
+		e.Note(feature.Warning, "sidecar-label", "the value "+inject.Enabled+" or "+inject.Disabled+" in the label "+inject.InjectLabel,
+			"another value, which injects no sidecar, on "+brief.List(in.mislabelled, installed.MaxNamed),
 			"set "+inject.InjectLabel+"="+inject.Enabled+" on the namespace or the pod template, and replace the pods")
 	}
-	for _, r := range in.refused[:min(len(in.refused), maxSidecarProblems)] {
-		restart := commandTarget{f.Context, r.namespace}.kubectlInNamespace("rollout restart deployment/" + r.deployment)
-		l.note(severe, "sidecar-refused", "new pods of Deployment "+r.namespace+"/"+r.deployment+" to be admitted",
+	for _, r := range in.refused[:min(len(in.refused), installed.MaxProblems)] {
+		restart := facts.In(r.namespace).KubectlInNamespace("rollout restart deployment/" + r.deployment)
+		e.Note(feature.Error, "sidecar-refused", "new pods of Deployment "+r.namespace+"/"+r.deployment+" to be admitted",
 			fmt.Sprintf("%.600s", r.message), "fix that cause; Kubernetes tries again by itself, or at once after "+restart)
 	}
 }
 
-func (f *Facts) examineInjectedPods(l *problemList) {
-	eachNamespace(f.injection.missing, func(namespace string, pods []workloadPod) {
-		l.note(warning, "sidecar-missing", "a sidecar in "+describePods(pods), "none, so mTLS and access policies do not protect it",
-			f.replacePods(namespace, pods))
+func (in *injectionFacts) examineMissing(e *feature.Examination, facts *installed.Facts) {
+	eachNamespace(in.missing, func(namespace string, pods []workloadPod) {
+		e.Note(feature.Warning, "sidecar-missing", "a sidecar in "+describePods(pods),
+			"none, so mTLS and access policies do not protect it",
+			replacePods(facts.Target, namespace, pods))
 	})
-	stranded := slices.DeleteFunc(slices.Clone(f.injection.injected), func(p workloadPod) bool { return f.whyStranded(p) == "" })
+}
+
+// examineStranded reports the pods that were injected for another installation.
+func (in *injectionFacts) examineStranded(facts *installed.Facts) feature.Examination {
+	e := feature.Examination{Name: installed.Check}
+	stranded := slices.DeleteFunc(slices.Clone(in.injected), func(p workloadPod) bool { return in.whyStranded(facts, p) == "" })
 	eachNamespace(stranded, func(namespace string, pods []workloadPod) {
-		l.note(severe, "sidecar-stranded", "a sidecar that reaches the replicas in "+describePods(pods),
-			f.whyStranded(pods[0])+", so it keeps its last endpoints and policies until its certificate expires", f.replacePods(namespace, pods))
+		e.Note(feature.Error, "sidecar-stranded", "a sidecar that reaches the replicas in "+describePods(pods),
+			in.whyStranded(facts, pods[0])+", so it keeps its last endpoints and policies until its certificate expires",
+			replacePods(facts.Target, namespace, pods))
 	})
-	stuck := slices.DeleteFunc(slices.Clone(f.injection.injected), func(p workloadPod) bool { return !p.stuck || f.whyStranded(p) != "" })
+	return e
+}
+
+func (in *injectionFacts) examineInjectedPods(e *feature.Examination, facts *installed.Facts) {
+	stuck := slices.DeleteFunc(slices.Clone(in.injected), func(p workloadPod) bool { return !p.stuck || in.whyStranded(facts, p) != "" })
 	eachNamespace(stuck, func(namespace string, pods []workloadPod) {
-		at := commandTarget{f.Context, namespace}
-		l.note(severe, "sidecar", "a running sidecar in "+describePods(pods), "it is not ready",
-			"see "+at.kubectlInNamespace("describe pod "+pods[0].name)+
-				", and "+at.kubectlInNamespace("logs "+pods[0].name+" -c "+inject.AgentContainer))
+		at := facts.In(namespace)
+		e.Note(feature.Error, "sidecar", "a running sidecar in "+describePods(pods), "it is not ready",
+			"see "+at.KubectlInNamespace("describe pod "+pods[0].name)+
+				", and "+at.KubectlInNamespace("logs "+pods[0].name+" -c "+inject.AgentContainer))
 	})
-	current := f.Agent.GetSelf().GetBuild()
-	if current == "" || f.Current < f.Replicas { // the replicas of an unfinished upgrade inject either release
+	current := facts.Release
+	if current == "" { // the replicas of an unfinished upgrade inject either release
 		return
 	}
-	old := slices.DeleteFunc(slices.Clone(f.injection.injected), func(p workloadPod) bool { return p.release == current })
+	old := slices.DeleteFunc(slices.Clone(in.injected), func(p workloadPod) bool { return p.release == current })
 	eachNamespace(old, func(namespace string, pods []workloadPod) {
-		l.note(info, "sidecar-old", "the sidecar of release "+current+" in "+describePods(pods),
-			fmt.Sprintf("release %.60q, which keeps working until the pod is replaced", pods[0].release), f.replacePods(namespace, pods))
+		e.Note(feature.Info, "sidecar-old", "the sidecar of release "+current+" in "+describePods(pods),
+			fmt.Sprintf("release %.60q, which keeps working until the pod is replaced", pods[0].release),
+			replacePods(facts.Target, namespace, pods))
 	})
 }
 
 // whyStranded says why a pod that another installation injected cannot reach this one, or returns "".
-func (f *Facts) whyStranded(p workloadPod) string {
-	switch current := f.injection.replicasIP; {
+func (in *injectionFacts) whyStranded(facts *installed.Facts, p workloadPod) string {
+	switch current := in.replicasIP; {
 	case p.replicasIP != "" && current != "" && p.replicasIP != current:
 		return fmt.Sprintf("it dials %.60q, but the Service %s has the address %s now", p.replicasIP, inject.ServiceName, current)
-	case p.cluster != "" && f.Cluster != "" && p.cluster != f.Cluster:
-		return fmt.Sprintf("it was injected for cluster %.130q, but this is cluster %s", p.cluster, f.Cluster)
+	case p.cluster != "" && facts.Cluster != "" && p.cluster != facts.Cluster:
+		return fmt.Sprintf("it was injected for cluster %.130q, but this is cluster %s", p.cluster, facts.Cluster)
 	}
 	return ""
 }
@@ -201,7 +218,7 @@ func (f *Facts) whyStranded(p workloadPod) string {
 func eachNamespace(pods []workloadPod, visit func(namespace string, pods []workloadPod)) {
 	groups := byNamespace(pods)
 	namespaces := slices.Sorted(maps.Keys(groups))
-	for _, namespace := range namespaces[:min(len(namespaces), maxSidecarProblems)] {
+	for _, namespace := range namespaces[:min(len(namespaces), installed.MaxProblems)] {
 		visit(namespace, groups[namespace])
 	}
 }
@@ -215,7 +232,7 @@ func describePods(pods []workloadPod) string {
 }
 
 // replacePods returns how to replace the pods of a namespace.
-func (f *Facts) replacePods(namespace string, pods []workloadPod) string {
+func replacePods(at installed.Target, namespace string, pods []workloadPod) string {
 	var workloads, others, steps []string
 	for _, p := range pods {
 		if p.workload == "" {
@@ -227,7 +244,7 @@ func (f *Facts) replacePods(namespace string, pods []workloadPod) string {
 	if len(workloads) > 0 {
 		slices.Sort(workloads)
 		restart := "rollout restart " + strings.Join(slices.Compact(workloads), " ")
-		steps = append(steps, commandTarget{f.Context, namespace}.kubectlInNamespace(restart))
+		steps = append(steps, at.In(namespace).KubectlInNamespace(restart))
 	}
 	if len(others) > 0 {
 		steps = append(steps, "delete and recreate pod "+brief.List(others, 3))
@@ -236,9 +253,9 @@ func (f *Facts) replacePods(namespace string, pods []workloadPod) string {
 }
 
 // examinePortProtocols lists the ports that sidecars forward as TCP only because nothing says what they carry.
-func (f *Facts) examinePortProtocols(l *problemList) {
+func (in *injectionFacts) examinePortProtocols(e *feature.Examination) {
 	var ports []string
-	for _, s := range f.injection.services {
+	for _, s := range in.services {
 		for _, port := range s.Spec.Ports {
 			if s.Spec.ClusterIP != corev1.ClusterIPNone && isUndeclared(port) { // calls to a headless Service are never parsed
 				ports = append(ports, fmt.Sprintf("%s/%s:%d", s.Namespace, s.Name, port.Port))
@@ -246,8 +263,9 @@ func (f *Facts) examinePortProtocols(l *problemList) {
 		}
 	}
 	if len(ports) > 0 {
-		l.note(info, "port-protocol", "a declared protocol on each port of a Service whose pods have sidecars",
-			"none on "+brief.List(ports, maxSidecarProblems)+"; without a route or an HTTP access rule, such a port is forwarded as TCP, "+
+		e.Note(feature.Info, "port-protocol", "a declared protocol on each port of a Service whose pods have sidecars",
+			"none on "+brief.List(ports, installed.MaxProblems)+
+				"; without a route or an HTTP access rule, such a port is forwarded as TCP, "+
 				"and has no load balancing or metrics for each request",
 			"set the port's appProtocol to http, grpc, kubernetes.io/h2c or tcp")
 	}

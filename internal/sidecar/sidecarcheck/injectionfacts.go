@@ -1,4 +1,4 @@
-package link
+package sidecarcheck
 
 import (
 	"context"
@@ -18,12 +18,14 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/pager"
 
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 )
 
 // injectionFacts are what check knows about transparent sidecars.
 type injectionFacts struct {
+	settings inject.Installation
 	// namespaces ask for sidecars.
 	namespaces []corev1.Namespace
 	// injected are the active pods with a sidecar, and missing those that should have one.
@@ -63,14 +65,15 @@ type workloadPod struct {
 	stuck bool
 }
 
-func (f *Facts) lookAtInjection(ctx context.Context, c *laptop.Cluster) {
-	in := &f.injection
+// LookAtInjection reads what decides whether pods get a transparent sidecar. now is the API server's time.
+func LookAtInjection(ctx context.Context, c *laptop.Cluster, settings inject.Installation, now time.Time) installed.Snapshot {
+	in := &injectionFacts{settings: settings}
 	var err error
 	in.namespaces, err = labelledNamespaces(ctx, c)
-	if !f.sidecarSettings.Enabled {
-		return
+	if !settings.Enabled {
+		return in
 	}
-	in.unseen = errors.Join(err, f.lookAtInjectedPods(ctx, c), in.lookAtServices(ctx, c),
+	in.unseen = errors.Join(err, in.lookAtPods(ctx, c, now), in.lookAtServices(ctx, c),
 		in.lookAtNamespaceLabels(ctx, c), in.lookAtDeployments(ctx, c))
 	webhook, err := c.Core.AdmissionregistrationV1().MutatingWebhookConfigurations().Get(ctx, inject.ConfigurationName, metav1.GetOptions{})
 	if in.found(err, &in.noWebhook) {
@@ -80,13 +83,14 @@ func (f *Facts) lookAtInjection(ctx context.Context, c *laptop.Cluster) {
 	if in.found(err, new(bool)) {
 		in.replicasIP = service.Spec.ClusterIP
 	}
-	if f.sidecarSettings.UsesCNI() {
+	if settings.UsesCNI() {
 		daemons, err := c.Core.AppsV1().DaemonSets(inject.DaemonSetNamespace).Get(ctx, inject.DaemonSetName, metav1.GetOptions{})
 		if in.found(err, &in.noDaemons) {
 			in.daemons = daemons
 		}
 	}
 	in.lookAtNetworkPlugin(ctx, c)
+	return in
 }
 
 // found reports whether a Get succeeded, and otherwise notes whether the object is missing or unreadable.
@@ -98,8 +102,7 @@ func (in *injectionFacts) found(err error, missing *bool) bool {
 	return err == nil
 }
 
-func (f *Facts) lookAtInjectedPods(ctx context.Context, c *laptop.Cluster) error {
-	in := &f.injection
+func (in *injectionFacts) lookAtPods(ctx context.Context, c *laptop.Cluster, now time.Time) error {
 	labelled := map[string]bool{}
 	for _, namespace := range in.namespaces {
 		labelled[namespace.Name] = true
@@ -107,18 +110,18 @@ func (f *Facts) lookAtInjectedPods(ctx context.Context, c *laptop.Cluster) error
 	visit := func(p *corev1.Pod) {
 		wanted := labelled[p.Namespace] || p.Labels[inject.InjectLabel] == inject.Enabled
 		switch {
-		case !isActive(p) || p.Namespace == c.Namespace || p.Namespace == metav1.NamespaceSystem:
+		case !installed.IsActive(p) || p.Namespace == c.Namespace || p.Namespace == metav1.NamespaceSystem:
 		case inject.Has(p):
-			in.injected = append(in.injected, workloadPodOf(p, f.now(time.Now())))
+			in.injected = append(in.injected, workloadPodOf(p, now))
 		case wanted && inject.Skipped(p) == "":
-			in.missing = append(in.missing, workloadPodOf(p, f.now(time.Now())))
+			in.missing = append(in.missing, workloadPodOf(p, now))
 		case hasUnknownLabel(p):
 			in.mislabelled = append(in.mislabelled, "pod "+p.Namespace+"/"+p.Name)
 		}
 	}
 	return errors.Join(
-		eachPod(ctx, c, metav1.ListOptions{LabelSelector: inject.InjectedLabel}, visit),
-		eachPod(ctx, c, metav1.ListOptions{LabelSelector: "!" + inject.InjectedLabel}, visit))
+		installed.EachPod(ctx, c, metav1.ListOptions{LabelSelector: inject.InjectedLabel}, visit),
+		installed.EachPod(ctx, c, metav1.ListOptions{LabelSelector: "!" + inject.InjectedLabel}, visit))
 }
 
 func hasUnknownLabel(o metav1.Object) bool {

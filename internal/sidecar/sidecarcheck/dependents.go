@@ -1,4 +1,4 @@
-package link
+package sidecarcheck
 
 import (
 	"context"
@@ -14,6 +14,8 @@ import (
 	"k8s.io/client-go/tools/pager"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/kube/podsigner"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -23,7 +25,7 @@ import (
 // dependent is a workload whose pods cannot start without federator.
 type dependent struct {
 	kind, namespace, name string
-	// meshed is true if "federator mesh --remove" can detach it.
+	// meshed is true if "federator mesh --delete" can detach it.
 	meshed bool
 }
 
@@ -36,22 +38,25 @@ type dependentFacts struct {
 	unseen string
 }
 
-// lookAtDependents reads the templates of workloads, so that it also finds those that are scaled to zero.
-func (f *Facts) lookAtDependents(ctx context.Context, c *laptop.Cluster) {
+// LookAtDependents reads the templates of workloads, so that it also finds those that are scaled to zero.
+func LookAtDependents(ctx context.Context, c *laptop.Cluster) installed.Snapshot {
+	s := &dependentFacts{}
 	apps, batch := c.Core.AppsV1(), c.Core.BatchV1()
 	for _, list := range []pager.ListPageFunc{
-		pagesOf(apps.Deployments("").List), pagesOf(apps.StatefulSets("").List), pagesOf(apps.DaemonSets("").List), pagesOf(batch.CronJobs("").List),
+		pagesOf(apps.Deployments("").List), pagesOf(apps.StatefulSets("").List), pagesOf(apps.DaemonSets("").List),
+		pagesOf(batch.CronJobs("").List),
 	} {
 		err := pager.New(list).EachListItem(ctx, metav1.ListOptions{}, func(o runtime.Object) error {
 			if d, pod := workloadOf(o); d.namespace != c.Namespace && needsFederator(pod) {
-				f.dependents.all = append(f.dependents.all, d)
+				s.all = append(s.all, d)
 			}
 			return nil
 		})
 		if err != nil {
-			f.dependents.unseen = err.Error()
+			s.unseen = err.Error()
 		}
 	}
+	return s
 }
 
 func pagesOf[L runtime.Object](list func(context.Context, metav1.ListOptions) (L, error)) pager.ListPageFunc {
@@ -80,7 +85,8 @@ func needsFederator(pod *corev1.PodSpec) bool {
 	fetches := func(c corev1.Container) bool {
 		return strings.Contains(strings.Join(slices.Concat(c.Command, c.Args), " "), "svid fetch")
 	}
-	return slices.ContainsFunc(pod.Volumes, hasPodCertificate) || slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), fetches)
+	return slices.ContainsFunc(pod.Volumes, hasPodCertificate) || slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers),
+		fetches)
 }
 
 func hasPodCertificate(v corev1.Volume) bool {
@@ -89,25 +95,26 @@ func hasPodCertificate(v corev1.Volume) bool {
 	})
 }
 
-// warnOfDependents names the workloads that stop working without the cluster's replicas.
-func (f *Facts) warnOfDependents(l *problemList) {
+// Examine names the workloads that stop working without the cluster's replicas.
+func (s *dependentFacts) Examine(facts *installed.Facts) []feature.Examination {
+	e := feature.Examination{Name: installed.Check}
 	const expected = "no workloads that depend on federator"
-	f.warnOfInjected(l)
-	f.warnOfGateways(l)
 	var names, steps []string
-	for _, d := range f.dependents.all {
-		step := f.federator("mesh "+d.kind+"/"+d.name+" -n "+d.namespace, "--remove")
+	for _, d := range s.all {
+		step := facts.Federator("mesh "+d.kind+"/"+d.name+" -n "+d.namespace, "--delete")
 		if !d.meshed {
 			step = "remove federator's volume and containers from the manifest of " + d.String()
 		}
 		names, steps = append(names, d.String()), append(steps, step)
 	}
 	if len(names) > 0 {
-		l.note(warning, "meshed", expected, fmt.Sprintf("%s; their certificates will expire, and their pods will not start again", brief.List(names, maxNamed)),
+		e.Note(feature.Warning, "meshed", expected,
+			fmt.Sprintf("%s; their certificates will expire, and their pods will not start again", brief.List(names, installed.MaxNamed)),
 			"detach them first:\n"+strings.Join(steps, "\n"))
 	}
-	if f.dependents.unseen != "" {
-		l.note(warning, "meshed", expected, "they cannot all be listed: "+f.dependents.unseen,
-			"detach each meshed workload first, or its pods will not start again: "+f.federator("mesh NAME -n NAMESPACE", "--remove"))
+	if s.unseen != "" {
+		e.Note(feature.Warning, "meshed", expected, "they cannot all be listed: "+s.unseen,
+			"detach each meshed workload first, or its pods will not start again: "+facts.Federator("mesh NAME -n NAMESPACE", "--delete"))
 	}
+	return []feature.Examination{e}
 }

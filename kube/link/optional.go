@@ -1,0 +1,60 @@
+package link
+
+import (
+	"context"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/kube/laptop"
+)
+
+// optionalObjects returns the objects for sidecars and for ingress that exist, in the order in which to delete them.
+func optionalObjects(ctx context.Context, c *laptop.Cluster) ([]installed.Object, error) {
+	forSidecars, err := installed.SidecarObjects(ctx, c.Core, c.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	forIngress, err := installed.IngressObjects(ctx, c.Core, c.Namespace)
+	return append(forSidecars, forIngress...), err
+}
+
+// unwantedOptional returns those of them that [Install] once applied, and that are not among the wanted ones.
+func unwantedOptional(ctx context.Context, c *laptop.Cluster, wanted []unstructured.Unstructured) ([]installed.Object, error) {
+	objects, err := optionalObjects(ctx, c)
+	return slices.DeleteFunc(objects, func(o installed.Object) bool {
+		ours := slices.ContainsFunc(o.GetManagedFields(), func(m metav1.ManagedFieldsEntry) bool { return m.Manager == fieldManager })
+		return !ours || slices.ContainsFunc(wanted, func(w unstructured.Unstructured) bool {
+			return w.GetKind() == o.Kind && w.GetName() == o.Name
+		})
+	}), err
+}
+
+// deleteWebhook deletes the webhook configuration, if it is among the objects. That must precede the end of the
+// replicas that serve it, or no pod could be created in the labelled namespaces.
+func deleteWebhook(ctx context.Context, objects []installed.Object, progress func(string)) error {
+	for _, o := range objects {
+		if o.IsWebhook() {
+			progress("deleting " + o.String() + ", so that new pods get no sidecar")
+			return o.Delete(ctx)
+		}
+	}
+	return nil
+}
+
+// uninstallOptional deletes all objects for sidecars and for ingress, the webhook configuration first.
+func uninstallOptional(ctx context.Context, c *laptop.Cluster, progress func(string)) error {
+	objects, err := optionalObjects(ctx, c)
+	if err != nil {
+		return err
+	}
+	for _, o := range objects {
+		progress("deleting " + o.String())
+		if err := o.Delete(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
