@@ -1,5 +1,6 @@
 // Package federation runs a replica. It opens the replica's components, connects them, and stops them in
-// reverse order. The components are the packages under federation/internal.
+// reverse order. The components are the packages under federation/internal and internal/region, and
+// features.go lists the features. DESIGN.md has the rules that they follow.
 //
 // [Init] creates a trust domain and its first region in an empty data directory. [Join] adds a replica to a
 // region with a token. [Run] runs the replica of a data directory.

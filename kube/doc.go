@@ -1,5 +1,5 @@
 // Package kube connects a replica to the API server of its own cluster, using client-go. A
-// replica never holds credentials for another cluster.
+// replica never holds credentials for another cluster. DESIGN.md describes what it reads and writes.
 //
 // This package provides rate-limited clients and shared informers ([Cluster]), detects outages
 // of the API server, and tracks missing RBAC permissions ([Rights]).

@@ -1,5 +1,3 @@
-// Package drillrun runs failover drills. The regions vote on a drill, and the coordinating region starts and
-// ends it. Every region watches for reasons to abort it, and records its DNS answers and xDS requests for the report.
 package drillrun
 
 import (

@@ -1,4 +1,10 @@
-// Package eastwest is the control loop of east-west gateways.
+// Package eastwest is the folder of the gateways between separate networks.
+//
+//	a gateway's xDS stream ─> eastwest (registers, probes) ─┐                           ┌─> locality ─> clients
+//	the endpoint sets of other networks ─> lanes (ports) ───┴─> catalog: Topology, Lanes ┴─> eastwestxds ─> the gateways
+//
+// Clients get the ports of local gateways in place of remote endpoints. Package tunnel defines the requests between
+// gateways. This package is their control loop:
 //
 //   - The [Registrar] of the replica that serves a gateway's xDS stream writes the gateway's object.
 //   - The [Monitor] of every replica probes the gateways that its region uses, and through each of

@@ -1,5 +1,3 @@
-// Package egress decides which addresses outside the cluster the programs of a namespace may call through their
-// sidecars. It has the spec of an EgressPolicy, its validation, and the combination of a namespace's policies.
 package egress
 
 import (

@@ -1,6 +1,15 @@
-// Package sidecar has the values that the parts of a transparent sidecar agree on: its user and ports, what it
-// tells a replica about itself, and what a replica knows about the addresses that its program dials.
+// Package sidecar is the folder of transparent sidecars: nftables redirects a program's TCP connections to a stock
+// Envoy in the same network namespace. DESIGN.md has the details.
 //
-// nftables redirects a program's TCP connections to a stock Envoy in the same network namespace. The package
-// has no I/O, and knows nothing of Kubernetes.
+// A sidecar also needs the Services and pods that nobody exported. They are in a second catalog, which never enters Raft:
+//
+//	informers ─> localsource ──────────────┐
+//	the cluster's own routes and policies ─┼─> localcatalog ─> sidecarxds ─> the sidecar, on demand
+//	catalog (federated services, policies) ┘
+//	webhook ─> inject ─> the pod, whose agent or cni writes the rules of capture
+//	the sidecars' access logs ─> plaintext ─> strictmtls ─> federator mtls require
+//
+// This package has the values that those parts agree on: the sidecar's user and ports, what it tells a replica about
+// itself, and what a replica knows about the addresses that its program dials. It has no I/O, and knows nothing of
+// Kubernetes. The sidecars of machines are started by internal/machine/mesh.
 package sidecar

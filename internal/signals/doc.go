@@ -1,5 +1,11 @@
-// Package signals has the golden signals of traffic as plain values: request counts by status class,
-// latency histograms, and the connections and bytes of TCP.
+// Package signals is the folder of what clients report about their traffic. None of it enters Raft.
+//
+//	Envoy's histograms ─> envoystats ─┐
+//	load reports ─> lrs ──────────────┴─> loadreport ─> top, metrics, health, rollouts, failover on errors, drills
+//	Envoy's tap log ─> tap ─> taprelay ─> federator tap
+//
+// This package has the golden signals as plain values: request counts by status class, latency histograms, and the
+// connections and bytes of TCP.
 //
 // All values are sums, so those of different clients, periods and regions can be added. Percentiles
 // are read from the sum of the histograms, and are never averaged.

@@ -1,7 +1,7 @@
 // Package xds is the xDS v3 control plane for proxyless gRPC and Envoy. It serves listeners,
 // routes, clusters and endpoints over ADS, in the state-of-the-world and delta protocols. This
 // package has only the protocol. Package ir follows the catalog, and the packages under translate
-// build the resources.
+// and in the features' folders build the resources. DESIGN.md lists them.
 //
 //	catalog ─> ir.View ─> translate.Builder ─> cache ─> client ─> stream
 //

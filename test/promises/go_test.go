@@ -4,6 +4,7 @@ import (
 	"go/importer"
 	"go/token"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
@@ -21,6 +22,14 @@ var private = regexp.MustCompile(`/(internal|test|tools|cmd)(/|$)`)
 
 const keepNames = `keep the old name beside the new one, with a comment "Deprecated: use ...". A function calls the new one, a type is an alias of it, a field is still read.
 	          An interface gets no new method: declare a second one. A struct that could be compared with == still can`
+
+// movedInternalTypes have the same fields under another name. Other modules use them through a released field, and
+// cannot name them.
+var movedInternalTypes = map[string]string{
+	"ingresssetup.Options":  "ingress.InstallationOptions",
+	"ingresssetup.Settings": "ingress.Installation",
+	"sidecarsetup.Settings": "inject.Installation",
+}
 
 func TestExportedNamesStay(t *testing.T) {
 	compiled := map[string]string{} // where the compiler left what it knows of a package
@@ -41,7 +50,7 @@ func TestExportedNamesStay(t *testing.T) {
 	}
 	from := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
 	var present []string
-	renamed := map[string]string{}
+	renamed := maps.Clone(movedInternalTypes)
 	for _, path := range public {
 		pkg, err := from.Import(path)
 		if err != nil {

@@ -23,5 +23,5 @@
 //	tunnel, probe, status             a gateway's other listeners, and their routes
 //	tunnel_REGION                     a gateway's cluster for the gateways of a region
 //	checkout.shop.CLUSTER.export:80   a gateway's cluster for a port of its own network, and its endpoints
-//	CLUSTER/ingress-PROTOCOL          an ingress gateway's copy of a cluster; package edgeproxy lists its other names
+//	CLUSTER/ingress-PROTOCOL          an ingress gateway's copy of a cluster; package ingressxds lists its other names
 package ir

@@ -1,0 +1,12 @@
+// Package machine is the folder of services on plain machines. It has no code of its own.
+//
+// A machine keeps its endpoints registered with a lease, whose renewals never enter Raft:
+//
+//	definition, check, program ─> registrar ─> lease ═ peer port ═> leases ─┐
+//	services file ─> hostendpoints (hostnames, lookup) ─────────────────────┼─> publisher, which calls setmerge ─> catalog
+//	kube/exports ───────────────────────────────────────────────────────────┘
+//	catalog ─> machinecatalog ─> sidecar/sidecarxds ─> the sidecar that mesh starts for "run --mesh"
+//
+// Package lease is the protocol and the machine's side of it, and leases grants and expires them on a replica. Package
+// maintenance says which endpoints the catalog withholds from clients, and maintenancerun deletes expired entries.
+package machine
