@@ -246,10 +246,13 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	if status, _ := s.leases.Status(); drain < 0 {
 		drain = min(status.TTL+drainMargin, maxDefaultDrain)
 	}
-	if err != nil {
+	switch {
+	case err != nil && ctx.Err() != nil:
+		s.log.Warn("not waiting for the replicas to confirm the withdrawal; they remove the endpoint when its lease ends at the latest")
+	case err != nil:
 		s.log.Warn("the replicas have not confirmed the withdrawal; they remove the endpoint when its lease ends", "error", err)
 		drain -= time.Since(began)
-	} else {
+	default:
 		s.log.Info("withdrawn", "drain", drain)
 	}
 	wait.For(ctx, drain)
