@@ -6,7 +6,7 @@ import (
 	"net"
 
 	"github.com/federator/federator/federation/internal/ca/provenance"
-	"github.com/federator/federator/federation/internal/lostclients"
+	"github.com/federator/federator/federation/internal/xdsclients"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
 	"github.com/federator/federator/internal/eastwest/tunnel"
@@ -47,7 +47,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.leases.Feature(r.port.Listener(port.Lease)),
 		external.Feature(r.external),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
-		lostclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
+		xdsclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
 		feature.Feature{Run: []func(context.Context) error{examine}},
 	)
 }

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
@@ -35,7 +34,7 @@ func (s *Server) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer
 	}
 	short, cancel := context.WithTimeout(ctx, backupNote)
 	defer cancel()
-	if _, err := s.note(short, "backup", "region "+s.Self.Region, "taken on "+s.Self.Name); err != nil {
+	if _, err := s.store().Note(short, "backup", "region "+s.Self.Region, "taken on "+s.Self.Name); err != nil {
 		s.Log.Warn("taking a backup without confirmation from the region's leader; it may lack the latest changes", "error", err)
 	}
 	parts := &partWriter{stream: stream, digest: sha256.New(), region: s.regionRecord()}
@@ -73,8 +72,7 @@ func (s *Server) regionRecord() *pb.Region {
 	if record := s.registry()[s.Self.Region]; record != nil {
 		return replication.RegionToPB(record)
 	}
-	var about state.About
-	s.Raft.Read(func(st *state.State) { about = st.About() })
+	about := s.store().About()
 	return replication.RegionToPB(&catalog.Region{Name: about.Region, Epoch: about.Epoch, Founder: about.Founder, Authority: about.Authority, Since: about.Founded})
 }
 

@@ -48,9 +48,9 @@ func (s *Server) CAStatus(context.Context, *pb.CAStatusRequest) (*pb.CAStatusRes
 // ChangeCA forwards a change to the authority region, which decides and audits it. Only the action
 // "keep" is handled in this region.
 func (s *Server) ChangeCA(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCAResponse, error) {
-	s.awaitFounding(ctx)
+	s.store().AwaitFounding(ctx)
 	if r.GetAction() == "keep" {
-		return s.keepCredentials(ctx, r)
+		return s.credentials().Keep(ctx, r)
 	}
-	return s.Rotations.Change(ctx, r, s.actor(ctx), s.origin(ctx))
+	return s.Rotations.Change(ctx, r, s.callers().Actor(ctx), s.callers().Origin(ctx))
 }

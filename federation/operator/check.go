@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -39,15 +40,21 @@ func (s *Server) examine(ctx context.Context, handshakes bool) *health.Examinati
 	if s.Diagnostics != nil {
 		reports = s.Diagnostics.AskRegion(ctx)
 	}
-	v := s.checkSnapshot()
+	ports := &policycheck.Ports{}
+	v := s.checkSnapshot(ports)
 	if handshakes { // with the endpoints of the whole region, so the other replicas need not
 		s.handshakesPassed.Store(nil)
-		v.ProbeMTLSEndpoints(ctx, s.DialEndpoint)
-		if v.HandshakesPassed() && ctx.Err() == nil {
+		ports.Probe(ctx, v.Facts(), s.DialEndpoint)
+		if ports.HandshakesPassed() && ctx.Err() == nil {
 			s.handshakesPassed.Store(&began)
 		}
 	}
-	v.Access = s.accessFacts(ctx)
+	if s.Catalog.Conditions().Access != nil { // only access policies need these
+		ports.Replicas = s.xdsClients(ctx)
+		if s.RecentCalls != nil {
+			ports.Calls = s.RecentCalls()
+		}
+	}
 	e := v.Examine(reports)
 	e.Began = began
 	return e
@@ -56,7 +63,7 @@ func (s *Server) examine(ctx context.Context, handshakes bool) *health.Examinati
 // CheckLocal returns the problems that this replica finds by itself, for another replica of
 // the region. The least severe are left out if there are too many.
 func (s *Server) CheckLocal() *pb.CheckResponse {
-	return s.checkSnapshot().LocalReport()
+	return s.checkSnapshot(&policycheck.Ports{}).LocalReport()
 }
 
 // Diagnostics supplies the facts that only check needs; see [diagnose.Diagnostics].
@@ -67,8 +74,10 @@ type Diagnostics interface {
 }
 
 // checkSnapshot returns a view with the facts that are too expensive to collect for status.
-func (s *Server) checkSnapshot() *diagnose.View {
+func (s *Server) checkSnapshot(ports *policycheck.Ports) *diagnose.View {
 	v := s.snapshot()
+	v.Features = append(v.Features, s.snapshotForCheck(v)...)
+	v.Features = append(v.Features, ports)
 	if s.ProbeFault != nil {
 		v.ProbeFaultSince, v.ProbeFault = s.ProbeFault()
 	}

@@ -180,7 +180,7 @@ func TestADrillThatNobodyCouldMeanIsRefused(t *testing.T) {
 		}
 		wants(t, err, tt.code, tt.reason)
 	}
-	for name, spec := range map[string]string{"nothing": "", "no JSON": "{", "two values": "{}{}", "an unknown field": `{"kinds":1}`, "too much": strings.Repeat(" ", maxDrillSpec+1)} {
+	for name, spec := range map[string]string{"nothing": "", "no JSON": "{", "two values": "{}{}", "an unknown field": `{"kinds":1}`, "too much": strings.Repeat(" ", catalog.MaxSpec+1)} {
 		if _, err := w.server.StartDrill(w.as(), &pb.StartDrillRequest{Spec: []byte(spec)}); err == nil {
 			t.Errorf("%s: expected a refusal", name)
 		} else {

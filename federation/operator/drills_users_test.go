@@ -26,7 +26,7 @@ func TestAnOperatorsDrillEndsThoseOfUsersThatAreInItsWayAndNoOthers(t *testing.T
 		t.Errorf("expected the users' drill to give way, found %v and %v", old, d)
 	}
 	users.ID = "kube-2"
-	if unsafe := drill.Unsafe(drill.Check(w.server.drillWorld(), users)); len(unsafe) != 1 || !strings.Contains(unsafe[0], d.GetId()) {
+	if unsafe := drill.Unsafe(drill.Check(w.server.drills().World(), users)); len(unsafe) != 1 || !strings.Contains(unsafe[0], d.GetId()) {
 		t.Errorf("expected an operator's drill to be in the users' way, found %q", unsafe)
 	}
 	_, err = w.start(evacuating("us-west"))

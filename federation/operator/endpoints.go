@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -154,13 +155,13 @@ func (w *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
 	switch withheld := i - (len(b.Health) - len(b.Withheld)); {
 	case withheld >= 0:
 		out.HealthFrom = "maintenance"
-		out.Since = timestampProto(b.Withheld[withheld].Entries[0].Written)
+		out.Since = feature.Timestamp(b.Withheld[withheld].Entries[0].Written)
 	case out.HealthFrom == "probe":
-		out.Since = timestampProto(w.since)
+		out.Since = feature.Timestamp(w.since)
 	case b.Stale && !w.stale.IsZero():
-		out.Since = timestampProto(w.stale)
+		out.Since = feature.Timestamp(w.stale)
 	case b.Stale:
-		out.Since = timestampProto(w.since)
+		out.Since = feature.Timestamp(w.since)
 	}
 	return out
 }

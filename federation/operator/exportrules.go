@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/kinds/objectapi"
+	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -230,7 +230,7 @@ func parseExportRules(given []*pb.ExportRuleInfo) (exportRules, error) {
 	out := exportRules{}
 	for _, one := range given {
 		var r catalog.ExportRule
-		if err := strictJSON("export rule "+one.GetName(), one.GetSpec(), &r); err != nil {
+		if err := objectapi.StrictJSON("export rule "+one.GetName(), one.GetSpec(), &r); err != nil {
 			return nil, err
 		}
 		if errs := catalog.ValidateExportRule(one.GetName(), r); len(errs) > 0 {
@@ -270,7 +270,7 @@ func (s *Server) actionOf(name string, next catalog.ExportRule) string {
 
 // exportRuleWarnings warns about unknown clusters and regions in a rule.
 func (s *Server) exportRuleWarnings(r catalog.ExportRule) []string {
-	if strays := diagnose.UnknownClusters(r, s.Known.Regions(), s.regionOf); len(strays) > 0 {
+	if strays := policycheck.UnknownClusters(r, s.Known.Regions(), s.regionOf); len(strays) > 0 {
 		return []string{fmt.Sprintf("not part of the federation: %s; the rule applies to them once they join", strings.Join(strays, ", "))}
 	}
 	return nil

@@ -1,12 +1,20 @@
 package operator
 
 import (
+	"github.com/federator/federator/federation/internal/ca/federatedbundles"
+	"github.com/federator/federator/federation/internal/ca/issuer"
+	"github.com/federator/federator/federation/internal/ca/rotator"
+	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/federation/internal/xdsclients"
+	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/rolloutpb"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
+	"github.com/federator/federator/internal/sidecar"
 )
 
 // featureSource is a [Diagnostics] that has the replica's list of features, as [diagnose.Diagnostics] does.
@@ -31,5 +39,41 @@ func (s *Server) snapshotFeatures() []feature.Snapshot {
 
 // RolloutService returns the service behind "federator rollout".
 func (s *Server) RolloutService() rolloutpb.RolloutsServer {
-	return &rolloutrun.Service{Runner: s.Rollouts, Catalog: s.Catalog, Meta: s.meta}
+	return &rolloutrun.Service{Runner: s.Rollouts, Catalog: s.Catalog, Meta: s.store().Meta}
+}
+
+// snapshotCertificates returns the state of the certificates of the replica and of its pods.
+func (s *Server) snapshotCertificates() *issuer.Snapshot {
+	out := &issuer.Snapshot{Renewal: s.Renewal(), CA: s.Rotations.Status(), InKubernetes: s.Imports != nil}
+	for _, der := range s.Chain() {
+		if c, err := identity.ParseCertificate(der); err == nil {
+			out.Chain = append(out.Chain, c)
+		}
+	}
+	if s.Attesting != nil {
+		out.AttestSince, out.AttestError = s.Attesting()
+	}
+	if s.Signing != nil {
+		out.PodSigningSince, out.PodSigningError = s.Signing()
+	}
+	return out
+}
+
+// snapshotForCheck returns the state of the features that released fields of Config describe, and that status does not show.
+func (s *Server) snapshotForCheck(v *diagnose.View) []feature.Snapshot {
+	rotations := &rotator.Snapshot{CA: s.Rotations.Status(), Fault: s.Rotations.Fault()}
+	if s.Provenance != nil {
+		rotations.Tainted = s.Provenance.Findings()
+	}
+	bundles := &federatedbundles.Snapshot{}
+	if s.EndpointFault != nil {
+		bundles.EndpointFault = s.EndpointFault()
+	}
+	policies := &policycheck.Snapshot{
+		Refusals:        v.Refusals,
+		Policies:        s.Catalog.ClusterPolicies(),
+		TrafficStatuses: s.trafficStatuses(),
+		AccessStatuses:  sidecar.AccessStatuses(s.Catalog, s.Sidecars.Directory(), s.Self.Cluster, s.TrustDomain),
+	}
+	return []feature.Snapshot{rotations, bundles, policies, &xdsclients.ServerSnapshot{XDS: v.XDS}}
 }

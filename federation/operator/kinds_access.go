@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/access"
@@ -89,16 +88,4 @@ func (s *Server) xdsClients(ctx context.Context) []*pb.XDSServer {
 		return nil
 	}
 	return s.XDS.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})
-}
-
-// accessFacts collects nothing while there is no access policy.
-func (s *Server) accessFacts(ctx context.Context) (facts diagnose.AccessFacts) {
-	if s.Catalog.Conditions().Access == nil {
-		return facts
-	}
-	facts.Replicas = s.xdsClients(ctx)
-	if s.RecentCalls != nil {
-		facts.Calls = s.RecentCalls()
-	}
-	return facts
 }

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/objectapi"
+	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )
@@ -232,7 +232,7 @@ func samePolicy(a, b []byte) bool {
 // policyWarnings warns about unknown regions and services in a policy.
 func (s *Server) policyWarnings(name string, p catalog.Policy) []string {
 	var out []string
-	if strays := diagnose.UnknownRegions(p, s.Known.Regions()); len(strays) > 0 {
+	if strays := policycheck.UnknownRegions(p, s.Known.Regions()); len(strays) > 0 {
 		out = append(out, fmt.Sprintf("not a region of the federation: %s; the policy applies to it once it joins", strings.Join(strays, ", ")))
 	}
 	if p.Safety != nil {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/departure"
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/pb"
@@ -34,7 +35,7 @@ func (s *Server) RemoveRegion(ctx context.Context, r *pb.RemoveRegionRequest) (*
 	if !r.GetForce() && s.answeringRegion(name) {
 		return nil, unmet("STILL_ANSWERS", "the replicas of region %s still answer: stop them first, or confirm with --force in most of the other regions. A removed region can return only by joining again", name)
 	}
-	removed, err := s.Config.RemoveRegion(ctx, name, s.actor(ctx), s.origin(ctx), r.GetForce())
+	removed, err := s.Config.RemoveRegion(ctx, name, s.callers().Actor(ctx), s.callers().Origin(ctx), r.GetForce())
 	if err != nil {
 		return nil, externalError(err)
 	}
@@ -46,7 +47,7 @@ func (s *Server) answeringRegion(name string) bool {
 	if s.Catalog.Conditions().Reach[name] != catalog.Reachable {
 		return false
 	}
-	return slices.ContainsFunc(s.members(s.Raft.Stats()), func(m diagnose.MemberView) bool {
+	return slices.ContainsFunc(s.observer().Members(s.Raft.Stats()), func(m diagnose.MemberView) bool {
 		return m.Replica.Region == name && m.Liveness == "alive"
 	})
 }
@@ -87,12 +88,31 @@ func (s *Server) RotateKeyring(ctx context.Context, r *pb.RotateKeyringRequest) 
 	if len(r.GetWithout()) > 0 {
 		detail = "without " + strings.Join(r.GetWithout(), ", ")
 	}
-	if _, err := s.note(ctx, "rotate-keyring", "gossip keyring", detail); err != nil {
+	if _, err := s.store().Note(ctx, "rotate-keyring", "gossip keyring", detail); err != nil {
 		return nil, err
 	}
 	if err := s.Config.RotateKeyring(ctx, r.GetWithout()); err != nil {
-		_, _ = s.note(ctx, "rotate-keyring", "gossip keyring", "not confirmed, and may have had no effect: "+err.Error()) // the first error matters
+		_, _ = s.store().Note(ctx, "rotate-keyring", "gossip keyring", "not confirmed, and may have had no effect: "+err.Error()) // the first error matters
 		return nil, externalError(err)
 	}
 	return s.KeyringStatus(ctx, nil)
+}
+
+// Leave permanently removes a replica from this region. Unless the request is forced, the region no longer needs the
+// replica when Leave succeeds. For a compromised replica, Leave also replaces every secret that it could read.
+func (s *Server) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveResponse, error) {
+	service := &departure.Service{
+		Service:       s.credentials(),
+		XDS:           s.XDS,
+		CouldOpen:     s.Rotations.CouldOpen,
+		ChangeCA:      s.ChangeCA,
+		Revoke:        s.Revoke,
+		Keyring:       s.Keyring,
+		RotateKeyring: s.Config.RotateKeyring,
+		MarkLeft:      s.MarkLeft,
+		Left:          s.Left,
+		Log:           s.Log,
+		Removing:      &s.removing,
+	}
+	return service.Leave(ctx, r)
 }

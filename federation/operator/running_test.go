@@ -67,8 +67,8 @@ func TestAStandbyLeavesWithoutMoreAdo(t *testing.T) {
 	w.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	r, err := w.server.Leave(w.as(), &pb.LeaveRequest{Name: "b"})
 	w.must(err)
-	if w.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(w.server.regionReplicas()) != 1 {
-		t.Errorf("unexpected answer %v, left %d, replicas %v", r, w.left, w.server.regionReplicas())
+	if w.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(w.server.store().Replicas()) != 1 {
+		t.Errorf("unexpected answer %v, left %d, replicas %v", r, w.left, w.server.store().Replicas())
 	}
 }
 
@@ -145,25 +145,6 @@ func TestABackupIsWholeAndCanBeRead(t *testing.T) {
 	audit := read.Audit(1)
 	if manifest.Region != "us-west" || len(audit) != 1 || !strings.HasPrefix(audit[0].Detail, "backup: ") {
 		t.Errorf("expected the backup to hold its own line of the trail, found %v", audit)
-	}
-}
-
-func TestAUsedTokenNamesWhoUsedIt(t *testing.T) {
-	replica := replicaOf("us-west", "b", "west-1")
-	for want, r := range map[string]*state.Redemption{
-		"us-west/b":        {Replica: &replica, From: "10.0.0.1:5"},
-		"eu-central/e1":    {Result: []byte(`{"region":"eu-central","name":"e1"}`), From: "10.0.0.1:5"},
-		"from 10.0.0.1:5":  {From: "10.0.0.1:5"},
-		"from 10.0.0.1:55": {Result: []byte(`[]`), From: "10.0.0.1:55"},
-	} {
-		r.At = time.Unix(9, 0)
-		got := tokenInfo(state.Token{Purpose: "join", Redeemed: r}, time.Now())
-		if got.GetUsedBy() != want || got.GetState() != "used" || got.GetUsed() == nil {
-			t.Errorf("expected %s, found %v", want, got)
-		}
-	}
-	if got := tokenInfo(state.Token{Purpose: "other", Expires: time.Unix(9, 0)}, time.Now()); got.GetState() != "expired" || got.GetDescription() != "other" {
-		t.Errorf("unexpected token: %v", got)
 	}
 }
 

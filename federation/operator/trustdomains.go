@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/pemfile"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/spiffe/bundle"
@@ -21,7 +22,7 @@ func (s *Server) foreign() []bundle.Foreign {
 // PutTrustDomain adds or updates a foreign trust domain. It fetches the bundle first, so that a
 // mistake is reported at once.
 func (s *Server) PutTrustDomain(ctx context.Context, r *pb.PutTrustDomainRequest) (*pb.TrustDomainInfo, error) {
-	if err := s.mayCreateCredentials(ctx); err != nil {
+	if err := s.credentials().MayCreate(ctx); err != nil {
 		return nil, err
 	}
 	known := bundle.ByName(s.TrustDomain, bundle.Bundle{Roots: s.Trust.Roots()}, s.foreign())
@@ -89,8 +90,8 @@ func trustDomainInfo(f bundle.Foreign) *pb.TrustDomainInfo {
 	why, since := f.Fault()
 	return &pb.TrustDomainInfo{
 		Name: f.Name, Url: f.Endpoint.URL, Profile: f.Endpoint.Profile(), EndpointId: f.Endpoint.ID, Workloads: f.Workloads,
-		Sequence: f.Bundle.Sequence, Roots: uint32(len(f.Bundle.Roots)), JwtKeys: uint32(len(f.Bundle.JWTKeys)), NotAfter: timestampProto(f.Bundle.NotAfter()),
-		Error: why, FailingSince: timestampProto(since), Meta: metaOf(f.Object),
+		Sequence: f.Bundle.Sequence, Roots: uint32(len(f.Bundle.Roots)), JwtKeys: uint32(len(f.Bundle.JWTKeys)), NotAfter: feature.Timestamp(f.Bundle.NotAfter()),
+		Error: why, FailingSince: feature.Timestamp(since), Meta: metaOf(f.Object),
 	}
 }
 

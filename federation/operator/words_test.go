@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -28,7 +28,7 @@ func FuzzParsePolicy(f *testing.F) {
 			if errs := locality.ValidatePolicy(name, p); len(errs) > 0 {
 				t.Errorf("took an invalid policy: %v", errs)
 			}
-			_ = diagnose.UnknownRegions(p, []string{"a"})
+			_ = policycheck.UnknownRegions(p, []string{"a"})
 		} else if rpc.Reason(err) != "INVALID" {
 			t.Errorf("expected INVALID, found %v", err)
 		}

@@ -24,13 +24,31 @@ type StatusWriter interface {
 // Facts are what the replica knew when the snapshots were taken. State that belongs to one feature is
 // in that feature's [Snapshot].
 type Facts struct {
-	Now        time.Time
-	Region     string // of this replica
-	About      state.About
-	HasLeader  bool
-	Conditions *catalog.Conditions
-	Services   []*catalog.Service
+	Now         time.Time
+	TrustDomain string
+	// Region, Cluster and Replica are the names of this replica.
+	Region, Cluster, Replica string
+	About                    state.About
+	HasLeader                bool
+	Conditions               *catalog.Conditions
+	Services                 []*catalog.Service
+	Objects                  []*catalog.Object // by key, with tombstones
+	// Members are the regions of the federation, and Replicas are their replicas.
+	Members  []string
+	Replicas []*catalog.Replica
+	// Regions are all that the replica has heard of, except the removed ones. Only those in the registry have more than a name.
+	Regions    []*catalog.Region
 	XDSClients []*pb.XDSClient
+}
+
+// Living returns the objects of one kind that are not deleted, by name.
+func (f *Facts) Living(kind catalog.ObjectKind) (out []*catalog.Object) {
+	for _, o := range f.Objects {
+		if o.Kind == kind && !o.Deleted {
+			out = append(out, o)
+		}
+	}
+	return out
 }
 
 // Examination is the result of looking for the problems of one topic.
@@ -50,12 +68,17 @@ func (e *Examination) Note(severity, code, expected, found, action string) {
 // Area places an examination in the list of what was checked. Within an area, features keep their order.
 type Area int
 
-// The areas.
+// The areas, in their order.
 const (
-	Other    Area = iota // at the end
-	Networks             // after the other regions
-	Services             // after services and their health
-	Changes              // after evacuations and drills
+	Other        Area = iota // at the end
+	Networks                 // after the other regions
+	Certificates             // before the trust list
+	TrustDomains             // after the trust list and signatures
+	Services                 // after services and their health
+	Policies                 // after the Kubernetes cluster
+	Changes                  // what moves traffic on purpose
+	Schedules                // what will do so later
+	Clients                  // after DNS
 )
 
 // The severities of problems, worst first.
@@ -71,7 +94,8 @@ const MaxListed = 5
 // Problem is one finding of check; see [pb.Problem]. The severity, code and subject identify it across
 // replicas. The action says what to do, with harmless causes before advice that loses data.
 //
-// Each code needs a row in the manual, and a case in the tests of package diagnose.
+// Each code needs a comment "Problem CODE (SEVERITY): TEXT", from which the manual is generated,
+// and a case in the tests of package diagnose.
 type Problem struct {
 	Severity, Code, Subject string
 	Expected, Found, Action string

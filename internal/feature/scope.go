@@ -18,6 +18,15 @@ type Scope struct {
 // OfService returns the scope of a problem of services.
 func OfService(names ...catalog.ServiceName) Scope { return Scope{Services: names} }
 
+// OfServiceNamed returns the scope of an object that has the name of its service. That of the default policy is empty.
+func OfServiceNamed(name string) Scope {
+	service, err := catalog.ParseServiceName(name)
+	if err != nil {
+		return Scope{}
+	}
+	return OfService(service)
+}
+
 // OfRegion returns the scope of a problem of regions, or of their replicas.
 func OfRegion(names ...string) Scope { return Scope{Regions: names} }
 
@@ -48,6 +57,16 @@ func (s *Scope) Add(o Scope) {
 	s.Regions = append(s.Regions, o.Regions...)
 	s.Clusters = append(s.Clusters, o.Clusters...)
 	s.Objects = append(s.Objects, o.Objects...)
+}
+
+// Cover gives the scope to those of the problems that have none, and returns all.
+func (s Scope) Cover(problems []Problem) []Problem {
+	for i := range problems {
+		if problems[i].Affects.IsZero() {
+			problems[i].Affects = s
+		}
+	}
+	return problems
 }
 
 // IsZero reports whether the scope names no part.

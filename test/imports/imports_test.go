@@ -56,7 +56,8 @@ var rules = []rule{
 		reason: "utilities know nothing of services",
 	},
 	{
-		from: values + "federation/catalog/... locality/...", to: "...", exceptTo: utilities + values + "federation/catalog locality strictyaml",
+		from: values + "federation/catalog/... locality/...", exceptFrom: "internal/policy/policycheck",
+		to: "...", exceptTo: utilities + values + "federation/catalog locality strictyaml",
 		reason: "the catalog, resolution and the values that they work with do no I/O",
 	},
 	{

@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"
 )
@@ -25,7 +26,7 @@ func withAccessPolicy(v *View, spec string) {
 func withGuardedService(v *View, servers ...*pb.XDSClient) {
 	securedService(v, "guarded")
 	withAccessPolicy(v, `{"targetRefs": [{"kind": "Service", "name": "guarded"}], "defaultDeny": true}`)
-	v.Access.Replicas = []*pb.XDSServer{{Clients: servers}}
+	snapshotOf[*policycheck.Ports](v).Replicas = []*pb.XDSServer{{Clients: servers}}
 }
 
 func withCanary(v *View) {
@@ -41,7 +42,7 @@ func withDryRunCaller(v *View, caller access.Caller) {
 	s := securedService(v, "guarded")
 	withAccessPolicy(v, `{"dryRun": true, "allow": [{"callers": ["shop/web"], "paths": ["/api"]}]}`)
 	v.TrustDomain, s.Backends[0].Set.Identities = "acme.example", []string{"shop/guarded"}
-	v.Access.Calls = []Call{{caller.ID(v.TrustDomain), s.Name, "west-1"}}
+	snapshotOf[*policycheck.Ports](v).Calls = []Call{{Caller: caller.ID(v.TrustDomain), Service: s.Name, Cluster: "west-1"}}
 }
 
 var _ = provoke(
@@ -59,7 +60,7 @@ var _ = provoke(
 		withCanary(v)
 		withAccessPolicy(v, `{"targetRefs": [{"kind": "Service", "name": "guarded"}], "defaultDeny": true}`)
 		server := &pb.XDSClient{Address: "10.7.0.1:51000", Targets: []*pb.XDSTarget{{Name: "[::]:80", Role: "server"}}}
-		v.Access.Replicas = []*pb.XDSServer{{Clients: []*pb.XDSClient{server}}}
+		snapshotOf[*policycheck.Ports](v).Replicas = []*pb.XDSServer{{Clients: []*pb.XDSClient{server}}}
 		for _, backend := range v.Services[len(v.Services)-1].Versions {
 			backend.Name.Namespace = "other"
 		}
@@ -67,3 +68,11 @@ var _ = provoke(
 	problemCase{"a dry run would deny a caller", func(v *View) { withDryRunCaller(v, "shop/batch") }, "warning access-dry-run caller spiffe://acme.example/ns/shop/sa/batch of shop/guarded", "port 80"},
 	problemCase{"a dry run allows a caller some requests", func(v *View) { withDryRunCaller(v, "shop/web") }, "", ""},
 )
+
+var _ = provoke(problemCase{"an mTLS port accepts plaintext", func(v *View) {
+	port := policycheck.ClusterPort{Set: set("us-west-0", "file", "checkout").SetKey, Port: 80}
+	snapshotOf[*policycheck.Ports](v).Handshakes = []policycheck.Handshake{
+		{ClusterPort: port, Address: netip.MustParseAddrPort("10.1.0.1:8080"), Answer: policycheck.Plaintext},
+		{ClusterPort: port, Address: netip.MustParseAddrPort("10.1.0.2:8443"), Answer: policycheck.AsksForCertificate},
+	}
+}, "error mtls-not-enforced port 80 of service shop/checkout in cluster us-west-0", "targetPort"})

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
 )
 
@@ -31,14 +30,14 @@ func (p clusterPrefix) conflictsWith(q clusterPrefix) bool {
 }
 
 // overlappingClusters reports Kubernetes clusters of one network that use the same addresses.
-func (v *View) overlappingClusters(topology *catalog.Topology) (out []problem) {
+func (plan addressPlan) overlappingClusters() (out []feature.Problem) {
 	var enclosing []clusterPrefix
 	reported := map[string]bool{}
-	for _, p := range v.podPrefixes(topology) {
+	for _, p := range plan.podPrefixes() {
 		enclosing = slices.DeleteFunc(enclosing, func(q clusterPrefix) bool { return q.network != p.network || !q.Overlaps(p.Prefix) })
 		if i := slices.IndexFunc(enclosing, p.conflictsWith); i >= 0 {
-			if found := addressOverlap(enclosing[i], p); !reported[found.subject] {
-				out, reported[found.subject] = append(out, found), true
+			if found := addressOverlap(enclosing[i], p); !reported[found.Subject] {
+				out, reported[found.Subject] = append(out, found), true
 			}
 		}
 		enclosing = append(enclosing, p)
@@ -48,18 +47,18 @@ func (v *View) overlappingClusters(topology *catalog.Topology) (out []problem) {
 
 // podPrefixes returns the prefixes of the clusters that may be Kubernetes clusters. They are ordered
 // by network and address, and each comes before those that it contains.
-func (v *View) podPrefixes(topology *catalog.Topology) (out []clusterPrefix) {
+func (plan addressPlan) podPrefixes() (out []clusterPrefix) {
 	kubernetes := map[string]bool{} // has the clusters that export something
-	for _, s := range v.Services {
+	for _, s := range plan.services {
 		for _, b := range s.Backends {
 			kubernetes[b.Set.Cluster] = kubernetes[b.Set.Cluster] || b.Set.Source == kubeOrigin
 		}
 	}
-	for i := range v.Clusters {
-		c := &v.Clusters[i]
+	for i := range plan.clusters {
+		c := &plan.clusters[i]
 		if is, known := kubernetes[c.Name]; is || !known {
 			for _, p := range c.Prefixes {
-				out = append(out, clusterPrefix{p.Prefix.Masked(), topology.NetworkOf(c.Region), c, is})
+				out = append(out, clusterPrefix{p.Prefix.Masked(), plan.topology.NetworkOf(c.Region), c, is})
 			}
 		}
 	}
@@ -70,15 +69,15 @@ func (v *View) podPrefixes(topology *catalog.Topology) (out []clusterPrefix) {
 }
 
 // addressOverlap describes a prefix that lies within one of another cluster.
-func addressOverlap(outer, inner clusterPrefix) problem {
+func addressOverlap(outer, inner clusterPrefix) feature.Problem {
 	a, b := outer.cluster, inner.cluster
 	if a.Name > b.Name {
 		a, b = b, a
 	}
-	return problem{severity: warning, code: "address-overlap", subject: fmt.Sprintf("clusters %s of %s and %s of %s", a.Name, a.Region, b.Name, b.Region),
-		affects:  feature.OfCluster(a.Name, b.Name),
-		expected: "different pod and node addresses in the clusters of network " + inner.network,
-		found:    inner.String() + " is used in both clusters, so a client may reach a pod of the wrong cluster",
-		action: "give the clusters addresses that do not overlap, or remove one of them and join it again as a new region with --network and a new name; " +
+	return feature.Problem{Severity: warning, Code: "address-overlap", Subject: fmt.Sprintf("clusters %s of %s and %s of %s", a.Name, a.Region, b.Name, b.Region),
+		Affects:  feature.OfCluster(a.Name, b.Name),
+		Expected: "different pod and node addresses in the clusters of network " + inner.network,
+		Found:    inner.String() + " is used in both clusters, so a client may reach a pod of the wrong cluster",
+		Action: "give the clusters addresses that do not overlap, or remove one of them and join it again as a new region with --network and a new name; " +
 			"ignore this if the clusters' network plugin does not use the pod CIDRs of the nodes"}
 }

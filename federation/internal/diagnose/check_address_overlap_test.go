@@ -53,7 +53,7 @@ func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
 		v := &View{Services: []*catalog.Service{s}, Clusters: []ClusterView{clusterWith("us/a", tt.a), clusterWith("eu/b", tt.b)}}
 		var got []string
 		for _, p := range v.checkEndpointAddresses() {
-			got = append(got, strings.Fields(p.found)[0])
+			got = append(got, strings.Fields(p.Found)[0])
 		}
 		if strings.Join(got, " ") != tt.want {
 			t.Errorf("%s: found %q, expected %q", name, got, tt.want)

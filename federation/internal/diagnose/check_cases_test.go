@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/ca/federatedbundles"
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/spiffe/bundle"
@@ -32,14 +33,14 @@ func localTroubles() []problemCase {
 		{"UDP is blocked", func(v *View) { v.member("eu-central-0").LostThere = true }, "warning udp-blocked replica us-west-0", "eu-central/eu-central-0"},
 		{"a Kubernetes permission is missing", func(v *View) { v.MissingRights = []MissingRight{{Right: "list nodes", Role: "ClusterRole federator"}} },
 			"error kubernetes-rights list nodes", "ClusterRole federator"},
-		{"the bundle endpoint cannot listen", func(v *View) { v.BundleEndpointFault = errors.New("address in use") }, "warning bundle-endpoint region us-west", "address in use"},
+		{"the bundle endpoint cannot listen", func(v *View) { snapshotOf[*federatedbundles.Snapshot](v).EndpointFault = errors.New("address in use") }, "warning bundle-endpoint region us-west", "address in use"},
 		{"an xDS client rejects its configuration", func(v *View) {
-			v.XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: "unknown field"}}}}}
+			v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: "unknown field"}}}}}
 		}, "error xds-refused xDS client a/1 (ID at AT)", "unknown field"},
 		{"an xDS client lacks subscriptions", withSubscription("stalled"), "error xds-stalled xDS client a/1 (ID at AT)", "several entries in xds_servers"},
 		{"an xDS client knows more than the replica", withSubscription("kept"), "warning xds-kept xDS client a/1 (ID at AT)", "CDS x"},
 		{"a workload's certificate is rejected", func(v *View) {
-			v.XDS = &pb.XDSServer{Rejections: []*pb.XDSRejection{{Identity: "ID", Address: "AT", Reason: "it is revoked"}}}
+			v.xds().XDS = &pb.XDSServer{Rejections: []*pb.XDSRejection{{Identity: "ID", Address: "AT", Reason: "it is revoked"}}}
 		}, "error xds-certificate-rejected workload ID at AT", "it is revoked"},
 		{"an unknown region sends reports", func(v *View) { v.Strangers = []string{"new"} }, "error region-unregistered region new", "backup"},
 		{"the registry lacks a trusted region", func(v *View) {
@@ -64,15 +65,15 @@ func rotationTroubles() []problemCase {
 		return []*pb.RotationWait{{Level: string(rotation.Root), Region: "eu-central", Why: string(why), Text: "the reason"}}
 	}
 	progress := func(p *pb.RotationProgress) func(*View) {
-		return func(v *View) { v.CA = &pb.CAStatusResponse{AuthorityRegion: "us-west", Progress: p} }
+		return func(v *View) { v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "us-west", Progress: p} }
 	}
 	return []problemCase{
-		{"the root's key is missing", func(v *View) { v.CAFault = errors.New("restore a newer backup") }, "error root-missing region us-west", "newer backup"},
-		{"rotations are paused", func(v *View) { v.CA = &pb.CAStatusResponse{Paused: true} }, "info rotation-paused rotations", "federator ca resume"},
+		{"the root's key is missing", func(v *View) { v.rotations().Fault = errors.New("restore a newer backup") }, "error root-missing region us-west", "newer backup"},
+		{"rotations are paused", func(v *View) { v.rotations().CA = &pb.CAStatusResponse{Paused: true} }, "info rotation-paused rotations", "federator ca resume"},
 		{"a rotation waits for a region", progress(&pb.RotationProgress{Waits: wait(rotation.Silent)}), "warning rotation-waits region eu-central", "--without eu-central"},
 		{"the next root is not signed", progress(&pb.RotationProgress{Waits: wait(rotation.Unsigned)}), "warning root-unsigned root", "federator ca csr"},
 		{"the upstream CA has unusable name constraints", func(v *View) {
-			v.CA = &pb.CAStatusResponse{AuthorityRegion: "us-west", Keys: []*pb.CAKey{{Phase: string(rotation.Active), UpstreamWarning: "the reason"}}}
+			v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "us-west", Keys: []*pb.CAKey{{Phase: string(rotation.Active), UpstreamWarning: "the reason"}}}
 		}, "warning root-constraints root", "the reason"},
 		{"a tainted CA is in use", progress(&pb.RotationProgress{Affected: wait("")}), "warning tainted-in-use region eu-central", "the reason"},
 		{"a tainted root is pinned", progress(&pb.RotationProgress{Affected: wait(rotation.OldPin)}), "warning old-pin region eu-central", "federator svid trust"},
@@ -143,7 +144,7 @@ func exportTroubles() []problemCase {
 	}
 	return []problemCase{
 		{"an export is refused", func(v *View) {
-			v.Refusals = []catalog.Refusal{{Region: "us-west", SetKey: set("us-west-0", "file", "pay").SetKey, Rules: []string{"payments"}}}
+			v.policies().Refusals = []catalog.Refusal{{Region: "us-west", SetKey: set("us-west-0", "file", "pay").SetKey, Rules: []string{"payments"}}}
 		}, "warning export-refused service shop/pay in cluster us-west-0 of us-west", "export rule payments"},
 		{"an export rule is of a newer release", func(v *View) { rule(v, "newer", "label:x", "a/b") }, "error export-rule-unreadable export rule newer", "not enforced"},
 		{"an export rule names an unknown cluster", func(v *View) { rule(v, "mars", "mars-1", "a/b") }, "warning export-rule-unknown export rule mars", "mars-1"},
@@ -173,13 +174,13 @@ func exportTroubles() []problemCase {
 func drillTroubles() []problemCase {
 	drill := catalog.Drill{ID: "d1", Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: "us-west"}, State: catalog.DrillRunning, Begun: noon}
 	return []problemCase{
-		{"a drill runs", func(v *View) { v.Drills = []catalog.DrillView{{Drill: drill}} }, "info drill-running drill d1", "federator drill stop d1"},
+		{"a drill runs", func(v *View) { v.drills().Drills = []catalog.DrillView{{Drill: drill}} }, "info drill-running drill d1", "federator drill stop d1"},
 		{"a drill would leave a service without endpoints", func(v *View) {
-			v.Drills = []catalog.DrillView{{Drill: drill}}
+			v.drills().Drills = []catalog.DrillView{{Drill: drill}}
 			v.Conditions.Drills = []catalog.DrillInForce{{ID: "d1", Scope: drill.Scope, Share: 1_000_000, Begun: noon}}
 		}, "warning drill-set-aside drill d1; info drill-running drill d1", "shop/checkout"},
 		{"a drill was aborted", func(v *View) {
-			v.Drills = []catalog.DrillView{{Drill: drill, End: &catalog.DrillEnd{At: noon, Outcome: catalog.OutcomeAborted, Reason: "an alarm fired"}}}
+			v.drills().Drills = []catalog.DrillView{{Drill: drill, End: &catalog.DrillEnd{At: noon, Outcome: catalog.OutcomeAborted, Reason: "an alarm fired"}}}
 		}, "warning drill-aborted drill d1", "an alarm fired"},
 		{"a policy names a missing gate", func(v *View) {
 			v.Conditions.Policies["default"] = catalog.Policy{Safety: &catalog.Safety{Gates: []string{"dba"}}}
@@ -193,6 +194,6 @@ func drillTroubles() []problemCase {
 func withSubscription(state string) func(*View) {
 	return func(v *View) {
 		subscription := &pb.XDSSubscription{Type: "LDS", State: state, Affected: []string{"CDS x"}}
-		v.XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{subscription}}}}
+		v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{subscription}}}}
 	}
 }

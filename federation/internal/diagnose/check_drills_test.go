@@ -15,28 +15,6 @@ func evacuating(region string) catalog.Drill {
 	}
 }
 
-func TestWhenAScheduleIsDueNext(t *testing.T) {
-	wednesday := time.Date(2026, 11, 25, 15, 0, 0, 0, time.UTC)
-	day := func(d, h, m int) time.Time { return time.Date(2026, 11, d, h, m, 0, 0, time.UTC) }
-	for name, tt := range map[string]struct {
-		sc   catalog.Schedule
-		want time.Time
-	}{
-		"later today":        {catalog.Schedule{At: []string{"03:00", "16:30"}}, day(25, 16, 30)},
-		"tomorrow":           {catalog.Schedule{At: []string{"03:00"}}, day(26, 3, 0)},
-		"not at this moment": {catalog.Schedule{At: []string{"15:00"}}, day(26, 15, 0)},
-		"on a weekday":       {catalog.Schedule{At: []string{"10:00"}, Days: []string{"mon"}}, day(30, 10, 0)},
-		"after what is blocked": {catalog.Schedule{At: []string{"10:00"}, Blocked: []catalog.Window{
-			{From: "2026-11-26T00:00:00Z", To: "2026-11-28T00:00:00Z"}}}, day(28, 10, 0)},
-		"never":     {catalog.Schedule{At: []string{"10:00"}, Blocked: []catalog.Window{{From: "09:00", To: "11:00"}}}, time.Time{}},
-		"suspended": {catalog.Schedule{At: []string{"10:00"}, Suspend: true}, time.Time{}},
-	} {
-		if got := NextDue(tt.sc, wednesday); !got.Equal(tt.want) {
-			t.Errorf("%s: expected %v, found %v", name, tt.want, got)
-		}
-	}
-}
-
 func TestCheckTellsOfDrillsThatDidNotGoWell(t *testing.T) {
 	drillOf := func(change func(*catalog.DrillView)) []catalog.DrillView {
 		d := catalog.DrillView{Drill: evacuating("us-west"), Phase: catalog.PhaseHold}
@@ -66,15 +44,15 @@ func TestCheckTellsOfDrillsThatDidNotGoWell(t *testing.T) {
 		}), nil, nil},
 	} {
 		v := healthyView()
-		v.Drills = tt.drills
+		v.drills().Drills = tt.drills
 		if tt.change != nil {
 			tt.change(v)
 		}
 		var got []string
-		for _, p := range v.checkDrills() {
-			got = append(got, p.severity+" "+p.code)
-			if p.action == "" || p.found == "" {
-				t.Errorf("%s: %s says not what is found or what to do", name, p.code)
+		for _, p := range v.drills().Examine(v.Facts())[1].Problems {
+			got = append(got, p.Severity+" "+p.Code)
+			if p.Action == "" || p.Found == "" {
+				t.Errorf("%s: %s says not what is found or what to do", name, p.Code)
 			}
 		}
 		if !slices.Equal(got, tt.want) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/source/file"
@@ -26,16 +27,30 @@ import (
 
 // checkEndpointAddresses reports endpoints that other machines cannot reach, and endpoints or client
 // prefixes that two clusters claim. Clusters in different networks may use the same addresses.
-func (v *View) checkEndpointAddresses() []problem {
-	out := v.localEndpoints()
-	var topology *catalog.Topology
+func (v *View) checkEndpointAddresses() []feature.Problem {
+	plan := addressPlan{services: v.Services, clusters: v.Clusters}
 	if v.Conditions != nil {
-		topology = v.Conditions.Topology
+		plan.topology = v.Conditions.Topology
 	}
-	for _, o := range overlaps(v.Services, topology) {
+	elsewhere := func(m MemberView) bool {
+		a, err := netip.ParseAddrPort(m.PeerAddress)
+		return err != nil || !a.Addr().IsLoopback()
+	}
+	var out []feature.Problem
+	if slices.ContainsFunc(v.Members, elsewhere) { // in a development setup, all replicas are on one machine
+		out = plan.localEndpoints()
+	}
+	for _, o := range overlaps(plan.services, plan.topology) {
 		out = append(out, o.problems()...)
 	}
-	return slices.Concat(out, v.sharedNetworks(topology), v.overlappingClusters(topology))
+	return slices.Concat(out, plan.sharedNetworks(), plan.overlappingClusters())
+}
+
+// addressPlan has the addresses that the clusters use for their endpoints and their clients.
+type addressPlan struct {
+	services []*catalog.Service
+	clusters []ClusterView
+	topology *catalog.Topology
 }
 
 // inNetwork is an address or a prefix together with the network in which it is valid.
@@ -45,51 +60,43 @@ type inNetwork[T comparable] struct {
 }
 
 // sharedNetworks reports client networks that are in the services files of two clusters. Those of
-// Kubernetes clusters are compared by [View.overlappingClusters].
-func (v *View) sharedNetworks(topology *catalog.Topology) []problem {
+// Kubernetes clusters are compared by [addressPlan.overlappingClusters].
+func (plan addressPlan) sharedNetworks() []feature.Problem {
 	ofFile := map[string]bool{}
-	for _, s := range v.Services {
+	for _, s := range plan.services {
 		for _, b := range s.Backends {
 			key := b.Region + "/" + b.Set.Cluster
 			alone, known := ofFile[key]
 			ofFile[key] = b.Set.Source == file.SourceName && (alone || !known)
 		}
 	}
-	var out []problem
+	var out []feature.Problem
 	first := map[inNetwork[netip.Prefix]]string{}
-	for _, c := range v.Clusters {
+	for _, c := range plan.clusters {
 		if !ofFile[c.Region+"/"+c.Name] {
 			continue
 		}
 		name := c.Name + " of " + c.Region
 		for _, p := range c.Prefixes {
-			key := inNetwork[netip.Prefix]{topology.NetworkOf(c.Region), p.Prefix}
+			key := inNetwork[netip.Prefix]{plan.topology.NetworkOf(c.Region), p.Prefix}
 			if first[key] == "" {
 				first[key] = name
 				continue
 			}
-			out = append(out, problem{severity: warning, code: "client-network-claimed-twice", subject: "clients in " + p.Prefix.String(),
-				affects:  feature.OfCluster(c.Name),
-				expected: "each client network is in the services file of only one cluster",
-				found:    "it is in the files of " + first[key] + " and " + name + ", so the answers for these clients depend on which region they query",
-				action:   "keep the network in the file of the cluster where the clients run, and remove it from the other file"})
+			out = append(out, feature.Problem{Severity: warning, Code: "client-network-claimed-twice", Subject: "clients in " + p.Prefix.String(),
+				Affects:  feature.OfCluster(c.Name),
+				Expected: "each client network is in the services file of only one cluster",
+				Found:    "it is in the files of " + first[key] + " and " + name + ", so the answers for these clients depend on which region they query",
+				Action:   "keep the network in the file of the cluster where the clients run, and remove it from the other file"})
 		}
 	}
 	return out
 }
 
-// localEndpoints reports endpoints with loopback or link-local addresses. It reports nothing if all
-// replicas are on one machine, as in a development setup.
-func (v *View) localEndpoints() []problem {
-	elsewhere := func(m MemberView) bool {
-		a, err := netip.ParseAddrPort(m.PeerAddress)
-		return err != nil || !a.Addr().IsLoopback()
-	}
-	if !slices.ContainsFunc(v.Members, elsewhere) {
-		return nil
-	}
-	var out []problem
-	for _, s := range v.Services {
+// localEndpoints reports endpoints with loopback or link-local addresses.
+func (plan addressPlan) localEndpoints() []feature.Problem {
+	var out []feature.Problem
+	for _, s := range plan.services {
 		for _, b := range s.Backends {
 			var local []string
 			for _, e := range b.Set.Endpoints {
@@ -98,11 +105,11 @@ func (v *View) localEndpoints() []problem {
 				}
 			}
 			if len(local) > 0 {
-				out = append(out, problem{severity: warning, code: "endpoint-local", subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
-					affects:  feature.OfService(s.Name),
-					expected: "addresses that clients on other machines can reach",
-					found:    strings.Join(most(local, maxSuggested), ", ") + ", which other machines cannot reach (loopback or link-local)",
-					action:   "use an address of the endpoint that clients can route to"})
+				out = append(out, feature.Problem{Severity: warning, Code: "endpoint-local", Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
+					Affects:  feature.OfService(s.Name),
+					Expected: "addresses that clients on other machines can reach",
+					Found:    strings.Join(brief.Most(local, maxSuggested), ", ") + ", which other machines cannot reach (loopback or link-local)",
+					Action:   "use an address of the endpoint that clients can route to"})
 			}
 		}
 	}
@@ -217,26 +224,26 @@ func (o *overlap) oneFile() bool {
 		o.endpoints == min(o.a.endpoints, o.b.endpoints)
 }
 
-func (o *overlap) problems() []problem {
+func (o *overlap) problems() []feature.Problem {
 	clusters := fmt.Sprintf("clusters %s of %s and %s of %s", o.a.cluster, o.a.region, o.b.cluster, o.b.region)
 	if o.oneFile() {
-		return []problem{{severity: warning, code: "same-services-file", subject: clusters,
-			affects:  feature.OfCluster(o.a.cluster, o.b.cluster),
-			expected: "a services file for each cluster, with its own endpoints",
-			found:    fmt.Sprintf("the same %d endpoints in both clusters, which probably use the same file; a failover between these regions would reach the same machines", o.endpoints),
-			action:   "remove the other region's endpoints from each file, and give each agent the file of its own cluster"}}
+		return []feature.Problem{{Severity: warning, Code: "same-services-file", Subject: clusters,
+			Affects:  feature.OfCluster(o.a.cluster, o.b.cluster),
+			Expected: "a services file for each cluster, with its own endpoints",
+			Found:    fmt.Sprintf("the same %d endpoints in both clusters, which probably use the same file; a failover between these regions would reach the same machines", o.endpoints),
+			Action:   "remove the other region's endpoints from each file, and give each agent the file of its own cluster"}}
 	}
 	action := "export these endpoints only from the cluster in which they run"
 	if o.a.source == kubeOrigin && o.b.source == kubeOrigin {
 		action = "if they are pods, the clusters have the same pod network and clients may reach the wrong pod: give the clusters networks that do not overlap, or join one of their regions again with --network. Otherwise export the endpoints from only one cluster"
 	}
-	var out []problem
+	var out []feature.Problem
 	for _, s := range o.services {
-		out = append(out, problem{severity: warning, code: "endpoint-claimed-twice", subject: "service " + s.service.String(),
-			affects:  feature.OfService(s.service),
-			expected: "each endpoint is exported by only one cluster",
-			found:    strings.Join(most(s.addresses, maxSuggested), ", ") + " in " + clusters + ": these endpoints are counted twice, and a failover between the clusters has no effect",
-			action:   action})
+		out = append(out, feature.Problem{Severity: warning, Code: "endpoint-claimed-twice", Subject: "service " + s.service.String(),
+			Affects:  feature.OfService(s.service),
+			Expected: "each endpoint is exported by only one cluster",
+			Found:    strings.Join(brief.Most(s.addresses, maxSuggested), ", ") + " in " + clusters + ": these endpoints are counted twice, and a failover between the clusters has no effect",
+			Action:   action})
 	}
 	return out
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -142,7 +143,7 @@ func TestStatusShowsNetworksGatewaysPathsAndLanes(t *testing.T) {
 		return &pb.GatewayStatus{Name: name, Region: region, Network: network, Address: address, Advertised: []string{region + ".example:7445"}, State: state}
 	}
 	lost := gateway("us-west", "aws", "a", "10.0.0.97", "unreachable")
-	lost.Error, lost.Since = "connection refused", timestampProto(noon.Add(-time.Minute))
+	lost.Error, lost.Since = "connection refused", feature.Timestamp(noon.Add(-time.Minute))
 	want := &pb.TopologyStatus{
 		Network:  "aws",
 		Networks: []*pb.NetworkStatus{{Name: "aws", Regions: []string{"asia-east", "us-west"}}, {Name: "gcp", Regions: []string{"eu-central"}}},

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/peering/pb"
 )
@@ -50,49 +51,57 @@ func (i *Imports) toProto() *pb.ImportsStatus {
 		return nil
 	}
 	return &pb.ImportsStatus{
-		Writer: i.Writer, Holder: i.Holder, UnansweredSince: timestampProto(i.Unanswered), Refused: i.Refused,
-		Imports: uint32(i.Imports), Behind: uint32(i.Behind), Foreign: most(i.Foreign, maxPerCode), Contested: most(i.Contested, maxPerCode),
+		Writer: i.Writer, Holder: i.Holder, UnansweredSince: feature.Timestamp(i.Unanswered), Refused: i.Refused,
+		Imports: uint32(i.Imports), Behind: uint32(i.Behind), Foreign: brief.Most(i.Foreign, maxPerCode), Contested: brief.Most(i.Contested, maxPerCode),
 	}
 }
 
 // checkImports reports why imports are not written to this replica's Kubernetes cluster.
-func (v *View) checkImports() []problem {
+func (v *View) checkImports() []feature.Problem {
 	i := v.Imports
 	if i == nil {
 		return nil
 	}
-	var out []problem
+	var out []feature.Problem
 	subject := "imports of cluster " + v.Self.Cluster
 	switch {
 	case !i.Unanswered.IsZero():
 		if v.Now.Sub(i.Unanswered) > unansweredAfter {
-			out = append(out, problem{warning, "imports-unanswered", subject, "the API server responds", "it does not respond to this replica; existing imports stay unchanged, and kube-proxy keeps using them",
-				"fix the connection to the Kubernetes API server; all imports are reconciled when it is back", i.Unanswered, feature.Scope{}})
+			out = append(out, feature.Problem{Severity: warning, Code: "imports-unanswered", Subject: subject,
+				Expected: "the API server responds",
+				Found:    "it does not respond to this replica; existing imports stay unchanged, and kube-proxy keeps using them",
+				Action:   "fix the connection to the Kubernetes API server; all imports are reconciled when it is back",
+				Since:    i.Unanswered})
 		}
 	case i.Refused != "":
-		out = append(out, problem{severity: severe, code: "imports-refused", subject: subject, expected: "replicas may read and acquire the import writer's Lease", found: i.Refused,
-			action: "apply the manifests of this release, which include the roles and bindings: federator install --context CLUSTER"})
+		out = append(out, feature.Problem{Severity: severe, Code: "imports-refused", Subject: subject, Expected: "replicas may read and acquire the import writer's Lease", Found: i.Refused,
+			Action: "apply the manifests of this release, which include the roles and bindings: federator install --context CLUSTER"})
 	case i.Unknown != "":
-		out = append(out, problem{severity: warning, code: "imports-unwritten", subject: subject, expected: "the API server serves the resource types that imports use", found: i.Unknown,
-			action: "install the CustomResourceDefinitions of the Multi-Cluster Services API; until then no service is imported"})
+		out = append(out, feature.Problem{Severity: warning, Code: "imports-unwritten", Subject: subject, Expected: "the API server serves the resource types that imports use", Found: i.Unknown,
+			Action: "install the CustomResourceDefinitions of the Multi-Cluster Services API; until then no service is imported"})
 	case i.Holder == "" && !i.Writer && v.Now.Sub(v.Started) > unwrittenAfter:
-		out = append(out, problem{severity: warning, code: "imports-unwritten", subject: subject, expected: "one replica writes the imports", found: "no replica holds the Lease federator-imports",
-			action: "a replica normally acquires the Lease within 15 seconds; if none does, look for halted or removed replicas among the other problems, and read the logs of the cluster's replicas"})
+		out = append(out, feature.Problem{Severity: warning, Code: "imports-unwritten", Subject: subject, Expected: "one replica writes the imports", Found: "no replica holds the Lease federator-imports",
+			Action: "a replica normally acquires the Lease within 15 seconds; if none does, look for halted or removed replicas among the other problems, and read the logs of the cluster's replicas"})
 	}
 	if !i.BehindSince.IsZero() && v.Now.Sub(i.BehindSince) > behindAfter {
-		out = append(out, problem{warning, "imports-behind", subject, "the writer's data is at least as new as the existing imports", fmt.Sprintf("%d services are not updated, because another replica wrote their imports from newer data", i.Behind),
-			"look for other problems of this replica, such as stream-stale or no-leader; if there are none, restart it so that another replica becomes the writer", i.BehindSince, feature.Scope{}})
+		out = append(out, feature.Problem{Severity: warning, Code: "imports-behind", Subject: subject,
+			Expected: "the writer's data is at least as new as the existing imports",
+			Found: fmt.Sprintf("%d services are not updated, because another replica wrote their imports from newer data",
+				i.Behind),
+			Action: "look for other problems of this replica, such as stream-stale or no-leader; if there are none, " +
+				"restart it so that another replica becomes the writer",
+			Since: i.BehindSince})
 	}
 	for _, object := range i.Foreign {
-		out = append(out, problem{severity: warning, code: "imports-foreign", subject: object, expected: "the name is free, or federator manages the object", found: "an object that federator did not create has this name, and federator does not change it",
-			action: "delete or rename the object; the import then completes automatically"})
+		out = append(out, feature.Problem{Severity: warning, Code: "imports-foreign", Subject: object, Expected: "the name is free, or federator manages the object", Found: "an object that federator did not create has this name, and federator does not change it",
+			Action: "delete or rename the object; the import then completes automatically"})
 	}
 	for _, object := range i.Contested {
-		p := problem{severity: warning, code: "imports-contested", subject: object, expected: "the object stays as this replica writes it", found: "another controller or a webhook keeps reverting it, so federator writes it less often",
-			action: "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields, and check the admission webhooks; configure them to ignore objects with the label federator.dev/import"}
+		p := feature.Problem{Severity: warning, Code: "imports-contested", Subject: object, Expected: "the object stays as this replica writes it", Found: "another controller or a webhook keeps reverting it, so federator writes it less often",
+			Action: "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields, and check the admission webhooks; configure them to ignore objects with the label federator.dev/import"}
 		if strings.HasPrefix(object, "ServiceExport ") {
-			p.expected, p.found = "the conditions stay as this replica writes them", "another controller keeps overwriting them, so federator writes them less often"
-			p.action = "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields; run only one controller of the Multi-Cluster Services API for this export"
+			p.Expected, p.Found = "the conditions stay as this replica writes them", "another controller keeps overwriting them, so federator writes them less often"
+			p.Action = "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields; run only one controller of the Multi-Cluster Services API for this export"
 		}
 		out = append(out, p)
 	}

@@ -4,13 +4,13 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/federator/federator/federation/internal/lostclients"
+	"github.com/federator/federator/federation/internal/xdsclients"
 )
 
 func withExpectedClient(age time.Duration) func(*View) {
 	return func(v *View) {
-		c := lostclients.Client{Identity: "web", Address: netip.MustParseAddr("10.0.0.7"), Node: "edge", Replica: "old", Since: v.Now.Add(-age)}
-		v.Features = append(v.Features, lostclients.Snapshot{Expected: []lostclients.Client{c}})
+		c := xdsclients.Client{Identity: "web", Address: netip.MustParseAddr("10.0.0.7"), Node: "edge", Replica: "old", Since: v.Now.Add(-age)}
+		v.Features = append(v.Features, xdsclients.Snapshot{Expected: []xdsclients.Client{c}})
 	}
 }
 

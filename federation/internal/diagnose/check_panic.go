@@ -16,14 +16,14 @@ import (
 const lastingPanic = 15 * time.Second
 
 // checkPanics reports services whose clients have been sent to failing endpoints for a while
-// although some endpoints are healthy. [View.checkEndpoints] reports those without any.
-func (v *View) checkPanics() (out []problem) {
+// although some endpoints are healthy. [checkEndpoints] reports those without any.
+func (v *View) checkPanics() (out []feature.Problem) {
 	for _, p := range v.Panics {
 		available, total := 0, 0
 		for _, b := range p.Service.Backends {
 			total += len(b.Health)
 			for _, h := range b.Health {
-				if IsAvailable(h) {
+				if feature.IsAvailable(h) {
 					available++
 				}
 			}
@@ -36,11 +36,11 @@ func (v *View) checkPanics() (out []problem) {
 		if p.Policy != "" && p.Policy != catalog.DefaultPolicy {
 			policy = "policy " + p.Policy
 		}
-		out = append(out, problem{severity: warning, code: "service-in-panic", subject: "service " + name, since: p.Since,
-			affects:  feature.OfService(p.Service.Name),
-			expected: "traffic only to healthy endpoints",
-			found:    fmt.Sprintf("panic mode: only %d of %d endpoints are available, so health is ignored and clients are also sent to endpoints that fail their check", available, total),
-			action:   "see which endpoints fail: federator endpoints " + name + "; if they fail on purpose, as the standbys of a primary do, set panicThresholdPercent: 0 in " + policy})
+		out = append(out, feature.Problem{Severity: warning, Code: "service-in-panic", Subject: "service " + name, Since: p.Since,
+			Affects:  feature.OfService(p.Service.Name),
+			Expected: "traffic only to healthy endpoints",
+			Found:    fmt.Sprintf("panic mode: only %d of %d endpoints are available, so health is ignored and clients are also sent to endpoints that fail their check", available, total),
+			Action:   "see which endpoints fail: federator endpoints " + name + "; if they fail on purpose, as the standbys of a primary do, set panicThresholdPercent: 0 in " + policy})
 	}
 	return out
 }

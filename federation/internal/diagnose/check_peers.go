@@ -33,31 +33,31 @@ import (
 // stale](operations.md#data-of-a-region-is-stale).
 
 // checkReach reports the regions that this replica cannot reach.
-func (v *View) checkReach() []problem {
+func (v *View) checkReach() []feature.Problem {
 	if v.Conditions.Isolated {
-		return []problem{{severity: severe, code: "isolated", subject: v.regionSubject(),
-			affects:  feature.OfRegion(v.Self.Region),
-			expected: "an answer from at least one other region",
-			found:    "all other regions are unreachable, so the fault is probably here; their last known state is served, marked stale",
-			action:   "check the network from this region to the others: UDP to their gossip ports, and TCP to their peer ports", since: v.latestSilence()}}
+		return []feature.Problem{{Severity: severe, Code: "isolated", Subject: v.regionSubject(),
+			Affects:  feature.OfRegion(v.Self.Region),
+			Expected: "an answer from at least one other region",
+			Found:    "all other regions are unreachable, so the fault is probably here; their last known state is served, marked stale",
+			Action:   "check the network from this region to the others: UDP to their gossip ports, and TCP to their peer ports", Since: v.latestSilence()}}
 	}
-	var out []problem
+	var out []feature.Problem
 	for _, r := range v.Regions {
 		if r.Own || r.removed() || r.Reach == catalog.Reachable {
 			continue
 		}
-		p := problem{severity: severe, code: "region-" + r.Reach.String(), subject: "region " + r.Name, expected: "its replicas answer heartbeats", found: v.note(r), since: r.Since}
-		p.affects = feature.OfRegion(r.Name)
-		p.action = "check whether its replicas are running and their gossip ports are reachable over UDP; see when they last answered: federator members"
+		p := feature.Problem{Severity: severe, Code: "region-" + r.Reach.String(), Subject: "region " + r.Name, Expected: "its replicas answer heartbeats", Found: v.note(r), Since: r.Since}
+		p.Affects = feature.OfRegion(r.Name)
+		p.Action = "check whether its replicas are running and their gossip ports are reachable over UDP; see when they last answered: federator members"
 		switch r.Reach {
 		case catalog.Silent:
-			p.severity = warning
+			p.Severity = warning
 		case catalog.Out:
-			p.action += ". Only if the region is permanently lost, run "
+			p.Action += ". Only if the region is permanently lost, run "
 			if r.Authority { // it cannot be removed while it is the authority
-				p.action += "federator ca takeover --key-file RECOVERY-KEY, and then "
+				p.Action += "federator ca takeover --key-file RECOVERY-KEY, and then "
 			}
-			p.action += "federator region remove " + r.Name
+			p.Action += "federator region remove " + r.Name
 		}
 		out = append(out, p)
 	}
@@ -77,26 +77,26 @@ func (v *View) latestSilence() (since time.Time) {
 const maxStreamLag = 100
 
 // checkStreams reports reachable regions whose data is not fresh.
-func (v *View) checkStreams() []problem {
-	var out []problem
+func (v *View) checkStreams() []feature.Problem {
+	var out []feature.Problem
 	for _, r := range v.Regions {
 		if r.Own || r.removed() || r.Reach != catalog.Reachable || v.Conditions.Isolated {
 			continue
 		}
-		p := problem{severity: warning, code: "stream-stale", subject: "region " + r.Name, expected: "an update from its replication stream within " + freshFor.String()}
-		p.affects = feature.OfRegion(r.Name)
-		p.action = "check that its peer ports are reachable over TCP, and read the logs in both regions"
+		p := feature.Problem{Severity: warning, Code: "stream-stale", Subject: "region " + r.Name, Expected: "an update from its replication stream within " + freshFor.String()}
+		p.Affects = feature.OfRegion(r.Name)
+		p.Action = "check that its peer ports are reachable over TCP, and read the logs in both regions"
 		if r.Link != nil {
-			p.found, p.since = r.Link.Error, r.Link.LastEvent
+			p.Found, p.Since = r.Link.Error, r.Link.LastEvent
 		}
 		switch fresh := v.freshness(r); {
 		case r.Version == (catalog.Version{}):
-			p.code, p.found = "region-unknown", strings.TrimSuffix("no data has arrived from this region: "+p.found, ": ")
+			p.Code, p.Found = "region-unknown", strings.TrimSuffix("no data has arrived from this region: "+p.Found, ": ")
 		case fresh != "fresh":
-			p.found = strings.TrimPrefix(v.note(r)+": "+p.found, ": ")
+			p.Found = strings.TrimPrefix(v.note(r)+": "+p.Found, ": ")
 		case r.Link != nil && r.Link.Lag() >= maxStreamLag:
-			p.code, p.found, p.since = "stream-lag", fmt.Sprintf("%d changes have not arrived yet", r.Link.Lag()), time.Time{}
-			p.action = "wait; if the lag grows, check the bandwidth between the regions"
+			p.Code, p.Found, p.Since = "stream-lag", fmt.Sprintf("%d changes have not arrived yet", r.Link.Lag()), time.Time{}
+			p.Action = "wait; if the lag grows, check the bandwidth between the regions"
 		default:
 			continue
 		}
@@ -106,8 +106,8 @@ func (v *View) checkStreams() []problem {
 }
 
 // checkPeers reports dead replicas of other regions that are otherwise reachable.
-func (v *View) checkPeers() []problem {
-	var out []problem
+func (v *View) checkPeers() []feature.Problem {
+	var out []feature.Problem
 	for i := range v.Members {
 		m := &v.Members[i]
 		r := v.region(m.Replica.Region)
@@ -118,9 +118,10 @@ func (v *View) checkPeers() []problem {
 		if gossip.TCPOnly(m.GossipAddress) || gossip.TCPOnly(v.Self.GossipAddress) {
 			path = "TCP at " + m.PeerAddress
 		}
-		out = append(out, problem{warning, "replica-dead", "replica " + m.Replica.Region + "/" + m.Replica.Name, "the replica answers heartbeats",
-			"no answer, although other replicas of its region answer", "check whether it is running and reachable over " + path, m.LastEvidence,
-			feature.OfRegion(r.Name)})
+		out = append(out, feature.Problem{Severity: warning, Code: "replica-dead",
+			Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name, Expected: "the replica answers heartbeats",
+			Found:  "no answer, although other replicas of its region answer",
+			Action: "check whether it is running and reachable over " + path, Since: m.LastEvidence, Affects: feature.OfRegion(r.Name)})
 	}
 	return out
 }
@@ -129,8 +130,8 @@ func (v *View) checkPeers() []problem {
 const maxQuietSkew = time.Second
 
 // checkClocks compares this replica's clock with the clocks of all other replicas.
-func (v *View) checkClocks() []problem {
-	var out []problem
+func (v *View) checkClocks() []feature.Problem {
+	var out []feature.Problem
 	peers := 0
 	for i := range v.Members {
 		m := &v.Members[i]
@@ -141,18 +142,18 @@ func (v *View) checkClocks() []problem {
 		if m.Skew.Abs() <= maxQuietSkew {
 			continue
 		}
-		p := problem{severity: warning, code: "clock-skew", subject: "replica " + m.Replica.Region + "/" + m.Replica.Name, since: time.Time{},
-			affects:  feature.OfRegion(m.Replica.Region),
-			expected: "clocks within " + maxQuietSkew.String(), found: describeSkew(m.Skew), action: "synchronize its clock and the clock of this replica with NTP"}
+		p := feature.Problem{Severity: warning, Code: "clock-skew", Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name, Since: time.Time{},
+			Affects:  feature.OfRegion(m.Replica.Region),
+			Expected: "clocks within " + maxQuietSkew.String(), Found: describeSkew(m.Skew), Action: "synchronize its clock and the clock of this replica with NTP"}
 		if m.Skew.Abs() > state.MaxClockSkew {
-			p.severity = severe
-			p.expected = fmt.Sprintf("clocks within %s; above %s its writes are rejected", maxQuietSkew, state.MaxClockSkew)
+			p.Severity = severe
+			p.Expected = fmt.Sprintf("clocks within %s; above %s its writes are rejected", maxQuietSkew, state.MaxClockSkew)
 		}
 		out = append(out, p)
 	}
 	if len(out) > 1 && 2*len(out) > peers {
 		for i := range out {
-			out[i].action = fmt.Sprintf("set the clock of this replica (%s) with NTP: it differs from most other replicas", v.Self.Name)
+			out[i].Action = fmt.Sprintf("set the clock of this replica (%s) with NTP: it differs from most other replicas", v.Self.Name)
 		}
 	}
 	return out
@@ -166,8 +167,8 @@ func describeSkew(skew time.Duration) string {
 }
 
 // checkBuilds reports replicas whose protocol versions do not fit their region, and mixed versions.
-func (v *View) checkBuilds() []problem {
-	var out []problem
+func (v *View) checkBuilds() []feature.Problem {
+	var out []feature.Problem
 	builds := map[string][]string{}
 	for i := range v.Members {
 		m := &v.Members[i]
@@ -179,31 +180,31 @@ func (v *View) checkBuilds() []problem {
 			continue
 		}
 		if m.MinProtocol > v.About.Protocol || m.MaxProtocol < v.About.Protocol {
-			out = append(out, problem{severity: severe, code: "protocol-range", subject: "replica " + m.Replica.Name,
-				affects:  feature.OfRegion(v.Self.Region),
-				expected: fmt.Sprintf("it supports protocol %d, which the region uses", v.About.Protocol),
-				found:    fmt.Sprintf("it supports protocols %d to %d", m.MinProtocol, m.MaxProtocol),
-				action:   "run a release on that replica that supports the protocol"})
+			out = append(out, feature.Problem{Severity: severe, Code: "protocol-range", Subject: "replica " + m.Replica.Name,
+				Affects:  feature.OfRegion(v.Self.Region),
+				Expected: fmt.Sprintf("it supports protocol %d, which the region uses", v.About.Protocol),
+				Found:    fmt.Sprintf("it supports protocols %d to %d", m.MinProtocol, m.MaxProtocol),
+				Action:   "run a release on that replica that supports the protocol"})
 		} else if m.MaxProtocol < state.Protocol {
-			out = append(out, problem{severity: info, code: "protocol-old", subject: "replica " + m.Replica.Name,
-				expected: fmt.Sprintf("protocol %d", state.Protocol), found: fmt.Sprintf("it supports only protocols up to %d, so the region cannot use newer features", m.MaxProtocol),
-				action: "upgrade it to finish the upgrade of the region"})
+			out = append(out, feature.Problem{Severity: info, Code: "protocol-old", Subject: "replica " + m.Replica.Name,
+				Expected: fmt.Sprintf("protocol %d", state.Protocol), Found: fmt.Sprintf("it supports only protocols up to %d, so the region cannot use newer features", m.MaxProtocol),
+				Action: "upgrade it to finish the upgrade of the region"})
 		}
 	}
 	return append(out, mixedBuilds(builds)...)
 }
 
 // mixedBuilds lists which versions run where. Mixed versions are normal during an upgrade.
-func mixedBuilds(builds map[string][]string) []problem {
+func mixedBuilds(builds map[string][]string) []feature.Problem {
 	if len(builds) < 2 {
 		return nil
 	}
 	var words []string
 	for build, names := range builds {
 		slices.Sort(names)
-		words = append(words, fmt.Sprintf("%s on %s", build, strings.Join(most(names, 3), ", ")))
+		words = append(words, fmt.Sprintf("%s on %s", build, strings.Join(brief.Most(names, 3), ", ")))
 	}
 	slices.Sort(words)
-	return []problem{{severity: info, code: "mixed-builds", subject: "the federation", expected: "one version, except during an upgrade",
-		found: strings.Join(words, "; "), action: "finish the upgrade"}}
+	return []feature.Problem{{Severity: info, Code: "mixed-builds", Subject: "the federation", Expected: "one version, except during an upgrade",
+		Found: strings.Join(words, "; "), Action: "finish the upgrade"}}
 }

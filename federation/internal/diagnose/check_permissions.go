@@ -21,15 +21,18 @@ type MissingRight struct {
 }
 
 // checkPermissions reports the Kubernetes permissions that this replica needs and lacks.
-func (v *View) checkPermissions() []problem {
-	var out []problem
+func (v *View) checkPermissions() []feature.Problem {
+	var out []feature.Problem
 	for _, r := range v.MissingRights {
 		found := "the API server denies it"
 		if r.Where != "" {
 			found += " for " + r.Where
 		}
-		out = append(out, problem{severe, "kubernetes-rights", r.Right, "the service account of this replica may " + r.Right, found,
-			"grant it in " + r.Role + ", or apply the manifests of this release again (federator install --context CLUSTER); the replica needs no restart", r.Since, feature.Scope{}})
+		out = append(out, feature.Problem{Severity: severe, Code: "kubernetes-rights", Subject: r.Right,
+			Expected: "the service account of this replica may " + r.Right, Found: found,
+			Action: "grant it in " + r.Role +
+				", or apply the manifests of this release again (federator install --context CLUSTER); the replica needs no restart",
+			Since: r.Since})
 	}
 	return out
 }

@@ -21,11 +21,11 @@ func TestCheckNamesTheRightsThatAreMissing(t *testing.T) {
 		t.Fatalf("expected two, found %+v", found)
 	}
 	p := found[0]
-	if p.severity != severe || p.code != "kubernetes-rights" || p.subject != "create events of the core API group" || !p.since.Equal(since) ||
-		!strings.Contains(p.found, "for shop") || !strings.Contains(p.action, "ClusterRole federator") {
+	if p.Severity != severe || p.Code != "kubernetes-rights" || p.Subject != "create events of the core API group" || !p.Since.Equal(since) ||
+		!strings.Contains(p.Found, "for shop") || !strings.Contains(p.Action, "ClusterRole federator") {
 		t.Errorf("found %+v", p)
 	}
-	if strings.Contains(found[1].found, " for ") {
+	if strings.Contains(found[1].Found, " for ") {
 		t.Errorf("for all: found %+v", found[1])
 	}
 }

@@ -1,16 +1,18 @@
 package diagnose
 
+import "github.com/federator/federator/internal/feature"
+
 // Problem health-checks-blocked (warning): In the last 30 s, a health check could not run because of a [local
 // error](operations.md#something-on-the-replicas-machine-fails), such as too many open files. Endpoints keep their last health.
 
 // checkProbes reports health checks that cannot run because of a problem on the machine.
-func (v *View) checkProbes() []problem {
+func (v *View) checkProbes() []feature.Problem {
 	if v.ProbeFault == nil {
 		return nil
 	}
-	return []problem{{
-		severity: warning, code: "health-checks-blocked", subject: v.replicaSubject(), since: v.ProbeFaultSince,
-		expected: "health checks that can open connections", found: v.ProbeFault.Error(),
-		action: "fix the cause on the replica's machine, such as its limit of open files or its range of source ports; until then endpoints keep their last health",
+	return []feature.Problem{{
+		Severity: warning, Code: "health-checks-blocked", Subject: v.replicaSubject(), Since: v.ProbeFaultSince,
+		Expected: "health checks that can open connections", Found: v.ProbeFault.Error(),
+		Action: "fix the cause on the replica's machine, such as its limit of open files or its range of source ports; until then endpoints keep their last health",
 	}}
 }

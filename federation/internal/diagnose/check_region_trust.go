@@ -27,7 +27,7 @@ func describeTrust(t catalog.RegionTrust) string {
 // checkRegionTrust reports ways to bypass this region's list of trusted regions: through a trusted
 // region that trusts more, through the authority region, which holds the root, or by creating a region
 // with a removed name that is still on the list.
-func (v *View) checkRegionTrust() (out []problem) {
+func (v *View) checkRegionTrust() (out []feature.Problem) {
 	own, known := v.RegionTrust[v.Self.Region]
 	if !known || own.All {
 		return nil
@@ -42,33 +42,33 @@ func (v *View) checkRegionTrust() (out []problem) {
 	for _, region := range v.KnownRegions {
 		wider := slices.DeleteFunc(slices.Clone(v.KnownRegions), func(other string) bool { return reliedOn(other) || !v.RegionTrust[region].Has(other) })
 		if reliedOn(region) && len(wider) > 0 {
-			out = append(out, problem{severity: warning, code: "trust-wider", subject: "region " + region,
-				affects:  feature.OfRegion(region),
-				expected: "it trusts only regions that " + v.Self.Region + " also trusts",
-				found:    "it trusts " + brief.List(wider, maxNamed) + ", from where replicas can be added to it", action: "set a shorter list in region " + region + ": federator region trust set REGION..."})
+			out = append(out, feature.Problem{Severity: warning, Code: "trust-wider", Subject: "region " + region,
+				Affects:  feature.OfRegion(region),
+				Expected: "it trusts only regions that " + v.Self.Region + " also trusts",
+				Found:    "it trusts " + brief.List(wider, maxNamed) + ", from where replicas can be added to it", Action: "set a shorter list in region " + region + ": federator region trust set REGION..."})
 		}
 	}
 	if gone := slices.DeleteFunc(slices.Clone(own.Regions), func(region string) bool { return slices.Contains(v.KnownRegions, region) }); len(gone) > 0 {
-		out = append(out, problem{severity: warning, code: "trust-removed", subject: "region " + v.Self.Region,
-			affects:  feature.OfRegion(v.Self.Region),
-			expected: "the list of trusted regions contains only members",
-			found:    "it would trust any new region that joins as " + brief.List(gone, maxNamed), action: "in this region, set the list without the removed regions: federator region trust set REGION..."})
+		out = append(out, feature.Problem{Severity: warning, Code: "trust-removed", Subject: "region " + v.Self.Region,
+			Affects:  feature.OfRegion(v.Self.Region),
+			Expected: "the list of trusted regions contains only members",
+			Found:    "it would trust any new region that joins as " + brief.List(gone, maxNamed), Action: "in this region, set the list without the removed regions: federator region trust set REGION..."})
 	}
 	return out
 }
 
 // checkSignatures reports regions that replicate objects without a valid signature of the writing
 // region.
-func (v *View) checkSignatures() (out []problem) {
+func (v *View) checkSignatures() (out []feature.Problem) {
 	held := map[string][]string{}
 	for _, c := range v.UnsignedCopies {
 		held[c.Holder] = append(held[c.Holder], c.ObjectKey.String()+" of "+c.Version.Region)
 	}
 	for holder, names := range held {
-		out = append(out, problem{severity: warning, code: "object-unsigned", subject: "region " + holder,
-			affects:  feature.OfRegion(holder),
-			expected: "it replicates only objects that their regions have signed", found: "these objects are not signed, and are ignored here: " + brief.List(names, maxNamed),
-			action: "run the check again: a signature arrives about a second after its write, and old copies disappear after a restore or a taint. If the problem persists, write the object again. If none of your operators wrote it, check whether " + holder + " was compromised"})
+		out = append(out, feature.Problem{Severity: warning, Code: "object-unsigned", Subject: "region " + holder,
+			Affects:  feature.OfRegion(holder),
+			Expected: "it replicates only objects that their regions have signed", Found: "these objects are not signed, and are ignored here: " + brief.List(names, maxNamed),
+			Action: "run the check again: a signature arrives about a second after its write, and old copies disappear after a restore or a taint. If the problem persists, write the object again. If none of your operators wrote it, check whether " + holder + " was compromised"})
 	}
 	return out
 }

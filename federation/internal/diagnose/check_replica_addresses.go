@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
 )
 
 // Problem address-unreached (warning): Another replica of the region cannot reach this address over TCP or UDP. A firewall blocks it, the
@@ -27,12 +30,12 @@ func (u Unreached) String() string {
 
 // checkReplicaAddresses reports replicas of this region that are unreachable at their advertised
 // addresses.
-func (v *View) checkReplicaAddresses() []problem {
-	var out []problem
+func (v *View) checkReplicaAddresses() []feature.Problem {
+	var out []feature.Problem
 	for _, u := range v.Unreached {
-		out = append(out, problem{severity: warning, code: "address-unreached", subject: "replica " + u.Replica,
-			expected: "replica " + u.By + " can reach it at " + u.Address, found: u.Error,
-			action: "allow TCP to its peer address and UDP to its gossip address in all firewalls; if these addresses are wrong, start the replica with --peer-address and --gossip-address"})
+		out = append(out, feature.Problem{Severity: warning, Code: "address-unreached", Subject: "replica " + u.Replica,
+			Expected: "replica " + u.By + " can reach it at " + u.Address, Found: u.Error,
+			Action: "allow TCP to its peer address and UDP to its gossip address in all firewalls; if these addresses are wrong, start the replica with --peer-address and --gossip-address"})
 	}
 	return out
 }
@@ -49,7 +52,7 @@ func (v *View) LacksOnlyUDP(u Unreached) bool {
 }
 
 // checkUDP reports the replicas, in any region, that are reachable over TCP but not over UDP.
-func (v *View) checkUDP() []problem {
+func (v *View) checkUDP() []feature.Problem {
 	var there, here []string
 	for i := range v.Members {
 		m := &v.Members[i]
@@ -61,7 +64,7 @@ func (v *View) checkUDP() []problem {
 			here = append(here, name)
 		}
 	}
-	var out []problem
+	var out []feature.Problem
 	for _, way := range []struct {
 		lost       []string
 		from, into string
@@ -69,11 +72,11 @@ func (v *View) checkUDP() []problem {
 		if len(way.lost) == 0 {
 			continue
 		}
-		others := strings.Join(most(way.lost, 3), ", ")
-		out = append(out, problem{severity: warning, code: "udp-blocked", subject: v.replicaSubject(),
-			expected: "UDP reaches the gossip addresses of all replicas",
-			found:    fmt.Sprintf("UDP from %s to %s does not arrive; TCP does, and is used for health and membership meanwhile", cmp.Or(way.from, others), cmp.Or(way.into, others)),
-			action:   "allow UDP in both directions in all firewalls; no data is lost, and no recovery is needed. If a replica's address is wrong, start it with --gossip-address"})
+		others := strings.Join(brief.Most(way.lost, 3), ", ")
+		out = append(out, feature.Problem{Severity: warning, Code: "udp-blocked", Subject: v.replicaSubject(),
+			Expected: "UDP reaches the gossip addresses of all replicas",
+			Found:    fmt.Sprintf("UDP from %s to %s does not arrive; TCP does, and is used for health and membership meanwhile", cmp.Or(way.from, others), cmp.Or(way.into, others)),
+			Action:   "allow UDP in both directions in all firewalls; no data is lost, and no recovery is needed. If a replica's address is wrong, start it with --gossip-address"})
 	}
 	return out
 }

@@ -10,14 +10,15 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
 
-// Problem replica-unchecked (warning, info): Another replica of the region did not answer or sent too many problems (warning), or runs
-// release 0.2 or earlier (info). Run `check` on that replica.
+// Problem replica-unchecked (warning, info): Another replica of the region did not answer or sent too many problems (warning), or is
+// a replica of an old release (info). Run `check` on that replica.
 
 const (
 	// checksReplicas is the name under which replicas that were not checked are listed.
@@ -30,7 +31,7 @@ const (
 
 // LocalReport is the result of check for another replica, within [MaxReport].
 func (v *View) LocalReport() *pb.CheckResponse {
-	out := v.check()
+	out, _ := v.checkAll()
 	for _, p := range out.Problems {
 		for _, text := range []*string{&p.Subject, &p.Expected, &p.Found, &p.Action} {
 			if len(*text) > maxReportText {
@@ -49,10 +50,10 @@ func limitSize(problems []*pb.Problem, limit int, subject string) []*pb.Problem 
 	size := sizeMargin
 	for i, p := range problems {
 		if size += proto.Size(p); size > limit {
-			cut := problem{severity: warning, code: "replica-unchecked", subject: subject, expected: "a complete list of problems",
-				found:  fmt.Sprintf("%d more problems did not fit into the answer", len(problems)-i),
-				action: "fix the problems that are listed, or run federator check on each replica"}
-			kept := append(problems[:i:i], cut.toProto(checksReplicas))
+			cut := feature.Problem{Severity: warning, Code: "replica-unchecked", Subject: subject, Expected: "a complete list of problems",
+				Found:  fmt.Sprintf("%d more problems did not fit into the answer", len(problems)-i),
+				Action: "fix the problems that are listed, or run federator check on each replica"}
+			kept := append(problems[:i:i], cut.Proto(checksReplicas))
 			sortProblems(kept)
 			return kept
 		}
@@ -64,9 +65,9 @@ func limitSize(problems []*pb.Problem, limit int, subject string) []*pb.Problem 
 // problems of this replica with the reports of the region's others.
 func (v *View) Examine(reports []Report) *health.Examination {
 	own, unabridged := v.checkAll()
-	out := &health.Examination{Check: v.merge(own, reports), Traffic: v.Traffic, Clusters: map[string]string{}}
+	out := &health.Examination{Check: merge(v.Self, own, reports), Traffic: v.Traffic, Clusters: map[string]string{}}
 	for _, p := range unabridged {
-		out.Unabridged = append(out.Unabridged, p.toProto(""))
+		out.Unabridged = append(out.Unabridged, p.Proto(""))
 	}
 	for _, r := range v.Regions {
 		if !r.removed() {
@@ -81,22 +82,22 @@ func (v *View) Examine(reports []Report) *health.Examination {
 	return out
 }
 
-func (v *View) merge(own *pb.CheckResponse, reports []Report) *pb.CheckResponse {
+func merge(self catalog.Replica, own *pb.CheckResponse, reports []Report) *pb.CheckResponse {
 	m := merger{out: own, index: map[problemKey][]*pb.Problem{}, replicas: 1}
 	if len(reports) == 0 {
 		return m.out
 	}
 	m.out.Checked = append(m.out.Checked, checksReplicas)
 	for _, p := range m.out.Problems {
-		p.Replicas = []string{v.Self.Name}
+		p.Replicas = []string{self.Name}
 		m.index[keyOf(p)] = append(m.index[keyOf(p)], p)
 	}
 	names := m.addExaminations(reports)
 	for _, r := range reports {
 		if r.Err != nil {
 			p := unchecked(r)
-			p.affects = feature.OfRegion(v.Self.Region)
-			m.out.Problems = append(m.out.Problems, p.toProto(checksReplicas))
+			p.Affects = feature.OfRegion(self.Region)
+			m.out.Problems = append(m.out.Problems, p.Proto(checksReplicas))
 		} else {
 			m.addProblems(r, names)
 		}
@@ -107,7 +108,7 @@ func (v *View) merge(own *pb.CheckResponse, reports []Report) *pb.CheckResponse 
 		}
 	}
 	sortProblems(m.out.Problems)
-	m.out.Problems = limitSize(m.out.Problems, rpc.MaxMessage/2, v.regionSubject())
+	m.out.Problems = limitSize(m.out.Problems, rpc.MaxMessage/2, "region "+self.Region)
 	return m.out
 }
 
@@ -118,13 +119,13 @@ func sortProblems(problems []*pb.Problem) {
 }
 
 // unchecked says why a replica sent no report.
-func unchecked(r Report) problem {
-	p := problem{severity: warning, code: "replica-unchecked", subject: "replica " + r.Replica, expected: "the results of its own checks",
-		found:  "not checked: " + status.Convert(r.Err).Message(),
-		action: "check whether it is running and its peer port is reachable over TCP; to see its problems meanwhile, run federator check on that replica"}
+func unchecked(r Report) feature.Problem {
+	p := feature.Problem{Severity: warning, Code: "replica-unchecked", Subject: "replica " + r.Replica, Expected: "the results of its own checks",
+		Found:  "not checked: " + status.Convert(r.Err).Message(),
+		Action: "check whether it is running and its peer port is reachable over TCP; to see its problems meanwhile, run federator check on that replica"}
 	if status.Code(r.Err) == codes.Unimplemented { // normal during an upgrade
-		p.severity, p.found = info, "not checked: it runs release 0.2 or earlier, which does not share its results"
-		p.action = "upgrade it; to see its problems meanwhile, run federator check on that replica"
+		p.Severity, p.Found = info, "not checked: it runs release 0.2 or earlier, which does not share its results"
+		p.Action = "upgrade it; to see its problems meanwhile, run federator check on that replica"
 	}
 	return p
 }

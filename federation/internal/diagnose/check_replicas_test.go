@@ -40,7 +40,7 @@ func TestAProblemThatSeveralReplicasFindIsListedOnce(t *testing.T) {
 		s.Conflicts = []catalog.Conflict{{Message: "ports differ"}, {Message: "types differ"}}
 		v.Services = []*catalog.Service{s}
 		if i > 0 {
-			v.PodSigningError = errors.New("forbidden")
+			v.certificates().PodSigningError = errors.New("forbidden")
 			v.Self.Cluster = "kube"
 		}
 	}
@@ -58,9 +58,9 @@ func TestAProblemThatSeveralReplicasFindIsListedOnce(t *testing.T) {
 func TestAReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	v := healthyView()
 	long := strings.Repeat("é", 1<<20)
-	v.XDS = &pb.XDSServer{}
+	v.xds().XDS = &pb.XDSServer{}
 	for i := range maxPerCode {
-		v.XDS.Clients = append(v.XDS.Clients, &pb.XDSClient{Id: fmt.Sprint(i, long), Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: long[:1<<14], Unknown: []string{long[:1<<14]}}}})
+		v.xds().XDS.Clients = append(v.xds().XDS.Clients, &pb.XDSClient{Id: fmt.Sprint(i, long), Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: long[:1<<14], Unknown: []string{long[:1<<14]}}}})
 	}
 	result := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, v)}).Check
 	problems := result.GetProblems()
@@ -81,8 +81,9 @@ func TestOnlyWhatWasExaminedIsListedAsChecked(t *testing.T) {
 			t.Errorf("a single replica without Kubernetes and xDS lists %q", got)
 		}
 	}
+	const checksImports = "imports of the Kubernetes cluster"
 	inPod := healthyViewOn("us-west-1")
-	inPod.Imports, inPod.XDS = &Imports{Writer: true}, &pb.XDSServer{Address: "10.0.0.1:7444"}
+	inPod.Imports, inPod.xds().XDS = &Imports{Writer: true}, &pb.XDSServer{Address: "10.0.0.1:7444"}
 	results := askEach(t, healthyView(), inPod)
 	for i, want := range []string{checksImports + " (on replica us-west-1)", checksImports} {
 		if !slices.Contains(results[i].GetChecked(), want) || len(listed(results[i], "xDS and")) != 1 || len(listed(results[i], "clocks")) != 1 {

@@ -14,7 +14,7 @@ func withStatus(kind traffic.Kind, edit func(*View, *traffic.Status)) func(*View
 			Acceptance: traffic.Condition{Reason: traffic.Accepted},
 		}
 		edit(v, &s)
-		v.TrafficStatuses = []traffic.Status{s, s} // as for two ports
+		v.policies().TrafficStatuses = []traffic.Status{s, s} // as for two ports
 	}
 }
 
@@ -29,7 +29,7 @@ func withMissingBackend(weight uint32) func(*View) {
 func withAccessStatus(s access.Status) func(*View) {
 	s.Origin = traffic.Origin{Kind: access.AccessPolicy, Namespace: "shop", Name: "deny"}
 	s.Services = []traffic.Name{{Namespace: "shop", Name: "checkout"}}
-	return func(v *View) { v.AccessStatuses = []access.Status{s} }
+	return func(v *View) { v.policies().AccessStatuses = []access.Status{s} }
 }
 
 var _ = provoke(

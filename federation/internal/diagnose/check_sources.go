@@ -15,32 +15,32 @@ import (
 
 // checkLocalSources reports the sources of this replica that would change or stop the updates
 // of the cluster's services if this replica became the cluster's owner.
-func (v *View) checkLocalSources() (out []problem) {
+func (v *View) checkLocalSources() (out []feature.Problem) {
 	for _, s := range v.Sources {
 		subject := "services file of " + v.replicaSubject()
 		if s.Origin != file.SourceName {
 			subject = "Kubernetes exports as read by " + v.replicaSubject()
 		}
 		if s.Fault != "" {
-			out = append(out, problem{severity: severe, code: "source", subject: subject,
-				affects:  feature.OfCluster(v.Self.Cluster),
-				expected: "a source that can be read", found: s.Fault, since: s.Since,
-				action: "fix the services file on this replica, or its access to the Kubernetes API server; until then it cannot publish changes for cluster " + v.Self.Cluster})
+			out = append(out, feature.Problem{Severity: severe, Code: "source", Subject: subject,
+				Affects:  feature.OfCluster(v.Self.Cluster),
+				Expected: "a source that can be read", Found: s.Fault, Since: s.Since,
+				Action: "fix the services file on this replica, or its access to the Kubernetes API server; until then it cannot publish changes for cluster " + v.Self.Cluster})
 			continue
 		}
-		p := problem{severity: warning, code: "services-file-differs", subject: subject,
-			affects:  feature.OfCluster(v.Self.Cluster),
-			expected: "the same services file on every replica of cluster " + v.Self.Cluster}
+		p := feature.Problem{Severity: warning, Code: "services-file-differs", Subject: subject,
+			Affects:  feature.OfCluster(v.Self.Cluster),
+			Expected: "the same services file on every replica of cluster " + v.Self.Cluster}
 		if s.Missing {
-			p.found = "it has none, so edits of the file are ignored while it owns the cluster"
-			p.action = "copy the services file to this replica, and start its agent with --services FILE"
+			p.Found = "it has none, so edits of the file are ignored while it owns the cluster"
+			p.Action = "copy the services file to this replica, and start its agent with --services FILE"
 		} else {
 			change := s.Difference.String()
 			if s.Networks {
 				change = strings.TrimPrefix(change+"; changes the client networks", "; ")
 			}
-			p.found = "it differs from what " + v.clusterOwner() + " has published; when this replica takes over, such as after a restart of the owner, it " + change
-			p.action = "copy the correct file to every replica of the cluster; agents reload it automatically"
+			p.Found = "it differs from what " + v.clusterOwner() + " has published; when this replica takes over, such as after a restart of the owner, it " + change
+			p.Action = "copy the correct file to every replica of the cluster; agents reload it automatically"
 		}
 		out = append(out, p)
 	}

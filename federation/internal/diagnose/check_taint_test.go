@@ -13,9 +13,9 @@ import (
 // waitsWith makes a rotation wait while its keys are in some phases. The authority is asia-east.
 func waitsWith(w *pb.RotationWait, phases ...rotation.Phase) func(*View) {
 	return func(v *View) {
-		v.CA = &pb.CAStatusResponse{AuthorityRegion: "asia-east", Progress: &pb.RotationProgress{Waits: []*pb.RotationWait{w}}}
+		v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "asia-east", Progress: &pb.RotationProgress{Waits: []*pb.RotationWait{w}}}
 		for _, phase := range phases {
-			v.CA.Keys = append(v.CA.Keys, &pb.CAKey{Level: w.GetLevel(), Of: w.GetOf(), Phase: string(phase)})
+			v.rotations().CA.Keys = append(v.rotations().CA.Keys, &pb.CAKey{Level: w.GetLevel(), Of: w.GetOf(), Phase: string(phase)})
 		}
 	}
 }
@@ -35,15 +35,17 @@ var _ = provoke(
 		"warning taint-waits the root", "federator ca rotate root --without-workloads"},
 	problemCase{"a tainted root has left the bundles", waitsWith(waitFor(rotation.Root, "", "workloads", rotation.Files), rotation.Tainted, rotation.Active), "", ""},
 	problemCase{"a rotation waits for the leader's clock", waitsWith(waitFor(rotation.Root, "", "", rotation.Clock), rotation.Active), "warning rotation-waits region asia-east", "NTP"},
-	problemCase{"a tainted credential admitted a replica", func(v *View) { v.Tainted.Replicas = []provenance.TaintedReplica{{Region: "eu-central", Name: "x"}} },
+	problemCase{"a tainted credential admitted a replica", func(v *View) {
+		v.rotations().Tainted.Replicas = []provenance.TaintedReplica{{Region: "eu-central", Name: "x"}}
+	},
 		"error tainted-replica replica eu-central/x", "federator ca keep replica/eu-central/x. Only if it is not, run in region eu-central: federator leave x --compromised"},
-	problemCase{"tainted credentials made changes", func(v *View) { v.Tainted.Changes = 3 }, "info tainted-changes region us-west", "federator audit --tainted"},
+	problemCase{"tainted credentials made changes", func(v *View) { v.rotations().Tainted.Changes = 3 }, "info tainted-changes region us-west", "federator audit --tainted"},
 )
 
 func TestARemedyThatOnlyTheAuthorityRegionAcceptsSaysSo(t *testing.T) {
 	const there = "in the authority region asia-east: federator "
 	for name, setup := range map[string]func(*View){
-		"a pause":          func(v *View) { v.CA = &pb.CAStatusResponse{AuthorityRegion: "asia-east", Paused: true} },
+		"a pause":          func(v *View) { v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "asia-east", Paused: true} },
 		"a silent replica": waitsWith(waitFor(rotation.JWT, "us-west", "replica b", rotation.Silent)),
 		"the gossip key":   waitsWith(waitFor(rotation.Gossip, "", "", rotation.Silent)),
 		"an older client":  waitsWith(waitFor(rotation.Root, "", "workloads", rotation.OldClient)),
@@ -52,11 +54,11 @@ func TestARemedyThatOnlyTheAuthorityRegionAcceptsSaysSo(t *testing.T) {
 	} {
 		v := healthyView()
 		setup(v)
-		if found := v.checkRotations(); len(found) != 1 || !strings.Contains(found[0].action, there) {
+		if found := v.rotations().Examine(v.Facts())[0].Problems; len(found) != 1 || !strings.Contains(found[0].Action, there) {
 			t.Errorf("%s: expected a command for the authority region, found %v", name, found)
 		}
-		v.CA.AuthorityRegion = v.Self.Region
-		if found := v.checkRotations(); len(found) != 1 || strings.Contains(found[0].action, "authority region") {
+		v.rotations().CA.AuthorityRegion = v.Self.Region
+		if found := v.rotations().Examine(v.Facts())[0].Problems; len(found) != 1 || strings.Contains(found[0].Action, "authority region") {
 			t.Errorf("%s: expected a command for this region, found %v", name, found)
 		}
 	}
@@ -67,10 +69,10 @@ func TestFindingsExplainWhatATaintMeansForWorkloads(t *testing.T) {
 	v := healthyView()
 	wait := waitFor(rotation.Root, "", "workloads", rotation.Files)
 	waitsWith(wait, rotation.Tainted, rotation.Published)(v)
-	v.CA.Progress.Affected = []*pb.RotationWait{waitFor("", "", "workloads", rotation.UnderTaint)}
+	v.rotations().CA.Progress.Affected = []*pb.RotationWait{waitFor("", "", "workloads", rotation.UnderTaint)}
 	actions := map[string]string{}
-	for _, p := range v.checkRotations() {
-		actions[p.code] = p.action
+	for _, p := range v.rotations().Examine(v.Facts())[0].Problems {
+		actions[p.Code] = p.Action
 	}
 	for code, phrases := range map[string][]string{"taint-waits": {listed, sooner}, "tainted-in-use": {listed, sooner, "no endpoint or policy updates"}} {
 		for _, phrase := range phrases {
@@ -79,8 +81,8 @@ func TestFindingsExplainWhatATaintMeansForWorkloads(t *testing.T) {
 			}
 		}
 	}
-	v.CA.Progress.Waits = nil
-	if action := v.replaceTaintedCertificates(); strings.Contains(action, "ca rotate") {
+	v.rotations().CA.Progress.Waits = nil
+	if action := v.rotations().Examine(v.Facts())[0].Problems[0].Action; strings.Contains(action, "ca rotate") {
 		t.Errorf("expected no advice to rotate after the taint has finished, found %q", action)
 	}
 }
@@ -88,7 +90,7 @@ func TestFindingsExplainWhatATaintMeansForWorkloads(t *testing.T) {
 func TestALostAuthorityRegionIsTakenOverBeforeItIsRemoved(t *testing.T) {
 	v := healthyView()
 	v.Regions[0].Authority, v.Regions[0].Reach = true, catalog.Out
-	if found := v.checkReach(); len(found) != 1 || !strings.Contains(found[0].action, "federator ca takeover --key-file RECOVERY-KEY, and then federator region remove asia-east") {
+	if found := v.checkReach(); len(found) != 1 || !strings.Contains(found[0].Action, "federator ca takeover --key-file RECOVERY-KEY, and then federator region remove asia-east") {
 		t.Errorf("found %v", found)
 	}
 }

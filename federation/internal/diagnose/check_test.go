@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,11 +28,10 @@ func healthyView() *View {
 		Stats: state.Stats{Leader: "us-west-1.diskus-west-1", Version: catalog.Version{Epoch: 1, Seq: 9}},
 		Conditions: &catalog.Conditions{Region: "us-west", Reach: map[string]catalog.Reach{}, Policies: map[string]catalog.Policy{},
 			Evacuations: map[string]catalog.Evacuation{}},
-		Renewal: goodRenewal(noon), PublishedTrustSequence: 3,
-		Trust:         identity.List{Sequence: 3, Intermediates: []identity.ListedIntermediate{{Region: "us-west", Epoch: 1}}},
-		LockedSecrets: map[string]error{},
-		Features:      healthyFeatures(),
-		Chain:         []*x509.Certificate{{}, {NotAfter: noon.Add(300 * 24 * time.Hour)}, {NotAfter: noon.Add(3000 * 24 * time.Hour)}},
+		PublishedTrustSequence: 3,
+		Trust:                  identity.List{Sequence: 3, Intermediates: []identity.ListedIntermediate{{Region: "us-west", Epoch: 1}}},
+		LockedSecrets:          map[string]error{},
+		Features:               healthyFeatures(),
 	}
 	for _, region := range []string{"asia-east", "eu-central", "us-west"} {
 		r := &RegionView{Name: region, Own: region == "us-west", Version: catalog.Version{Epoch: 1, Seq: 9}, replicas: 3, alive: 3, heard: noon}
@@ -241,15 +239,17 @@ func clockTroubles() []problemCase {
 
 func identityTroubles() []problemCase {
 	return []problemCase{
-		{"there is no certificate", func(v *View) { v.Renewal = identity.RenewerState{} }, "error certificate-missing certificate of us-west-0", "none"},
-		{"the certificate expired", func(v *View) { v.Renewal.NotAfter = noon.Add(-time.Hour) }, "error certificate-expired certificate of us-west-0", "1h0m0s ago"},
+		{"there is no certificate", func(v *View) { v.certificates().Renewal = identity.RenewerState{} }, "error certificate-missing certificate of us-west-0", "none"},
+		{"the certificate expired", func(v *View) { v.certificates().Renewal.NotAfter = noon.Add(-time.Hour) }, "error certificate-expired certificate of us-west-0", "1h0m0s ago"},
 		{"the certificate is about to expire", func(v *View) {
-			v.Renewal.NotBefore, v.Renewal.NotAfter, v.Renewal.Life = noon.Add(-20*time.Hour), noon.Add(4*time.Hour), 24*time.Hour
+			v.certificates().Renewal.NotBefore, v.certificates().Renewal.NotAfter, v.certificates().Renewal.Life = noon.Add(-20*time.Hour), noon.Add(4*time.Hour), 24*time.Hour
 		},
 			"warning certificate-expiring certificate of us-west-0", "4h0m0s left"},
-		{"renewal fails", func(v *View) { v.Renewal.Failures, v.Renewal.LastError = 2, errors.New("refused") }, "warning renewal-failing certificate of us-west-0", "refused"},
-		{"the intermediate ends soon", func(v *View) { v.Chain[1].NotAfter = noon.Add(time.Hour) }, "warning intermediate-expiring the intermediate certificate of region us-west", "1h0m0s left|run federator ca status"},
-		{"the root has ended", func(v *View) { v.Chain[2].NotAfter = noon.Add(-time.Hour) }, "error root-expiring the root certificate of region us-west", "expired 1h0m0s ago"},
+		{"renewal fails", func(v *View) {
+			v.certificates().Renewal.Failures, v.certificates().Renewal.LastError = 2, errors.New("refused")
+		}, "warning renewal-failing certificate of us-west-0", "refused"},
+		{"the intermediate ends soon", func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(time.Hour) }, "warning intermediate-expiring the intermediate certificate of region us-west", "1h0m0s left|run federator ca status"},
+		{"the root has ended", func(v *View) { v.certificates().Chain[2].NotAfter = noon.Add(-time.Hour) }, "error root-expiring the root certificate of region us-west", "expired 1h0m0s ago"},
 		{"there is no trust list", func(v *View) { v.Trust = identity.List{} }, "error trust-list trust list of us-west-0", "cannot verify any peer"},
 		{"the trust list is old", func(v *View) { v.PublishedTrustSequence = 4 }, "warning trust-list trust list of us-west-0", "list 4"},
 		{"the trust list lacks us", func(v *View) { v.Trust.Intermediates = nil }, "error trust-list trust list of us-west-0", "not listed"},
@@ -283,17 +283,19 @@ func serviceTroubles() []problemCase {
 	conflict.Conflicts = []catalog.Conflict{{Reason: catalog.PortConflict, Cluster: "us-west-0", Message: "ports differ"}}
 	return []problemCase{
 		{"a source cannot be read", func(v *View) { v.Clusters[0].SourceError = "line 3: bad" }, "error source cluster asia-east-0 of asia-east", "line 3: bad"},
-		{"pods cannot prove themselves", func(v *View) { v.AttestError = errors.New("may not create tokenreviews") }, "warning pods-unattested pods of cluster us-west-0", "may not create"},
-		{"kubelets get no answer", func(v *View) { v.PodSigningError = errors.New("not permitted to sign") }, "warning pods-unsigned pods of cluster us-west-0", "not permitted"},
+		{"pods cannot prove themselves", func(v *View) { v.certificates().AttestError = errors.New("may not create tokenreviews") }, "warning pods-unattested pods of cluster us-west-0", "may not create"},
+		{"kubelets get no answer", func(v *View) { v.certificates().PodSigningError = errors.New("not permitted to sign") }, "warning pods-unsigned pods of cluster us-west-0", "not permitted"},
 		{"nobody looks after health", func(v *View) { v.Clusters[0].HealthOwner, v.Clusters[0].endpoints = "", 4 }, "warning unowned-health cluster asia-east-0 of asia-east", "join one"},
 		{"clusters disagree", put(conflict), "warning service-conflict service shop/checkout", "ports differ"},
 		{"a service is exported without endpoints", put(serviceOf("checkout")), "warning no-endpoints service shop/checkout in cluster us-west-0", "without any"},
 		{"nothing of a service is healthy", put(serviceOf("checkout", catalog.Unhealthy, catalog.Draining)), "error no-healthy-endpoint service shop/checkout", "none of 2"},
 		{"health is not decided yet", put(serviceOf("checkout", catalog.Unknown)), "warning health-unknown service shop/checkout", "none of 1"},
 		{"nothing of a region is healthy", put(spreadOf("checkout", catalog.Unhealthy, catalog.Healthy)), "warning no-healthy-endpoint-in-region service shop/checkout in region us-west", "none of 1"},
-		{"the port of xDS is taken", func(v *View) { v.XDS = &pb.XDSServer{Error: "waits for xDS: the port is taken; stop that server"} }, "warning xds-port " + healthyView().replicaSubject(), "taken|stop that"},
+		{"the port of xDS is taken", func(v *View) {
+			v.xds().XDS = &pb.XDSServer{Error: "waits for xDS: the port is taken; stop that server"}
+		}, "warning xds-port " + healthyView().replicaSubject(), "taken|stop that"},
 		{"an xDS client misspells its target", func(v *View) {
-			v.XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Unknown: []string{"chekout.shop"}}}}}}
+			v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Unknown: []string{"chekout.shop"}}}}}}
 		}, "info xds-unknown xDS client a/1 (ID at AT)", "chekout.shop"},
 		{"degraded is enough", put(serviceOf("checkout", catalog.Degraded)), "", ""},
 	}
@@ -322,10 +324,10 @@ func writeTroubles() []problemCase {
 			v.Objects = []*catalog.Object{object(catalog.KindPolicy, "default", "?")}
 		}, "error policy-unreadable policy default", "upgrade"},
 		{"a policy of a cluster is refused", func(v *View) {
-			v.Policies = []catalog.PolicyStanding{clusterPolicy(catalog.StandsRefused, "mars"), clusterPolicy(catalog.StandsBehindOlder, "mars")}
+			v.policies().Policies = []catalog.PolicyStanding{clusterPolicy(catalog.StandsRefused, "mars"), clusterPolicy(catalog.StandsBehindOlder, "mars")}
 		}, "warning policy-refused ResolutionPolicy shop/nearest of cluster west-1", "refused by export rule payments"},
 		{"a policy of a cluster names an unknown region", func(v *View) {
-			v.Policies = []catalog.PolicyStanding{clusterPolicy(catalog.StandsInForce, "mars"), clusterPolicy(catalog.StandsInForce, "us-west")}
+			v.policies().Policies = []catalog.PolicyStanding{clusterPolicy(catalog.StandsInForce, "mars"), clusterPolicy(catalog.StandsInForce, "us-west")}
 		}, "warning policy-region ResolutionPolicy shop/nearest of cluster west-1", "mars"},
 		{"a region is evacuated", func(v *View) { evacuate(v, "eu-central") }, "info evacuated region eu-central", "for another 1h0m0s by ada"},
 		{"an evacuation is ignored", func(v *View) { evacuate(v, "us-west") }, "warning evacuation-ignored region us-west; info evacuated region us-west", "shop/checkout"},
@@ -366,13 +368,13 @@ func TestAFloodOfOneKindHidesNothingElse(t *testing.T) {
 
 func TestAShortCertificateBeforeItsRenewalIsNoProblem(t *testing.T) {
 	v := healthyView()
-	v.Renewal = identity.RenewerState{
+	v.certificates().Renewal = identity.RenewerState{
 		NotBefore: noon.Add(-time.Minute - identity.Backdate), NotAfter: noon.Add(time.Minute), Life: 2 * time.Minute, RenewAt: noon,
 	}
 	if found := v.check().GetProblems(); len(found) > 0 {
 		t.Errorf("expected no problem at half of two minutes, found %v", found)
 	}
-	v.Renewal.NotAfter = noon.Add(29 * time.Second)
+	v.certificates().Renewal.NotAfter = noon.Add(29 * time.Second)
 	if found := v.check().GetProblems(); len(found) != 1 || found[0].GetCode() != "certificate-expiring" {
 		t.Errorf("expected certificate-expiring in the last quarter, found %v", found)
 	}

@@ -11,7 +11,7 @@ import (
 
 // checkUnregistered reports the regions that a restored authority region does not know. The authority region
 // learns of them from their reports, and the other regions from the trust list.
-func (v *View) checkUnregistered() (out []problem) {
+func (v *View) checkUnregistered() (out []feature.Problem) {
 	regions := slices.Clone(v.Strangers)
 	// The authority region publishes a region's record before the trust list that has its CA.
 	hasRegistry := slices.ContainsFunc(v.Regions, func(r *RegionView) bool { return r.Authority && r.Record != nil })
@@ -24,12 +24,12 @@ func (v *View) checkUnregistered() (out []problem) {
 	}
 	slices.Sort(regions)
 	for _, region := range slices.Compact(regions) {
-		out = append(out, problem{
-			severity: severe, code: "region-unregistered", subject: "region " + region,
-			affects:  feature.OfRegion(region),
-			expected: "the authority region has it in its registry",
-			found:    "the authority region was restored from a backup that is older than this region, so it has none of its services",
-			action: "check that the two regions reach each other's peer ports; the region is then registered again within a minute. " +
+		out = append(out, feature.Problem{
+			Severity: severe, Code: "region-unregistered", Subject: "region " + region,
+			Affects:  feature.OfRegion(region),
+			Expected: "the authority region has it in its registry",
+			Found:    "the authority region was restored from a backup that is older than this region, so it has none of its services",
+			Action: "check that the two regions reach each other's peer ports; the region is then registered again within a minute. " +
 				"If federator check there reports trust-list, restore a newer backup of the authority region. " +
 				"Only if there is none, empty the data directories of region " + region + " and join it again",
 		})

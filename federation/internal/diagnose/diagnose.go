@@ -1,10 +1,13 @@
 // Package diagnose produces the answers of "federator check" and "federator status".
 //
 // A [View] is a snapshot of what one replica knows. Pure functions turn it into a status or a list of
-// problems, so every finding can be tested in a table. To add a problem, write a method in one of the
-// check_*.go files, list it in examinations (check.go), register a test case with provoke
-// (check_guard_test.go), and add its code to docs/problems.md.
-// A feature keeps its checks in its own package, as a [feature.Snapshot]. Its test cases are here too.
+// problems, so every finding can be tested in a table. The view itself checks only what every replica
+// has: its Raft, its peers, its trust list, and the sources and services of the catalog. Every feature keeps its
+// state and its checks in its own package, as a [feature.Snapshot]. examinations.go puts all of them in order.
+//
+// A new problem needs its check, with the comment from which "make manual" writes docs/problems.md, and a test
+// case that is registered with provoke (check_guard_test.go). The cases of the features are here too, because
+// each is also merged with the reports of other replicas, and turned into health.
 //
 // [Diagnostics] collects the facts that only check needs: the results of the region's other replicas,
 // the state of this replica's sources, and how long services have been in panic mode.
@@ -24,6 +27,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
@@ -55,6 +59,9 @@ type Diagnostics struct {
 
 // Source is the state of one source of services on this replica.
 type Source = publisher.SourceStatus
+
+// Call is a workload's recent use of a service. The released operator.Config has it under this name.
+type Call = policycheck.Call
 
 // Sources returns the sources of this replica that have a problem.
 func (d *Diagnostics) Sources() []Source { return d.Publisher.SourceProblems() }
@@ -125,4 +132,14 @@ func reconnect(ctx context.Context, conn *grpc.ClientConn) {
 	defer cancel()
 	conn.ResetConnectBackoff()
 	conn.WaitForStateChange(ctx, connectivity.TransientFailure)
+}
+
+// SnapshotFeatures returns the state of the replica's features.
+func (d *Diagnostics) SnapshotFeatures() (snapshots []feature.Snapshot) {
+	for _, f := range d.Features {
+		if f.Snapshot != nil {
+			snapshots = append(snapshots, f.Snapshot())
+		}
+	}
+	return snapshots
 }

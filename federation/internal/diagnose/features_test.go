@@ -1,20 +1,45 @@
 package diagnose
 
 import (
+	"crypto/x509"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/ca/federatedbundles"
+	"github.com/federator/federator/federation/internal/ca/issuer"
+	"github.com/federator/federator/federation/internal/ca/rotator"
+	"github.com/federator/federator/federation/internal/xdsclients"
+	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
+	"github.com/federator/federator/peering/pb"
 )
 
-// healthyFeatures has a snapshot of every feature that has checks, in the order of federation/features.go.
+// healthyFeatures has a snapshot of every feature that has checks, in the order of a replica.
 func healthyFeatures() []feature.Snapshot {
-	return []feature.Snapshot{&eastwest.Snapshot{}, &lanes.Snapshot{}, errorfailover.Snapshot{}, &rolloutrun.Snapshot{}}
+	chain := []*x509.Certificate{{}, {NotAfter: noon.Add(300 * 24 * time.Hour)}, {NotAfter: noon.Add(3000 * 24 * time.Hour)}}
+	return []feature.Snapshot{
+		&issuer.Snapshot{Renewal: goodRenewal(noon), Chain: chain}, &rotator.Snapshot{}, &federatedbundles.Snapshot{},
+		&policycheck.Snapshot{}, &drillrun.Snapshot{}, &xdsclients.ServerSnapshot{}, &policycheck.Ports{},
+		&eastwest.Snapshot{}, &lanes.Snapshot{}, errorfailover.Snapshot{}, &rolloutrun.Snapshot{},
+	}
+}
+
+func (v *View) certificates() *issuer.Snapshot  { return snapshotOf[*issuer.Snapshot](v) }
+func (v *View) rotations() *rotator.Snapshot    { return snapshotOf[*rotator.Snapshot](v) }
+func (v *View) policies() *policycheck.Snapshot { return snapshotOf[*policycheck.Snapshot](v) }
+func (v *View) drills() *drillrun.Snapshot      { return snapshotOf[*drillrun.Snapshot](v) }
+func (v *View) xds() *xdsclients.ServerSnapshot { return snapshotOf[*xdsclients.ServerSnapshot](v) }
+
+func (v *View) check() *pb.CheckResponse {
+	out, _ := v.checkAll()
+	return out
 }
 
 // snapshotOf returns the snapshot of one feature, for a test case to change.
@@ -33,6 +58,25 @@ func (newFeature) Examine(f *feature.Facts) []feature.Examination {
 	return []feature.Examination{
 		{Name: "unused", Skipped: true},
 		{Name: "new", Problems: []feature.Problem{{Severity: feature.Info, Code: "new", Subject: f.Region}}},
+	}
+}
+
+func TestTheOrderOfTheExaminationsOfAReplica(t *testing.T) {
+	var names []string
+	for _, e := range healthyView().examine() {
+		names = append(names, e.Name)
+	}
+	listed := strings.Join(names, "; ")
+	for _, want := range []string{
+		"builds and protocols; certificates; certificates of pods; key rotation; the trust list",
+		"object signatures; other trust domains; sealed secrets",
+		"health checks; requests and connections that clients report; panic mode",
+		"permissions in the Kubernetes cluster; export rules; policies; routes, traffic policies and access policies; evacuations; drills",
+		"drill gates; scheduled drills; lost and refused writes; supported limits; DNS; xDS and its clients; services that require mTLS",
+	} {
+		if !strings.Contains(listed, want) {
+			t.Errorf("expected %q in %q", want, listed)
+		}
 	}
 }
 

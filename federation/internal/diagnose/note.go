@@ -2,7 +2,7 @@ package diagnose
 
 import (
 	"fmt"
-	"strings"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
@@ -19,10 +19,12 @@ func (v *View) note(r *RegionView) string {
 		return "no services have been received from it yet"
 	case v.Conditions.Isolated:
 		return "unreachable from here; serving the last known state"
+	case v.freshness(r) == "fresh":
+		return ""
 	case r.Reach == catalog.Reachable:
-		return v.linkNote(r)
+		return r.staleNote(v.Now)
 	}
-	return strings.Join(append(v.unreachableFor(r), v.workloads(r)), "; ")
+	return r.unreachableFor(v.Now) + "; " + r.workloads(v.Conditions.Topology)
 }
 
 func (v *View) ownNote() string {
@@ -48,32 +50,36 @@ func (v *View) removedBy() (region string, epoch uint64) {
 	return "", 0
 }
 
-func (v *View) linkNote(r *RegionView) string {
+// staleNote says why the data of a reachable region is not fresh.
+func (r *RegionView) staleNote(now time.Time) string {
 	switch {
-	case v.freshness(r) == "fresh":
-		return ""
 	case r.heard.IsZero():
 		return "no contact since this replica started; serving cached data"
 	case r.Link == nil || r.Link.LastEvent.IsZero():
 		return "its replicas answer, but its stream has not started; serving cached data"
 	}
-	return fmt.Sprintf("its replicas answer, but its stream has been idle for %s; serving the last known state", brief.About(v.Now.Sub(r.Link.LastEvent)))
+	return fmt.Sprintf("its replicas answer, but its stream has been idle for %s; serving the last known state", brief.About(now.Sub(r.Link.LastEvent)))
 }
 
 // unreachableFor says how long the region's replicas have been unreachable.
-func (v *View) unreachableFor(r *RegionView) []string {
-	switch {
-	case r.heard.IsZero() && r.Since.IsZero():
-		return []string{"replicas unreachable"}
-	case r.heard.IsZero():
-		return []string{fmt.Sprintf("replicas unreachable for %s", brief.About(max(0, v.Now.Sub(r.Since))))}
+func (r *RegionView) unreachableFor(now time.Time) string {
+	since := r.heard
+	if since.IsZero() {
+		since = r.Since
 	}
-	return []string{fmt.Sprintf("replicas unreachable for %s", brief.About(max(0, v.Now.Sub(r.heard))))}
+	if since.IsZero() {
+		return "replicas unreachable"
+	}
+	return fmt.Sprintf("replicas unreachable for %s", brief.About(max(0, now.Sub(since))))
 }
 
 // workloads describes the endpoints of an unreachable region.
-func (v *View) workloads(r *RegionView) string {
-	switch path := v.pathState(r.Name); {
+func (r *RegionView) workloads(topology *catalog.Topology) string {
+	var path catalog.PathState // empty if the region is in this network
+	if topology != nil {
+		path = topology.Paths[r.Name].State
+	}
+	switch {
 	case path == catalog.PathNoLocalGateway && r.Reach == catalog.Silent:
 		return "its endpoints cannot be probed, because this network has no ready gateway"
 	case (path == catalog.PathDown || path == catalog.PathNoRemoteGateway) && r.Reach == catalog.Out:
@@ -89,12 +95,4 @@ func (v *View) workloads(r *RegionView) string {
 		return "it has no endpoints to probe"
 	}
 	return "its endpoints do not answer either; it gets no traffic while another region can serve"
-}
-
-// pathState returns the state of the path to a region, or "" if the region is in this network.
-func (v *View) pathState(region string) catalog.PathState {
-	if t := v.Conditions.Topology; t != nil {
-		return t.Paths[region].State
-	}
-	return ""
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
 )
@@ -21,17 +21,21 @@ func (v *View) Status() *pb.StatusResponse {
 		TrustDomain: v.TrustDomain, Zone: v.Zone, Self: replication.ReplicaToPB(&v.Self),
 		Time: timestamppb.New(v.Now), Uptime: durationpb.New(v.Now.Sub(v.Started)),
 		Ready: len(v.WaitingFor) == 0, WaitingFor: v.WaitingFor, Isolated: v.Conditions.Isolated,
-		Raft: v.raft(), Certificate: v.certificate(), Evacuations: v.Evacuations(), Drills: v.liveDrills(),
-		Services: uint32(len(v.Services)), Imports: v.Imports.toProto(),
+		Raft: v.raft(), Services: uint32(len(v.Services)), Imports: v.Imports.toProto(),
 	}
-	v.writeFeatureStatus(out)
+	facts := v.Facts()
+	for _, snapshot := range v.Features {
+		if w, ok := snapshot.(feature.StatusWriter); ok {
+			w.WriteStatus(facts, out)
+		}
+	}
 	for _, u := range v.Unreached {
 		if u.Replica == v.Self.Name {
 			out.AddressProblems = append(out.AddressProblems, u.String())
 		}
 	}
 	for _, p := range v.checkUDP() {
-		out.AddressProblems = append(out.AddressProblems, p.found)
+		out.AddressProblems = append(out.AddressProblems, p.Found)
 	}
 	for _, r := range v.Regions {
 		out.Regions = append(out.Regions, v.regionStatus(r))
@@ -46,7 +50,7 @@ func (v *View) Status() *pb.StatusResponse {
 func (c *ClusterView) toProto() *pb.ClusterStatus {
 	return &pb.ClusterStatus{
 		Name: c.Name, Region: c.Region, HealthOwner: c.HealthOwner,
-		SourceError: c.SourceError, StaleSince: timestampProto(c.StaleSince),
+		SourceError: c.SourceError, StaleSince: feature.Timestamp(c.StaleSince),
 		Services: uint32(c.services), Endpoints: uint32(c.endpoints), Unhealthy: uint32(c.unhealthy), Refused: uint32(c.refused),
 	}
 }
@@ -80,28 +84,13 @@ func (v *View) raft() *pb.RaftStatus {
 	return out
 }
 
-// certificate returns the status of this replica's certificate.
-func (v *View) certificate() *pb.CertificateStatus {
-	out := &pb.CertificateStatus{
-		Id:        identity.ReplicaID(v.TrustDomain, v.Self.Region, v.Self.Name).String(),
-		NotBefore: timestampProto(v.Renewal.NotBefore), NotAfter: timestampProto(v.Renewal.NotAfter), RenewAt: timestampProto(v.Renewal.RenewAt),
-	}
-	if len(v.Chain) == 3 {
-		out.IntermediateNotAfter, out.RootNotAfter = timestampProto(v.Chain[1].NotAfter), timestampProto(v.Chain[2].NotAfter)
-	}
-	if v.Renewal.LastError != nil {
-		out.LastError = v.Renewal.LastError.Error()
-	}
-	return out
-}
-
 // regionStatus returns the status of a region as this replica sees it.
 func (v *View) regionStatus(r *RegionView) *pb.RegionStatus {
 	out := &pb.RegionStatus{
 		Name: r.Name, Own: r.Own, Authority: r.Authority, Removed: r.removed(),
 		Epoch: r.Version.Epoch, Seq: r.Version.Seq,
-		Reach: r.Reach.String(), ReachSince: timestampProto(r.Since), Freshness: v.freshness(r),
-		Replicas: uint32(r.replicas), ReplicasAlive: uint32(r.alive), Rtt: durationProto(r.RTT), Skew: durationProto(v.skew(r.Name)),
+		Reach: r.Reach.String(), ReachSince: feature.Timestamp(r.Since), Freshness: v.freshness(r),
+		Replicas: uint32(r.replicas), ReplicasAlive: uint32(r.alive), Rtt: feature.Duration(r.RTT), Skew: feature.Duration(r.skew),
 		Clusters: uint32(r.Clusters), Services: uint32(r.services), Endpoints: uint32(r.endpoints), Note: v.note(r),
 	}
 	_, out.Evacuated = v.Conditions.Evacuations[r.Name]
@@ -150,17 +139,6 @@ func (v *View) freshness(r *RegionView) string {
 		return "stale"
 	}
 	return "fresh"
-}
-
-// skew returns the largest clock skew among the replicas of a region.
-func (v *View) skew(region string) (worst time.Duration) {
-	for i := range v.Members {
-		m := &v.Members[i]
-		if m.Replica.Region == region && !m.LastEvidence.IsZero() && m.Skew.Abs() > worst.Abs() {
-			worst = m.Skew
-		}
-	}
-	return worst
 }
 
 // Proto returns the replica as "federator members" lists it.

@@ -1,26 +1,21 @@
 package diagnose
 
 import (
-	"crypto/x509"
-	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/gossip"
-	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/health"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/region/limits"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
 )
 
 // View is a snapshot of everything that one replica knows. Package operator fills it. Its methods do
-// no I/O and read no clock, except for [View.ProbeMTLSEndpoints].
+// no I/O and read no clock.
 type View struct {
 	Now         time.Time
 	Self        catalog.Replica
@@ -45,57 +40,35 @@ type View struct {
 	Services      []*catalog.Service
 	Refusals      []catalog.Refusal // by service and cluster
 	Objects       []*catalog.Object
-	Policies      []catalog.PolicyStanding // of clusters
-	Regions       []*RegionView            // by name
-	Clusters      []ClusterView            // by region and name
-	Members       []MemberView             // by region and name
-	Drills        []catalog.DrillView      // oldest first
-	Gates         map[string]catalog.Gate
-	KnownRegions  []string // the regions that are members
-	Imports       *Imports // nil where there is no Kubernetes cluster
+	Regions       []*RegionView // by name
+	Clusters      []ClusterView // by region and name
+	Members       []MemberView  // by region and name
+	KnownRegions  []string      // the regions that are members
+	Imports       *Imports      // nil where there is no Kubernetes cluster
 	MissingRights []MissingRight
 	Usage         limits.Usage
 
 	// Features has the state of each feature. A feature adds no field of its own.
 	Features []feature.Snapshot
 
-	TrafficStatuses []traffic.Status
-	AccessStatuses  []access.Status
-
 	RegionTrust    map[string]catalog.RegionTrust // of the regions whose state is known
 	UnsignedCopies []catalog.Copy
 
-	// Sources, Panics, Access and Traffic are collected for check only.
+	// Sources, Panics and Traffic are collected for check only.
 	Sources []Source
 	Panics  []Panic
-	Access  AccessFacts
 	Traffic map[health.Destination]health.Traffic
-
-	// mtlsEndpoints are those that check has tried a TLS handshake with.
-	mtlsEndpoints []mtlsEndpoint
 
 	// Strangers are the regions that report to this authority region and are not in its registry.
 	Strangers []string
 	Unreached []Unreached
 	XDS       *pb.XDSServer // with its clients
 
-	CA      *pb.CAStatusResponse
-	CAFault error
-	Tainted provenance.Findings
-	// BundleEndpointFault says why the bundle endpoint does not serve.
-	BundleEndpointFault error
-
 	ProbeFault      error // why health checks cannot run; nil if they can
 	ProbeFaultSince time.Time
 
-	Renewal identity.RenewerState
-	// These say why pods get no certificates: for their service account tokens, or through the
-	// kubelet.
-	AttestError, PodSigningError error
-	AttestSince, PodSigningSince time.Time
-	Chain                        []*x509.Certificate
-	Trust                        identity.List
-	PublishedTrustSequence       uint64 // sequence of the list that the authority region publishes
+	Trust                  identity.List
+	PublishedTrustSequence uint64 // sequence of the list that the authority region publishes
 }
 
 // RegionView is what this replica knows about one region.
@@ -111,7 +84,7 @@ type RegionView struct {
 	heard     time.Time // the last contact of any kind; zero if never
 	alive     int
 	replicas  int
-	builds    []string
+	skew      time.Duration // the largest of its replicas
 	RTT       time.Duration
 	Clusters  int
 	services  int
@@ -142,29 +115,6 @@ type MemberView struct {
 	Role     string // leader, voter, standby or unknown
 }
 
-// CountMembers counts the replicas of a region and records the last contact with it.
-func (v *View) CountMembers(r *RegionView) {
-	if r.Link != nil {
-		r.heard = r.Link.LastEvent
-	}
-	for i := range v.Members {
-		m := &v.Members[i]
-		if m.Replica.Region != r.Name {
-			continue
-		}
-		r.replicas++
-		if m.Liveness == "alive" {
-			r.alive++
-		}
-		if m.LastEvidence.After(r.heard) {
-			r.heard = m.LastEvidence
-		}
-		if m.Build != "" && !slices.Contains(r.builds, m.Build) {
-			r.builds = append(r.builds, m.Build)
-		}
-	}
-}
-
 // CountServices adds up services and endpoints by region and cluster.
 func (v *View) CountServices() {
 	regions := map[string]*RegionView{}
@@ -193,7 +143,7 @@ func (v *View) CountServices() {
 				if r != nil {
 					r.endpoints++
 				}
-				if r != nil && IsAvailable(h) {
+				if r != nil && feature.IsAvailable(h) {
 					r.answering++
 				}
 				if c != nil && h == catalog.Unhealthy {
@@ -207,9 +157,6 @@ func (v *View) CountServices() {
 		}
 	}
 }
-
-// IsAvailable reports whether an endpoint with this health can receive traffic.
-func IsAvailable(h catalog.Health) bool { return h == catalog.Healthy || h == catalog.Degraded }
 
 // region returns what is known of a region, or nil.
 func (v *View) region(name string) *RegionView {

@@ -104,9 +104,9 @@ func LeaksGoroutines() Mutant {
 // OverlooksSilence makes check blind for regions that do not answer.
 func OverlooksSilence() Mutant {
 	return Mutant{
-		Name: "overlooks-silence", File: "federation/internal/diagnose/check.go",
-		Old: "(*View).checkReach}",
-		New: "mutantOr(MUTATED, func(*View) []problem { return nil }, (*View).checkReach)}",
+		Name: "overlooks-silence", File: "federation/internal/diagnose/examinations.go",
+		Old: "v.checkReach()",
+		New: "mutantOr(MUTATED, nil, v.checkReach())",
 		Why: "check does not look at silent regions, so that a lost region goes unnamed",
 	}
 }
@@ -152,7 +152,7 @@ func DropsRootEarly() Mutant {
 // BundlesOneRoot lets the roots of workloads never overlap.
 func BundlesOneRoot() Mutant {
 	return Mutant{
-		Name: "bundles-one-root", File: "federation/operator/svid.go",
+		Name: "bundles-one-root", File: "federation/internal/ca/credentials/certificates.go",
 		Old: "Roots: s.Rotations.Bundle()", New: "Roots: mutantOr(MUTATED, chain[2:], s.Rotations.Bundle())",
 		Why: "a workload trusts only the root of its own certificate",
 	}

@@ -1,0 +1,28 @@
+package credentials
+
+import (
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+)
+
+func TestAUsedTokenNamesWhoUsedIt(t *testing.T) {
+	replica := catalog.Replica{Region: "us-west", Name: "b"}
+	for want, r := range map[string]*state.Redemption{
+		"us-west/b":        {Replica: &replica, From: "10.0.0.1:5"},
+		"eu-central/e1":    {Result: []byte(`{"region":"eu-central","name":"e1"}`), From: "10.0.0.1:5"},
+		"from 10.0.0.1:5":  {From: "10.0.0.1:5"},
+		"from 10.0.0.1:55": {Result: []byte(`[]`), From: "10.0.0.1:55"},
+	} {
+		r.At = time.Unix(9, 0)
+		got := tokenInfo(state.Token{Purpose: "join", Redeemed: r}, time.Now())
+		if got.GetUsedBy() != want || got.GetState() != "used" || got.GetUsed() == nil {
+			t.Errorf("expected %s, found %v", want, got)
+		}
+	}
+	if got := tokenInfo(state.Token{Purpose: "other", Expires: time.Unix(9, 0)}, time.Now()); got.GetState() != "expired" || got.GetDescription() != "other" {
+		t.Errorf("unexpected token: %v", got)
+	}
+}

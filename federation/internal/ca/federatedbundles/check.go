@@ -1,0 +1,65 @@
+package federatedbundles
+
+import (
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/spiffe/bundle"
+)
+
+// Problems bundle-stale, bundle-expires (warning, error): No region can fetch the bundle of [another trust
+// domain](identity.md#outages-and-root-rotation), or the bundle's last root expires within 30 days or has expired.
+//
+// Problem bundle-endpoint (warning): A replica's [bundle endpoint](identity.md#serve-your-bundle) cannot listen, or has no valid
+// certificate.
+
+// warnAhead is how long before a bundle expires check warns, if the bundle is not being refreshed.
+const warnAhead = 30 * brief.Day
+
+// Snapshot is the state of the bundle endpoint at one moment. The foreign bundles are among the objects of the facts.
+type Snapshot struct {
+	// EndpointFault says why the bundle endpoint does not serve.
+	EndpointFault error
+}
+
+// Examine implements [feature.Snapshot].
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	return []feature.Examination{{Name: "other trust domains", Area: feature.TrustDomains, Problems: s.checkTrustDomains(facts)}}
+}
+
+// checkTrustDomains reports foreign bundles that are stale or expiring, and a failing bundle endpoint
+// of this replica.
+func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Problem) {
+	if s.EndpointFault != nil {
+		out = append(out, feature.Problem{Severity: feature.Warning, Code: "bundle-endpoint", Subject: "region " + facts.Region,
+			Expected: "the bundle endpoint is serving",
+			Found:    s.EndpointFault.Error(),
+			Action:   "check bundleEndpoint in the configuration of this replica",
+			Affects:  feature.OfRegion(facts.Region)})
+	}
+	for _, f := range bundle.ForeignOf(facts.TrustDomain, facts.Objects, facts.Members) {
+		why, since := f.Fault()
+		subject, addAgain := "trust domain "+f.Name,
+			"get the current bundle from the owners of that trust domain, and repeat federator trust-domain add "+f.Name+
+				" --bundle FILE with its other flags"
+		if why != "" {
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: "bundle-stale", Subject: subject,
+				Expected: "a bundle from " + f.Endpoint.URL,
+				Found:    why,
+				Action: "check whether the endpoint is running and reachable; workloads keep the last bundle. " +
+					"If its roots have changed since then, " + addAgain,
+				Since: since})
+		}
+		end := f.Bundle.NotAfter()
+		if !end.IsZero() && end.Sub(facts.Now) < warnAhead && (why != "" || f.Endpoint.URL == "" || facts.Now.After(end)) {
+			p := feature.Problem{Severity: feature.Warning, Code: "bundle-expires", Subject: subject,
+				Expected: "a root that is valid for at least 30 more days",
+				Found:    "the last root expires in " + brief.Span(end.Sub(facts.Now)) + ", and no newer bundle is being fetched",
+				Action:   addAgain}
+			if facts.Now.After(end) {
+				p.Severity, p.Found, p.Since = feature.Error, "all roots have expired", end
+			}
+			out = append(out, p)
+		}
+	}
+	return out
+}

@@ -1,0 +1,72 @@
+package xdsclients
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
+)
+
+// server has clients that are named for their account.
+func server(name, address string, clients ...string) *pb.XDSServer {
+	s := &pb.XDSServer{Replica: name, Address: address}
+	for i, account := range clients {
+		s.Clients = append(s.Clients, &pb.XDSClient{Identity: account, Address: fmt.Sprint("10.0.0.1:", 1000+i)})
+	}
+	return s
+}
+
+func identities(clients []Client) string {
+	var all []string
+	for _, c := range clients {
+		all = append(all, c.Identity)
+	}
+	return strings.Join(all, " ")
+}
+
+func TestAClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
+	left := time.Unix(1_000_000, 0)
+	expected := merge(clientsOf("a", []*pb.XDSServer{server("a", "a:1", "x", "x", "y"), server("b", "b:1", "z")}, left), nil)
+	for name, test := range map[string]struct {
+		after   time.Duration
+		servers []*pb.XDSServer
+		want    string
+	}{
+		"the replica has not gone yet": {time.Second, []*pb.XDSServer{server("a", "a:1", "x", "y")}, "x y"},
+		"one has moved":                {time.Second, []*pb.XDSServer{server("b", "b:1", "z", "y")}, "x"},
+		"the name is back":             {time.Minute, []*pb.XDSServer{server("a", "a:1", "x")}, "y"},
+		"a day has passed":             {forgetAfter, nil, ""},
+	} {
+		if found := identities(stillMissing(expected, test.servers, left.Add(test.after))); found != test.want {
+			t.Errorf("%s: expected %q, found %q", name, test.want, found)
+		}
+	}
+}
+
+func TestClientsOfASharedNameAreNotExpected(t *testing.T) {
+	if found := clientsOf("a", []*pb.XDSServer{server("a", "peers:1", "x"), server("b", "peers:1")}, time.Now()); found != nil {
+		t.Errorf("found %v", found)
+	}
+}
+
+func TestTheLongestListFitsAnObjectAndPrefersFixedBootstraps(t *testing.T) {
+	var clients []Client
+	for i := range 3 * maxClients {
+		c := clientOf(&pb.XDSClient{
+			Identity: fmt.Sprintf("%0300d", i),
+			Address:  "[2001:db8:1111:2222:3333:4444:5555:6666]:1",
+			Node:     strings.Repeat("n", 200),
+		})
+		c.Replica, c.Sidecar = strings.Repeat("r", 63), i < 3*maxClients-1
+		clients = append(clients, c)
+	}
+	merged := merge(clients, nil)
+	text, err := json.Marshal(spec{merged})
+	if err != nil || len(text) > catalog.MaxSpec || merged[0].Sidecar {
+		t.Errorf("found %d bytes, %v, and first %+v", len(text), err, merged[0])
+	}
+}

@@ -1,0 +1,24 @@
+package policycheck
+
+import (
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/kinds/kindtest"
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+func TestANewPolicyKindIsCheckedAsAPolicy(t *testing.T) {
+	kindtest.Declare(t, 99)
+	status := traffic.Status{Origin: traffic.Origin{Kind: kindtest.Kind}, Acceptance: traffic.Condition{Reason: traffic.TargetNotFound}}
+	s := &Snapshot{TrafficStatuses: []traffic.Status{status}}
+	facts := &feature.Facts{
+		Objects:  []*catalog.Object{{ObjectKey: catalog.ObjectKey{Kind: "clustercachepolicy", Name: "west-1/shop/a"}}},
+		Replicas: []*catalog.Replica{{MaxProtocol: 98}},
+	}
+	problems := s.checkRoutes(facts)
+	if len(problems) != 2 || problems[0].Code != "traffic-policy-rejected" || problems[1].Code != "route-old-replica" {
+		t.Errorf("expected a rejected policy and an old replica, found %+v", problems)
+	}
+}

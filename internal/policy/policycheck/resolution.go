@@ -1,0 +1,100 @@
+package policycheck
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/apierror"
+)
+
+// Problem policy-unreadable (error): A policy needs a newer release.
+//
+// Problems policy-region, policy-unused (warning, info): A policy names unknown regions, or an unknown service.
+//
+// Problem policy-refused (warning): A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because its cluster may not
+// export the service.
+
+// checkPolicies reports policies that are unreadable or refused, or that name unknown regions or
+// services.
+func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
+	var known []string
+	for _, r := range facts.Regions {
+		known = append(known, r.Name)
+	}
+	exported := map[string]bool{catalog.DefaultPolicy: true}
+	for _, s := range facts.Services {
+		exported[s.Name.String()] = true
+	}
+	var out []feature.Problem
+	for _, o := range facts.Living(catalog.KindPolicy) {
+		var p catalog.Policy
+		if err := json.Unmarshal(o.Spec, &p); err != nil {
+			out = append(out, feature.Problem{Severity: feature.Error, Code: "policy-unreadable", Subject: "policy " + o.Name,
+				Expected: "a policy that this release can read",
+				Found:    err.Error(),
+				Action:   "upgrade this replica, or apply the policy again",
+				Affects:  feature.OfServiceNamed(o.Name)})
+			continue
+		}
+		if strays := UnknownRegions(p, known); len(strays) > 0 {
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: "policy-region", Subject: "policy " + o.Name,
+				Expected: "regions of the federation",
+				Found:    "unknown: " + strings.Join(strays, ", "),
+				Action:   "correct the region names in the policy, unless these regions will join soon",
+				Affects:  feature.OfServiceNamed(o.Name)})
+		}
+		if !exported[o.Name] {
+			out = append(out, feature.Problem{Severity: feature.Info, Code: "policy-unused", Subject: "policy " + o.Name,
+				Expected: "a service with this name",
+				Found:    "no cluster exports such a service",
+				Action:   "delete the policy if the service will not be exported again"})
+		}
+	}
+	for i := range s.Policies {
+		p := &s.Policies[i]
+		subject := fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s", p.Namespace, p.Name, p.Cluster)
+		switch strays := UnknownRegions(p.Policy, known); {
+		case p.Standing == catalog.StandsRefused:
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: "policy-refused", Subject: subject,
+				Expected: "the cluster is allowed to export " + p.About().String(),
+				Found:    "refused by " + apierror.RulesNamed(p.Rules) + "; the policy has no effect",
+				Action: "delete the ResolutionPolicy, or allow the cluster in one of the export rules for the service: " +
+					"federator get exportrule " + p.Rules[0] + " -o yaml",
+				Affects: feature.OfService(p.About())})
+		case p.Standing == catalog.StandsInForce && len(strays) > 0:
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: "policy-region", Subject: subject,
+				Expected: "regions of the federation",
+				Found:    "unknown: " + strings.Join(strays, ", "),
+				Action:   "correct the region names in the policy, unless these regions will join soon",
+				Affects:  feature.OfService(p.About())})
+		}
+	}
+	return out
+}
+
+// UnknownRegions returns the regions in a policy that are not among the known ones.
+func UnknownRegions(p catalog.Policy, known []string) []string {
+	named := map[string]bool{}
+	note := func(places ...string) {
+		for _, at := range places {
+			region, _, _ := strings.Cut(at, "/")
+			named[region] = true
+		}
+	}
+	note(p.RegionOrder...)
+	note(p.FailoverRegions...)
+	note(slices.Collect(maps.Keys(p.Weights))...)
+	for from, order := range p.RegionOrderFrom {
+		note(from)
+		note(order...)
+	}
+	for _, region := range known {
+		delete(named, region)
+	}
+	return slices.Sorted(maps.Keys(named))
+}
