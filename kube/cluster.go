@@ -93,7 +93,7 @@ func (c *Cluster) NewInformer(resource schema.GroupVersionResource) cache.Shared
 	list := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return client.List(ctx, o) }
 	i := informer(&unstructured.Unstructured{}, 0, list, client.Watch)
 	_ = i.SetTransform(strip) // fails only for an informer that runs
-	return i
+	return &trackedInformer{i, c.monitor.listWatch}
 }
 
 // Run runs the requested informers until done is closed.

@@ -6,15 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
-	"net/url"
 	"path"
 	"strings"
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
@@ -47,7 +49,7 @@ type retryingListWatch struct {
 
 	mu             sync.Mutex
 	round          uint64 // incremented by relist; lists of earlier rounds are stale
-	resources      map[string]*resourceState
+	resources      map[resourceKey]*resourceState
 	lastWatchEvent time.Time // when a watch last delivered data
 	// changed signals a change of state. It has a capacity of one.
 	changed chan struct{}
@@ -57,7 +59,34 @@ type retryingListWatch struct {
 	eager     time.Time
 }
 
-// resourceState is the state of the requests for one resource.
+// resourceKey identifies the requests of one informer. Two informers of a resource hold different lists, so the relist
+// of one says nothing about the other.
+type resourceKey struct {
+	path string
+	// informer is nil for the informers of a factory, which has one for each path.
+	informer *trackedInformer
+}
+
+// trackedInformer marks its requests through their context.
+type trackedInformer struct {
+	cache.SharedIndexInformer
+	requests *retryingListWatch
+}
+
+type informerContextKey struct{}
+
+// Run implements [cache.SharedInformer].
+func (i *trackedInformer) Run(stop <-chan struct{}) { i.RunWithContext(wait.ContextForChannel(stop)) }
+
+// RunWithContext implements [cache.SharedInformer]. An informer that has stopped must not hold up a later relist.
+func (i *trackedInformer) RunWithContext(ctx context.Context) {
+	i.SharedIndexInformer.RunWithContext(context.WithValue(ctx, informerContextKey{}, i))
+	i.requests.mu.Lock()
+	defer i.requests.mu.Unlock()
+	maps.DeleteFunc(i.requests.resources, func(key resourceKey, _ *resourceState) bool { return key.informer == i })
+}
+
+// resourceState is the state of the requests of one informer.
 type resourceState struct {
 	fault *fault
 	// listed is the round in which the server last returned a full list. taken is the round
@@ -78,7 +107,7 @@ type fault struct {
 }
 
 func newRetryingListWatch() *retryingListWatch {
-	return &retryingListWatch{round: 1, pause: retryDelay, clock: time.Now, resources: map[string]*resourceState{}, changed: make(chan struct{}, 1), installed: make(chan struct{})}
+	return &retryingListWatch{round: 1, pause: retryDelay, clock: time.Now, resources: map[resourceKey]*resourceState{}, changed: make(chan struct{}, 1), installed: make(chan struct{})}
 }
 
 // wrap returns a copy of config whose requests are intercepted by p.
@@ -135,7 +164,7 @@ func (p *retryingListWatch) lacking(resource string) (since time.Time, err error
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for at, l := range p.resources {
-		if path.Base(at) == resource && l.fault != nil && !l.fault.serverDown {
+		if path.Base(at.path) == resource && l.fault != nil && !l.fault.serverDown {
 			return l.fault.since, l.fault.err
 		}
 	}
@@ -157,7 +186,7 @@ func (p *retryingListWatch) worstFault() *fault {
 	defer p.mu.Unlock()
 	var worst *fault
 	for at, l := range p.resources {
-		if f := l.fault; f != nil && !l.tolerable(at) && (worst == nil || f.serverDown && !worst.serverDown || f.serverDown == worst.serverDown && f.since.Before(worst.since)) {
+		if f := l.fault; f != nil && !l.tolerable(at.path) && (worst == nil || f.serverDown && !worst.serverDown || f.serverDown == worst.serverDown && f.since.Before(worst.since)) {
 			worst = f
 		}
 	}
@@ -171,24 +200,24 @@ func (p *retryingListWatch) watchActiveSince(t time.Time) bool {
 	return !p.lastWatchEvent.Before(t)
 }
 
-// resource returns the state for a path. The caller must hold the lock.
-func (p *retryingListWatch) resource(path string) *resourceState {
-	if p.resources[path] == nil {
-		p.resources[path] = &resourceState{watches: map[*watchBody]struct{}{}}
+// resource returns the state of an informer. The caller must hold the lock.
+func (p *retryingListWatch) resource(key resourceKey) *resourceState {
+	if p.resources[key] == nil {
+		p.resources[key] = &resourceState{watches: map[*watchBody]struct{}{}}
 	}
-	return p.resources[path]
+	return p.resources[key]
 }
 
 // setFault records why a resource cannot be read. A nil fault means that it can.
-func (p *retryingListWatch) setFault(path string, f *fault) {
+func (p *retryingListWatch) setFault(key resourceKey, f *fault) {
 	p.mu.Lock()
-	l := p.resource(path)
+	l := p.resource(key)
 	news := (f == nil) != (l.fault == nil)
 	if f != nil && l.fault != nil && f.serverDown == l.fault.serverDown {
 		f.since = l.fault.since
 	}
 	l.fault = f
-	if news && f == nil && optional(path) {
+	if news && f == nil && optional(key.path) {
 		close(p.installed)
 		p.installed, p.eager = make(chan struct{}), p.clock()
 	}
@@ -207,15 +236,21 @@ func (p *retryingListWatch) notify() {
 
 // informerRequest is a parsed list or watch request.
 type informerRequest struct {
-	path     string
+	resourceKey
 	watch    bool
 	version  string // what it holds
 	nextPage bool   // the next page of a list
 }
 
-func parseRequest(u *url.URL) informerRequest {
-	q := u.Query()
-	return informerRequest{path: u.Path, watch: q.Get("watch") == "true" || q.Get("watch") == "1", version: q.Get("resourceVersion"), nextPage: q.Get("continue") != ""}
+func parseRequest(req *http.Request) informerRequest {
+	q := req.URL.Query()
+	informer, _ := req.Context().Value(informerContextKey{}).(*trackedInformer)
+	return informerRequest{
+		resourceKey: resourceKey{req.URL.Path, informer},
+		watch:       q.Get("watch") == "true" || q.Get("watch") == "1",
+		version:     q.Get("resourceVersion"),
+		nextPage:    q.Get("continue") != "",
+	}
 }
 
 // isFullList reports whether the request lists all objects from the start.
@@ -228,7 +263,7 @@ func (a informerRequest) isFullList() bool {
 func (p *retryingListWatch) admit(a informerRequest) (round uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := p.resource(a.path)
+	l := p.resource(a.resourceKey)
 	if l.listed != p.round && !a.isFullList() && !a.nextPage {
 		return 0, false
 	}
@@ -247,7 +282,7 @@ type retryingTransport struct {
 
 // RoundTrip implements [http.RoundTripper].
 func (t *retryingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	a := parseRequest(req.URL)
+	a := parseRequest(req)
 	for {
 		round, ok := t.admit(a)
 		if !ok {
@@ -258,7 +293,7 @@ func (t *retryingTransport) RoundTrip(req *http.Request) (*http.Response, error)
 			return resp, err
 		}
 		f, again := t.classify(a, resp, err)
-		t.setFault(a.path, f)
+		t.setFault(a.resourceKey, f)
 		if f == nil {
 			return t.recordResponse(a, round, resp), err
 		}
@@ -296,7 +331,7 @@ func (t *retryingTransport) recordResponse(a informerRequest, round uint64, resp
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l := t.resource(a.path)
+	l := t.resource(a.resourceKey)
 	switch {
 	case a.isFullList():
 		l.listed = round

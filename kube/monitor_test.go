@@ -230,7 +230,7 @@ func TestWhatExportsDoNotDependOnMayBeForbidden(t *testing.T) {
 	await.True(t, 30*time.Second, "the informer to be refused", func() bool {
 		l.monitor.listWatch.mu.Lock()
 		defer l.monitor.listWatch.mu.Unlock()
-		line := l.monitor.listWatch.resources[s.forbidden]
+		line := l.monitor.listWatch.resources[resourceKey{path: s.forbidden}]
 		return line != nil && line.fault != nil && line.fault.forbidden
 	})
 	l.judged()
@@ -250,9 +250,9 @@ func TestWhatExportsDoNotDependOnMayBeForbidden(t *testing.T) {
 	} {
 		p := newRetryingListWatch()
 		if c.read {
-			p.resource(kind).taken = p.round
+			p.resource(resourceKey{path: kind}).taken = p.round
 		}
-		p.setFault(kind, &c.fault)
+		p.setFault(resourceKey{path: kind}, &c.fault)
 		if got := p.worstFault() != nil; got != c.counted {
 			t.Errorf("%s: counted %v, expected %v", kind, got, c.counted)
 		}
