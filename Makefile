@@ -112,7 +112,8 @@ soak: ## faults composed by a seed on one world, for SOAK (default 10m)
 verdicts: ## region failure detection beside memberlist, for VERDICTS (20m) of loss and of jitter, into docs/performance.md
 	VERDICTS=$${VERDICTS:-20m} $(LAB) -v -run '^TestRegionsLiveWith' ./test/lab/verdicts; $(THEN_HEADLINES)
 
-manual: ## the generated parts of docs/: commands, fields, problems and metrics
+manual: ## the generated parts of docs/: commands, fields, problems and metrics; and the index of kinds
+	go test ./internal/kinds/builtin -run TheReference -update
 	go test ./docs ./cmd/federator -run TheReference -update
 
 figures: ## all figures of the README; takes about an hour

@@ -20,7 +20,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation"
-	"github.com/federator/federator/internal/kinds/objectsync"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/sidecar/inject"
 )
 
@@ -333,11 +334,10 @@ func TestTheCRDsAreThoseOfTheVersionThatTheCodeUses(t *testing.T) {
 		}
 	}
 	all := kustomize(t, kustomizeProgram(t), "clusters/crds")
-	names := []string{"serviceexports.multicluster.x-k8s.io", "serviceimports.multicluster.x-k8s.io", "resolutionpolicies.federator.dev", "drills.federator.dev"}
-	names = append(names, "egresspolicies.federator.dev", "externalservices.federator.dev", "edgepolicies.federator.dev")
-	for _, r := range objectsync.Resources() {
-		if r.Group != objectsync.GatewayGroup {
-			names = append(names, r.GroupResource().String())
+	names := []string{"serviceexports.multicluster.x-k8s.io", "serviceimports.multicluster.x-k8s.io"}
+	for _, k := range builtin.All() {
+		if k.Kubernetes.Component != "" && k.APIVersion == kinds.APIVersion {
+			names = append(names, k.Plural+"."+k.Group())
 		}
 	}
 	for _, name := range names {

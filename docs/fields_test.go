@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"go/ast"
-	"maps"
 	"reflect"
 	"regexp"
 	"slices"
@@ -14,14 +13,8 @@ import (
 
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/egress"
-	"github.com/federator/federator/internal/egress/external"
-	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/machine/maintenance"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/test/manual"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
@@ -30,47 +23,31 @@ var update = flag.Bool("update", false, "rewrite the generated parts of the manu
 
 const module = "github.com/federator/federator/"
 
-// specs has the type of each of federator's own kinds, as users write it.
-var specs = map[string]reflect.Type{
-	"AccessPolicy":     reflect.TypeFor[access.Policy](),
-	"ActiveBackend":    reflect.TypeFor[kinds.ActiveBackend](),
-	"Drill":            reflect.TypeFor[v1alpha1.DrillSpec](),
-	"DrillGate":        reflect.TypeFor[kinds.Gate](),
-	"DrillSchedule":    reflect.TypeFor[catalog.Schedule](),
-	"EdgePolicy":       reflect.TypeFor[edgepolicy.Policy](),
-	"EgressPolicy":     reflect.TypeFor[egress.Policy](),
-	"ExportRule":       reflect.TypeFor[catalog.ExportRule](),
-	"ExternalService":  reflect.TypeFor[external.Spec](),
-	"Maintenance":      reflect.TypeFor[maintenance.Spec](),
-	"MTLSPolicy":       reflect.TypeFor[kinds.MTLS](),
-	"RegionTrust":      reflect.TypeFor[kinds.RegionTrust](),
-	"ResolutionPolicy": reflect.TypeFor[v1alpha1.ResolutionPolicySpec](),
-	"Rollout":          reflect.TypeFor[canary.Spec](),
-	"StaticService":    reflect.TypeFor[kinds.Service](),
-	"TelemetryPolicy":  reflect.TypeFor[traffic.Telemetry](),
-	"TrafficPolicy":    reflect.TypeFor[traffic.Policy](),
-	"TrustDomain":      reflect.TypeFor[kinds.TrustDomain](),
+// writtenSpec returns the type of a spec as users write it.
+func writtenSpec(k *kinds.Kind) reflect.Type {
+	if k.Name == kinds.KindResolutionPolicy { // which is stored with maps in place of lists
+		return reflect.TypeFor[v1alpha1.ResolutionPolicySpec]()
+	}
+	return k.Type
 }
 
 func TestTheReferenceOfObjectsIsCurrent(t *testing.T) {
 	table := manual.Header("kind", "on the command line", "namespaced", "role that may write it")
-	all := kinds.Builtin()
+	all := builtin.All()
 	slices.SortFunc(all, func(a, b *kinds.Kind) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
 	for _, k := range all {
 		name := "`" + k.Name + "`"
 		if k.APIVersion == kinds.APIVersion {
 			name = "[" + name + "](#" + strings.ToLower(k.Name) + ")"
-			if specs[k.Name] == nil {
-				t.Errorf("add the type of a %s to specs", k.Name)
-			}
+			manual.Generated(t, "objects.md", k.Name, fieldTable(t, writtenSpec(k)), *update)
+		}
+		if k.Kubernetes.Only {
+			continue
 		}
 		names := "`" + strings.Join(append([]string{k.Plural}, k.Aliases...), "`, `") + "`"
 		table += manual.Row(name, names, map[bool]string{true: "yes", false: "no"}[k.Namespaced], string(k.Role))
 	}
 	manual.Generated(t, "objects.md", "kinds", table, *update)
-	for _, name := range slices.Sorted(maps.Keys(specs)) {
-		manual.Generated(t, "objects.md", name, fieldTable(t, specs[name]), *update)
-	}
 }
 
 func TestTheReferenceOfTheConfigurationIsCurrent(t *testing.T) {

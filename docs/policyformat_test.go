@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
@@ -40,7 +41,7 @@ func TestApplyAcceptsEveryExampleOfAnObject(t *testing.T) {
 				}
 			default:
 				found++
-				loader := kinds.Loader{Kinds: kinds.Builtin()}
+				loader := kinds.Loader{Kinds: builtin.Kinds()}
 				loader.Load(path, []byte(m[1]), keysOfAConsumer)
 				if len(loader.Mistakes) > 0 || len(loader.Objects) == 0 {
 					t.Errorf("%s: %v\n%s", path, loader.Mistakes, m[1])

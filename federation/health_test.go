@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/sidecar/plaintext"
 	"github.com/federator/federator/internal/signals"
@@ -55,7 +56,7 @@ func look[Request, View any](
 
 func (v viewer) apply(documents string) {
 	v.t.Helper()
-	l := &kinds.Loader{Kinds: kinds.Builtin()}
+	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("objects.yaml", []byte(documents), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
 	if len(l.Mistakes) > 0 {
 		v.t.Fatal(l.Mistakes)

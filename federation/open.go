@@ -29,7 +29,7 @@ import (
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/ingress/publiczone"
-	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/machine/hostendpoints"
 	"github.com/federator/federator/internal/machine/lookup"
@@ -227,7 +227,7 @@ func (r *Replica) openServers() (err error) {
 	}
 	operators := r.operatorServer()
 	pb.RegisterOperatorServer(r.servers.Main, operators)
-	kindspb.RegisterObjectsServer(r.servers.Main, operators.Objects(kinds.Builtin(), access.RequireRole))
+	kindspb.RegisterObjectsServer(r.servers.Main, operators.Objects(builtin.Kinds(), access.RequireRole))
 	config, _ := json.Marshal(r.cfg) // it has only plain values
 	supportpb.RegisterSupportServer(r.servers.Main, &support.Server{Config: config, Metrics: r.metrics})
 	routespb.RegisterRoutesServer(r.servers.Main, operators.RoutesServer())

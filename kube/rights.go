@@ -19,6 +19,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	authorization "k8s.io/client-go/kubernetes/typed/authorization/v1"
 	"k8s.io/client-go/rest"
+
+	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
 const (
@@ -54,10 +56,11 @@ func (d Denial) Right() string {
 // Role names the Role or ClusterRole in the manifests that grants the permission.
 func (d Denial) Role() string {
 	base, _, _ := strings.Cut(d.Resource, "/")
-	ofIngress := []string{"gatewayclasses", "gateways", "listenersets", "tlsroutes", "tcproutes", "backendtlspolicies", "edgepolicies"}
-	ofSidecars := []string{"servicecidrs", "limitranges", "egresspolicies", "externalservices", "mutatingwebhookconfigurations"}
+	ofSidecars := []string{"servicecidrs", "limitranges", "mutatingwebhookconfigurations"}
 	switch {
-	case slices.Contains(ofIngress, base), base == "configmaps" && d.Namespace == "":
+	case kindindex.Components[base] != "":
+		return "ClusterRole " + string(kindindex.Components[base])
+	case base == "configmaps" && d.Namespace == "":
 		return "ClusterRole federator-ingress"
 	case slices.Contains([]string{"secrets", "configmaps", "statefulsets", "leases"}, base):
 		return "Role federator in namespace " + d.Namespace

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/specsize"
+	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
 func TestALargeEdgePolicyNeedsANewProtocol(t *testing.T) {
@@ -16,7 +16,7 @@ func TestALargeEdgePolicyNeedsANewProtocol(t *testing.T) {
 			t.Errorf("a spec of %d bytes: expected protocol %d, found %d", len(spec), want, found)
 		}
 	}
-	if found := specsize.Of("httproute"); found != MaxSpec {
+	if found := kindindex.MaxSpec("httproute"); found != MaxSpec {
 		t.Errorf("expected other kinds to have the limit %d, found %d", MaxSpec, found)
 	}
 }

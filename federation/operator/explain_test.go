@@ -14,17 +14,18 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
 )
 
 func (w *world) objectsService() kindspb.ObjectsServer {
-	return w.server.Objects(kinds.Builtin(), func(context.Context, catalog.Role) error { return nil })
+	return w.server.Objects(builtin.Kinds(), func(context.Context, catalog.Role) error { return nil })
 }
 
 func (w *world) changeRequest(documents string) *kindspb.ChangeRequest {
 	w.t.Helper()
-	l, request := &kinds.Loader{Kinds: kinds.Builtin()}, &kindspb.ChangeRequest{}
+	l, request := &kinds.Loader{Kinds: builtin.Kinds()}, &kindspb.ChangeRequest{}
 	if l.Load("f", []byte(documents), nil); len(l.Mistakes) > 0 {
 		w.t.Fatal(l.Mistakes)
 	}
@@ -48,7 +49,7 @@ func (w *world) applyDocuments(documents string, dryRun bool) (warnings string) 
 }
 
 func shopObject(kind, name, spec string) string {
-	version := kinds.Builtin().Named(kind).APIVersion
+	version := builtin.Kinds().Named(kind).APIVersion
 	return fmt.Sprintf("---\n{apiVersion: %s, kind: %s, metadata: {name: %s, namespace: shop}, spec: %s}\n", version, kind, name, spec)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/api/hide"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
@@ -200,7 +201,7 @@ func anyWrites(batches []changeBatch) bool {
 // planApply runs the checks of a batch, and decides the action for each object and the commands.
 // afterWrites is true if the request changes objects of earlier kinds.
 func (o *objectsServer) planApply(ctx context.Context, b *changeBatch, r *kindspb.ChangeRequest, recorded *writeRecorder, afterWrites bool) error {
-	severalMTLS := b.kind.Name == kinds.KindMTLSPolicy && len(b.changes) > 1
+	severalMTLS := b.kind.Name == string(access.MTLSPolicy) && len(b.changes) > 1
 	dry, err := recorded.server(afterWrites && b.handler.readsCatalog || severalMTLS)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/rollout"
 	"github.com/federator/federator/internal/rollout/canary"
 )
 
@@ -24,7 +25,7 @@ func activeBackendHandler() kindHandler {
 
 // importActiveBackend sets the first active backend of a service. Only a rollout can replace one, so
 // that an old export does not undo the rollouts since.
-func importActiveBackend(ctx context.Context, s *Server, c *objectChange, spec kinds.ActiveBackend, _ *kindspb.ChangeRequest) error {
+func importActiveBackend(ctx context.Context, s *Server, c *objectChange, spec rollout.ActiveBackend, _ *kindspb.ChangeRequest) error {
 	service, err := catalog.ParseServiceName(c.Name)
 	if err != nil {
 		return invalid("%v", err)
@@ -70,7 +71,7 @@ func listActiveBackends(s *Server, k *kinds.Kind, from storedObjects) (out []lis
 	}
 	for service, a := range all {
 		if a.Backend != service {
-			out = append(out, listedObject{objectID: objectID{name: service.String()}, spec: encodeSpec(kinds.ActiveBackend{Backend: a.Backend.Name})})
+			out = append(out, listedObject{objectID: objectID{name: service.String()}, spec: encodeSpec(rollout.ActiveBackend{Backend: a.Backend.Name})})
 		}
 	}
 	slices.SortFunc(out, func(a, b listedObject) int { return a.compare(b.objectID) })

@@ -8,7 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/specsize"
+	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
 // writeRecorder is a [Proposer] that keeps what a request would write.
@@ -98,7 +98,7 @@ func (w *writeRecorder) Propose(_ context.Context, _ state.Meta, cmd state.Comma
 	case *state.MergeObjects: // the commit adopts the newest version of each object
 		return accepted, nil
 	case *state.PutObject:
-		if limit := specsize.Of(string(cmd.Kind)); len(cmd.Spec) > limit {
+		if limit := kindindex.MaxSpec(string(cmd.Kind)); len(cmd.Spec) > limit {
 			return state.Result{}, invalid("the spec has %d bytes as JSON, and the limit is %d", len(cmd.Spec), limit)
 		}
 		w.recordObject(&catalog.Object{ObjectKey: cmd.ObjectKey, Spec: cmd.Spec, Deleted: cmd.Deleted})

@@ -11,6 +11,8 @@ import (
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/machine/maintenancerun"
+	"github.com/federator/federator/internal/rollout"
 )
 
 // kindHandler reads and writes the objects of one kind.
@@ -38,13 +40,13 @@ func handlerOf(k *kinds.Kind) kindHandler {
 		h.apply = applyAccessPolicies
 	}
 	switch k.Name {
-	case kinds.KindActiveBackend:
+	case rollout.KindActiveBackend:
 		h = activeBackendHandler()
-	case kinds.KindMaintenance:
+	case maintenancerun.KindName:
 		h = kindHandler{apply: applyMaintenance, delete: deleteMaintenance}
 	case string(external.Kind):
 		h.apply = applyExternalServices
-	case kinds.KindRollout:
+	case rollout.KindRollout:
 		h.apply = exceptEnded(h.apply)
 		h.startsWork = true
 	}

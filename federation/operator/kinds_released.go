@@ -12,6 +12,9 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/policy"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/rollout"
 	"github.com/federator/federator/internal/spiffe/bundle"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
@@ -29,16 +32,16 @@ func releasedHandler(kind string) kindHandler {
 		return kindHandler{apply: oneByOne(applyScheduleObject), delete: deleteWith((*Server).DeleteSchedule, func(c *objectChange) *pb.DeleteScheduleRequest {
 			return &pb.DeleteScheduleRequest{Name: c.Name}
 		})}
-	case kinds.KindRollout:
+	case rollout.KindRollout:
 		return kindHandler{apply: withSpec(applyRolloutObject), delete: oneByOne(deleteRolloutObject)}
 	case kinds.KindDrillGate:
 		return kindHandler{apply: withSpec(applyGateObject), list: listConverted(gateSpec), delete: deleteWith((*Server).DeleteGate, func(c *objectChange) *pb.DeleteGateRequest {
 			return &pb.DeleteGateRequest{Name: c.Name}
 		})}
-	case kinds.KindMTLSPolicy:
+	case string(access.MTLSPolicy):
 		request := func(c *objectChange) *pb.DeleteMTLSRequest { return &pb.DeleteMTLSRequest{Service: c.Name} }
 		return kindHandler{apply: withSpec(applyMTLSObject), list: listMTLSObjects, delete: deleteWith((*Server).DeleteMTLS, request)}
-	case kinds.KindTrustDomain:
+	case bundle.KindName:
 		return kindHandler{apply: withSpec(applyTrustDomainObject), list: listTrustDomainObjects, delete: deleteWith((*Server).DeleteTrustDomain, func(c *objectChange) *pb.DeleteTrustDomainRequest {
 			return &pb.DeleteTrustDomainRequest{Name: c.Name}
 		})}
@@ -86,7 +89,7 @@ func gateSpec(o *catalog.Object) any {
 	return gate
 }
 
-func applyMTLSObject(ctx context.Context, s *Server, c *objectChange, m kinds.MTLS, r *kindspb.ChangeRequest) error {
+func applyMTLSObject(ctx context.Context, s *Server, c *objectChange, m policy.MTLS, r *kindspb.ChangeRequest) error {
 	if recorder, planning := s.Proposer.(*writeRecorder); planning { // it must also agree with the request's other policies
 		if err := recorder.updatePreview(); err != nil {
 			return err
@@ -101,12 +104,12 @@ func applyMTLSObject(ctx context.Context, s *Server, c *objectChange, m kinds.MT
 func listMTLSObjects(s *Server, k *kinds.Kind, from storedObjects) []listedObject {
 	number := func(port uint16) string { return strconv.Itoa(int(port)) }
 	all := listConverted(func(o *catalog.Object) any {
-		policy := catalog.ReadMTLS(o)
-		spec := kinds.MTLS{Callers: policy.Callers, Redirect: map[string]string{}}
-		for _, port := range policy.Ports {
+		stored := catalog.ReadMTLS(o)
+		spec := policy.MTLS{Callers: stored.Callers, Redirect: map[string]string{}}
+		for _, port := range stored.Ports {
 			spec.Ports = append(spec.Ports, number(port))
 		}
-		for plaintext, secure := range policy.Redirect {
+		for plaintext, secure := range stored.Redirect {
 			spec.Redirect[number(plaintext)] = number(secure)
 		}
 		return spec
@@ -117,7 +120,7 @@ func listMTLSObjects(s *Server, k *kinds.Kind, from storedObjects) []listedObjec
 	return all
 }
 
-func applyTrustDomainObject(ctx context.Context, s *Server, c *objectChange, t kinds.TrustDomain, r *kindspb.ChangeRequest) error {
+func applyTrustDomainObject(ctx context.Context, s *Server, c *objectChange, t bundle.TrustDomain, r *kindspb.ChangeRequest) error {
 	_, err := s.PutTrustDomain(ctx, &pb.PutTrustDomainRequest{
 		Name: c.Name, Url: t.URL, EndpointId: t.EndpointID, WebRoots: []byte(t.WebCA), Bundle: []byte(t.Bundle), Workloads: t.Workloads, Force: r.GetForce(),
 	})
@@ -127,7 +130,7 @@ func applyTrustDomainObject(ctx context.Context, s *Server, c *objectChange, t k
 // listTrustDomainObjects shows the newest bundle that any region has fetched.
 func listTrustDomainObjects(s *Server, _ *kinds.Kind, from storedObjects) (out []listedObject) {
 	for _, f := range bundle.ForeignOf(s.TrustDomain, from.objects, s.Known.Regions()) {
-		spec := kinds.TrustDomain{URL: f.Endpoint.URL, EndpointID: f.Endpoint.ID, Workloads: f.Workloads, WebCA: string(identity.PEM(f.Endpoint.WebRoots...))}
+		spec := bundle.TrustDomain{URL: f.Endpoint.URL, EndpointID: f.Endpoint.ID, Workloads: f.Workloads, WebCA: string(identity.PEM(f.Endpoint.WebRoots...))}
 		if text, err := json.MarshalIndent(f.Bundle, "", "  "); err == nil && (spec.URL == "" || len(f.Bundle.Roots)+len(f.Bundle.JWTKeys) > 0) {
 			spec.Bundle = string(text) + "\n"
 		}

@@ -9,11 +9,12 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/rollout"
 	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // reasonNoRecord is the status of a Rollout document whose rollout is no longer retained.
-const reasonNoRecord = kinds.UnknownPhase
+const reasonNoRecord = rollout.UnknownPhase
 
 // rolloutStatuses returns the state of the rollout that each document declares.
 func (s *Server) rolloutStatuses(k *kinds.Kind) map[objectID]*kindspb.Status {

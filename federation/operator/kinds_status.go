@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/rollout"
 	"github.com/federator/federator/internal/sidecar"
 )
 
@@ -25,7 +26,7 @@ func hasStatus(k *kinds.Kind) bool {
 // statusesOf returns what became of the objects of a kind, including those from clusters. reports are the
 // verdicts of the ingress gateways.
 func (s *Server) statusesOf(k *kinds.Kind, reports []compile.Report) map[objectID]*kindspb.Status {
-	if k.Name == kinds.KindRollout {
+	if k.Name == rollout.KindRollout {
 		return s.rolloutStatuses(k)
 	}
 	all := map[objectID]*kindspb.Status{}

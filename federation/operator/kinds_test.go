@@ -11,7 +11,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/spiffe/bundle"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -21,15 +23,15 @@ func TestEachKindRequiresTheRoleOfItsOwnRPC(t *testing.T) {
 		kinds.KindDrillGate:        pb.Operator_CreateGate_FullMethodName,
 		kinds.KindDrillSchedule:    pb.Operator_ApplySchedule_FullMethodName,
 		kinds.KindExportRule:       pb.Operator_ApplyExportRules_FullMethodName,
-		kinds.KindMTLSPolicy:       pb.Operator_RequireMTLS_FullMethodName,
+		"MTLSPolicy":               pb.Operator_RequireMTLS_FullMethodName,
 		kinds.KindRegionTrust:      pb.Operator_SetRegionTrust_FullMethodName,
 		kinds.KindResolutionPolicy: pb.Operator_ApplyPolicy_FullMethodName,
 		kinds.KindStaticService:    pb.Operator_ApplyServices_FullMethodName,
-		kinds.KindTrustDomain:      pb.Operator_PutTrustDomain_FullMethodName,
+		bundle.KindName:            pb.Operator_PutTrustDomain_FullMethodName,
 	}
 	// Each operator is named after its role.
 	access := &rpc.Access{TrustDomain: domain, Region: "us-west", Role: func(name string) (catalog.Role, bool) { return catalog.Role(name), true }}
-	objects := newWorld(t).server.Objects(kinds.Builtin(), access.RequireRole)
+	objects := newWorld(t).server.Objects(builtin.Kinds(), access.RequireRole)
 	methods := map[string]func(context.Context, *kindspb.ChangeRequest) (*kindspb.ChangeResponse, error){
 		kindspb.Objects_Apply_FullMethodName: objects.Apply, kindspb.Objects_Delete_FullMethodName: objects.Delete,
 	}
@@ -53,7 +55,7 @@ func TestEachKindRequiresTheRoleOfItsOwnRPC(t *testing.T) {
 }
 
 func TestTheAgentValidatesObjectsItself(t *testing.T) {
-	objects := newWorld(t).server.Objects(kinds.Builtin(), func(context.Context, catalog.Role) error { return nil })
+	objects := newWorld(t).server.Objects(builtin.Kinds(), func(context.Context, catalog.Role) error { return nil })
 	gate := &kindspb.Object{Kind: kinds.KindDrillGate, Name: "g", Spec: []byte(`{"operators":["a"]}`)}
 	for name, given := range map[string][]*kindspb.Object{
 		"no object":      nil,
@@ -62,7 +64,7 @@ func TestTheAgentValidatesObjectsItself(t *testing.T) {
 		"no spec":        {{Kind: gate.GetKind(), Name: "g"}},
 		"invalid spec":   {{Kind: kinds.KindRegionTrust, Name: "us-west", Spec: []byte(`{}`)}},
 		"invalid port":   {{Kind: kinds.KindStaticService, Name: "a/b", Spec: []byte(`{"ports":[{"port":0}]}`)}},
-		"no namespace":   {{Kind: kinds.KindMTLSPolicy, Name: "b", Spec: []byte(`{}`)}},
+		"no namespace":   {{Kind: "MTLSPolicy", Name: "b", Spec: []byte(`{}`)}},
 		"two JSON texts": {{Kind: kinds.KindResolutionPolicy, Name: "default", Spec: []byte(`{}{}`)}},
 	} {
 		if _, err := objects.Apply(t.Context(), &kindspb.ChangeRequest{Objects: given}); status.Code(err) != codes.InvalidArgument {

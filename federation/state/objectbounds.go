@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/specsize"
+	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
 // The bounds of objects.
@@ -39,7 +39,7 @@ func publishable(cmd Command) error {
 	}
 	limit := catalog.MaxSpec
 	if put, ok := cmd.(*PutObject); ok {
-		limit = specsize.Of(string(put.Kind))
+		limit = kindindex.MaxSpec(string(put.Kind))
 	}
 	if object, n := c.spec(); n > limit {
 		return ErrInvalid.withf("%s: expected at most %d bytes of JSON, which is what other regions take of an object, found %d; make it smaller", object, limit, n)
@@ -48,7 +48,7 @@ func publishable(cmd Command) error {
 }
 
 func checkObject(key catalog.ObjectKey, spec json.RawMessage, deleted bool) error {
-	limit := max(maxSpec, specsize.Of(string(key.Kind)))
+	limit := max(maxSpec, kindindex.MaxSpec(string(key.Kind)))
 	switch {
 	case key.Kind == "" || len(key.Kind) > 63 || slices.Contains([]byte(key.Kind), '/'):
 		return ErrInvalid.withf("object kind %q: expected a word", key.Kind)

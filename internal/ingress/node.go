@@ -4,13 +4,14 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
 const (
 	// ControllerName is the controller of federator's GatewayClasses, and ClassName the class that it installs.
 	ControllerName = "federator.dev/gateway"
-	ClassName      = "federator"
+	ClassName      = kinds.GatewayClass
 
 	// StatusPort is the default port for GET [ReadyPath] and Envoy's metrics.
 	StatusPort = 27445

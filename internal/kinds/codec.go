@@ -6,55 +6,51 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// codec is a declaration without its type parameter. Each spec is a pointer to a value of that type.
-type codec struct {
-	newSpec  func() any
-	required []string
-	validate func(name string, spec any) []error
-	cells    func(spec any) []string
-	// readSpec and printSpec are nil if the spec of a document is the JSON encoding of the type.
-	readSpec  func(*Document) any
-	printSpec func(name string, spec any) any
+// codec is a [Declaration] without its type parameter.
+type codec interface {
+	// read returns a pointer to the spec of a document.
+	read(*Document) any
+	check(name string, data []byte) ([]byte, error)
+	print(name string, data []byte) (any, error)
+	row(data []byte) ([]string, error)
+	export(data []byte, written time.Time) ([]byte, error)
+	hasEnded(phase string) bool
 }
 
-func reader[T any](read func(*Document) T) func(*Document) any {
-	return func(d *Document) any { return new(read(d)) }
+func (d Declaration[T]) validate(name string, spec T) []error {
+	if d.Validate == nil {
+		return nil
+	}
+	return d.Validate(name, spec)
 }
 
-func printer[T any](convert func(string, T) any) func(string, any) any {
-	return func(name string, spec any) any { return convert(name, *spec.(*T)) }
-}
-
-func (c codec) read(doc *Document) (spec any) {
-	if c.readSpec != nil && !doc.shortForm {
-		spec = c.readSpec(doc)
+func (d Declaration[T]) read(doc *Document) any {
+	spec := new(T)
+	if d.Read != nil && !doc.shortForm {
+		*spec = d.Read(doc)
 	} else {
-		spec = c.newSpec()
 		doc.Decode(doc.Spec, "spec", spec)
 	}
-	doc.require(c.required)
+	doc.require(d.Required)
 	if doc.OK() { // a field that could not be read would be reported twice
-		for _, err := range c.validate(doc.Name, spec) {
-			doc.report(err)
-		}
+		doc.Report(d.validate(doc.Name, *spec)...)
 	}
-	if limited, ok := spec.(interface{ Limitations() traffic.Limitations }); ok && doc.OK() {
+	if limited, ok := any(spec).(interface{ Limitations() traffic.Limitations }); ok && doc.OK() {
 		doc.warnOfLimitations(limited.Limitations())
 	}
-	if doubtful, ok := spec.(interface{ Warnings() []error }); ok && doc.OK() {
-		for _, warning := range doubtful.Warnings() {
-			doc.warn(warning)
-		}
+	if doubtful, ok := any(spec).(interface{ Warnings() []error }); ok && doc.OK() {
+		doc.Warn(doubtful.Warnings()...)
 	}
 	return spec
 }
 
-func (c codec) check(name string, data []byte) ([]byte, error) {
-	spec := c.newSpec()
+func (d Declaration[T]) check(name string, data []byte) ([]byte, error) {
+	spec := new(T)
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(spec); err != nil {
@@ -63,23 +59,36 @@ func (c codec) check(name string, data []byte) ([]byte, error) {
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("cannot decode the spec: expected one JSON value, found more")
 	}
-	if err := errors.Join(c.validate(name, spec)...); err != nil {
+	if err := errors.Join(d.validate(name, *spec)...); err != nil {
 		return nil, err
 	}
 	return json.Marshal(spec)
 }
 
-func (c codec) print(name string, data []byte) (any, error) {
-	if c.printSpec == nil {
+func (d Declaration[T]) print(name string, data []byte) (any, error) {
+	if d.Print == nil {
 		return json.RawMessage(data), nil
 	}
-	spec := c.newSpec()
-	err := json.Unmarshal(data, spec)
-	return c.printSpec(name, spec), err
+	var spec T
+	err := json.Unmarshal(data, &spec)
+	return d.Print(name, spec), err
 }
 
-func (c codec) row(data []byte) ([]string, error) {
-	spec := c.newSpec()
-	err := json.Unmarshal(data, spec)
-	return c.cells(spec), err
+func (d Declaration[T]) row(data []byte) (cells []string, err error) {
+	var spec T
+	err = json.Unmarshal(data, &spec)
+	for _, column := range d.Columns {
+		cells = append(cells, column.Value(spec))
+	}
+	return cells, err
 }
+
+func (d Declaration[T]) export(data []byte, written time.Time) ([]byte, error) {
+	spec := new(T)
+	if d.Export == nil || json.Unmarshal(data, spec) != nil || !d.Export(spec, written) {
+		return data, nil
+	}
+	return json.Marshal(spec)
+}
+
+func (d Declaration[T]) hasEnded(phase string) bool { return d.HasEnded != nil && d.HasEnded(phase) }

@@ -1,12 +1,17 @@
-// Package kinds declares the kinds of objects that operators write in YAML files, such as
-// resolution policies and export rules.
+// Package kinds is how a kind of object is declared, and how its documents are read and printed.
 //
-// Each kind has one [Declaration]: its names, the Go type of its spec, its validation, the role
-// that may write it, the Raft protocol that it requires and its table columns. The commands
-// "federator apply", "get", "delete" and "validate", and the Objects gRPC service behind them,
-// work from the declarations alone. To add a kind, write its declaration and list it in [Builtin].
-// Routes and the policies of their traffic are declared in package traffic instead, because the
-// catalog reads those declarations too. [Builtin] includes them.
+// Each kind has one [Declaration], in its feature: its names, the Go type of its spec, its validation, the role that may
+// write it, the Raft protocols that it and its fields require, its Kubernetes resource and its table columns. The kinds
+// that belong to no feature are declared here. Package builtin lists all of them, and everything else reads that list:
+//
+//	declarations ──> builtin ─┬─> Loader, and the commands apply, get, delete and validate
+//	                          ├─> objectapi, which stores what operators apply
+//	                          ├─> objectsync and ingress/kubefeed, which watch Kubernetes
+//	                          ├─> the manual, and the tests of the CRDs and RBAC rules in deploy
+//	                          └─> kindindex (generated) ──> the protocol gate and size limits of catalog and state
+//
+// To add a kind, declare it, list it in package builtin, and run "make manual". A CRD also needs a type in package
+// v1alpha1, and the tests in deploy then name the manifests that lack it.
 //
 // A [Loader] reads documents in the shape of Kubernetes objects:
 //

@@ -7,6 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/source/file"
 	"github.com/federator/federator/strictyaml"
 )
@@ -18,17 +19,19 @@ type Document struct {
 	Name string
 	// Spec is the value of "spec".
 	Spec *yaml.Node
+	// Annotations is nil if there are none.
+	Annotations *yaml.Node
+	// NoGateways leaves out the parts of a route or a grant that concern Gateways.
+	NoGateways bool
+	// ReadFile reads a file that the document refers to.
+	ReadFile file.ReadFile
 
-	kind        *Kind
-	nameNode    *yaml.Node
-	annotations *yaml.Node // nil if there are none
-	cluster     string
-	namespace   string // for an object that names none
-	shortForm   bool
-	// noGateways leaves out the parts of a route or a grant that concern Gateways.
-	noGateways bool
-	warnings   []strictyaml.Mistake
-	readFile   file.ReadFile // reads a file that the document refers to
+	kind      *Kind
+	nameNode  *yaml.Node
+	cluster   string
+	namespace string // for an object that names none
+	shortForm bool
+	warnings  []strictyaml.Mistake
 }
 
 // ignore accepts a field that Kubernetes uses and federator does not store.
@@ -79,7 +82,7 @@ func (d *Document) readMetadata(n *yaml.Node, at string) {
 				d.Fail(n, "%s: a %s has no namespace; remove this field", at, d.kind.Name)
 			}
 		}),
-		strictyaml.Optional("annotations", func(n *yaml.Node, _ string) { d.annotations = n }),
+		strictyaml.Optional("annotations", func(n *yaml.Node, _ string) { d.Annotations = n }),
 		ignore("labels"), ignore("creationTimestamp"), ignore("finalizers"), ignore("generation"),
 		ignore("managedFields"), ignore("ownerReferences"), ignore("resourceVersion"), ignore("uid"),
 		ignore("deletionGracePeriodSeconds"), ignore("deletionTimestamp"), ignore("generateName"), ignore("selfLink"),
@@ -107,19 +110,50 @@ func (d *Document) require(fields []string) {
 	}
 }
 
-// longText reads a string that may be longer than [strictyaml.MaxText], such as a certificate.
-func (d *Document) longText(n *yaml.Node, at string) string {
+// LongText reads a string that may be longer than [strictyaml.MaxText], such as a certificate.
+func (d *Document) LongText(n *yaml.Node, at string) string {
 	if n.Kind != yaml.ScalarNode || strictyaml.IsNull(n) {
 		d.Fail(n, "%s: expected text, found %s", at, strictyaml.Describe(n))
 	}
 	return n.Value
 }
 
-// report records a validation error at the line of its field, or else at the line of the name.
-func (d *Document) report(err error) { d.Fail(d.nodeOf(err), "%s: %v", d.kind.Ref(d.Name), err) }
+// DecodeWithLongTexts decodes the spec, and hides those of the nodes from the decoder that are longer than
+// [strictyaml.MaxText]. The caller then takes their values from the nodes.
+func (d *Document) DecodeWithLongTexts(into any, nodes []*yaml.Node) {
+	for _, n := range nodes {
+		if text := n.Value; len(text) > strictyaml.MaxText {
+			n.Value = "long text"
+			defer func() { n.Value = text }()
+		}
+	}
+	d.Decode(d.Spec, "spec", into)
+}
 
-// warn is like report, for a setting that does not make the object invalid.
-func (d *Document) warn(err error) { d.warnAt(d.nodeOf(err), err.Error()) }
+// Report records each validation error at the line of its field, or else at the line of the name.
+func (d *Document) Report(errs ...error) {
+	for _, err := range errs {
+		d.Fail(d.nodeOf(err), "%s: %v", d.kind.Ref(d.Name), err)
+	}
+}
+
+// Warn is like [Document.Report], for settings that do not make the object invalid.
+func (d *Document) Warn(warnings ...error) {
+	for _, warning := range warnings {
+		d.warnAt(d.nodeOf(warning), warning.Error())
+	}
+}
+
+// warnOfLimitations warns of the settings that some clients do not obey.
+func (d *Document) warnOfLimitations(l traffic.Limitations) {
+	for _, warning := range l.Warnings() {
+		at := d.nameNode
+		if field, ok := strings.CutPrefix(warning, "spec."); ok {
+			at = Locate(d.Spec, strings.FieldsFunc(field[:strings.IndexAny(field, ",: ")], func(r rune) bool { return strings.ContainsRune(".[]", r) }))
+		}
+		d.warnAt(at, warning)
+	}
+}
 
 func (d *Document) warnAt(n *yaml.Node, warning string) {
 	if len(d.warnings) < strictyaml.MaxErrors {
@@ -130,14 +164,14 @@ func (d *Document) warnAt(n *yaml.Node, warning string) {
 func (d *Document) nodeOf(err error) *yaml.Node {
 	var located interface{ FieldPath() []string }
 	if errors.As(err, &located) && len(located.FieldPath()) > 0 && located.FieldPath()[0] != "name" {
-		return locate(d.Spec, located.FieldPath())
+		return Locate(d.Spec, located.FieldPath())
 	}
 	return d.nameNode
 }
 
-// locate follows keys and list indexes from a node as far as they exist. In a list, a key selects
+// Locate follows keys and list indexes from a node as far as they exist. In a list, a key selects
 // the first entry that has it.
-func locate(n *yaml.Node, path []string) *yaml.Node {
+func Locate(n *yaml.Node, path []string) *yaml.Node {
 	for _, step := range path {
 		next := strictyaml.ValueOf(n, step)
 		if i, err := strconv.Atoi(step); err == nil && n.Kind == yaml.SequenceNode && i >= 0 && i < len(n.Content) {
@@ -163,8 +197,8 @@ type fieldError struct {
 func (e fieldError) Error() string       { return e.field + ": " + e.error.Error() }
 func (e fieldError) FieldPath() []string { return []string{e.field} }
 
-// inField attributes the errors that are not nil to a field of the spec.
-func inField(field string, errs ...error) (out []error) {
+// InField attributes the errors that are not nil to a field of the spec.
+func InField(field string, errs ...error) (out []error) {
 	for _, err := range errs {
 		if err != nil {
 			out = append(out, fieldError{field, err})
@@ -173,8 +207,8 @@ func inField(field string, errs ...error) (out []error) {
 	return out
 }
 
-// split returns the errors that [errors.Join] combined.
-func split(err error) []error {
+// SplitErrors returns the errors that [errors.Join] combined.
+func SplitErrors(err error) []error {
 	var joined interface{ Unwrap() []error }
 	switch {
 	case err == nil:

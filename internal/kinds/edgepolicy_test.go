@@ -1,4 +1,4 @@
-package kinds
+package kinds_test
 
 import (
 	"encoding/json"
@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/test/issuer"
 )
 
-func loadEdgePolicy(section string, files map[string]string) *Loader {
-	l := &Loader{Kinds: Builtin()}
+func loadEdgePolicy(section string, files map[string]string) *kinds.Loader {
+	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	text := header("EdgePolicy", "name: a, namespace: shop") + "spec:\n  targetRefs: [{kind: Gateway, name: public}]\n  " + section
 	l.Load("f", []byte(text), func(name string) ([]byte, error) {
 		if files[name] == "" {

@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/strictyaml"
 )
 
-// isBlank reports whether a key has no value at all, as a template leaves it for a missing input.
-func isBlank(n *yaml.Node) bool { return strictyaml.IsNull(n) && n.Value == "" }
+// IsBlank reports whether a key has no value at all, as a template leaves it for a missing input.
+func IsBlank(n *yaml.Node) bool { return strictyaml.IsNull(n) && n.Value == "" }
 
 // isEmpty reports whether a field may have been meant to have a value. An explicit null is how
 // generated files leave a field out.

@@ -1,4 +1,4 @@
-package kinds
+package kinds_test
 
 import (
 	"encoding/json"
@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 )
 
 func TestExternalServicesAreReadFromFiles(t *testing.T) {
-	load := func(spec string) *Loader {
-		l := &Loader{Kinds: Builtin()}
+	load := func(spec string) *kinds.Loader {
+		l := &kinds.Loader{Kinds: builtin.Kinds()}
 		l.Load("f", []byte(header("ExternalService", "name: a, namespace: shop")+"spec: {hosts: [a.example], "+spec+"}"), nil)
 		return l
 	}

@@ -1,10 +1,12 @@
-package kinds
+package kinds_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -81,7 +83,7 @@ func TestAChartsObjectsForGatewaysAreReadOnlyBesideOneOfOurClass(t *testing.T) {
 		chart: "[httproute/shop/a] 9",
 		chart + gatewayListening("protocol: HTTP"): "[httproute/shop/a grpcroute/shop/a tcproute/shop/a gateway/shop/a] 13",
 	} {
-		l := &Loader{Kinds: Builtin(), SkipOthers: true}
+		l := &kinds.Loader{Kinds: builtin.Kinds(), SkipOthers: true}
 		l.Load("f", []byte(text), nil)
 		if found := fmt.Sprint(l.Objects, l.Objects[0].Kind.StoredAs.ProtocolFor(l.Objects[0].Spec)); found != want || len(l.Mistakes) > 0 {
 			t.Errorf("expected %s, found %s and the mistakes %v", want, found, l.Mistakes)

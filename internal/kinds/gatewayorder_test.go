@@ -1,13 +1,15 @@
-package kinds
+package kinds_test
 
 import (
 	"slices"
 	"testing"
+
+	"github.com/federator/federator/internal/kinds/builtin"
 )
 
 // Apply writes the kinds in the order of the registry, and Delete in reverse.
 func TestPoliciesAreWrittenBeforeWhatTheyProtect(t *testing.T) {
-	all := Builtin()
+	all := builtin.Kinds()
 	position := func(name string) int { return slices.Index(all, all.Named(name)) }
 	for _, policy := range []string{"EdgePolicy", "BackendTLSPolicy"} {
 		for _, target := range []string{"Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute"} {

@@ -3,14 +3,24 @@ package kinds
 import (
 	"cmp"
 	"fmt"
+	"path"
+	"reflect"
 	"strings"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// APIVersion is the group and version of federator's own kinds, and of its CRDs.
-const APIVersion = "federator.dev/v1alpha1"
+const (
+	// APIVersion is the group and version of federator's own kinds, and of its CRDs.
+	APIVersion = "federator.dev/v1alpha1"
+	// GatewayGroup is the group of the Gateway API.
+	GatewayGroup = "gateway.networking.k8s.io"
+	// GatewayClass is the class of federator's Gateways.
+	GatewayClass = "federator"
+)
 
 // Info is the part of a [Declaration] that does not depend on the Go type.
 type Info struct {
@@ -42,9 +52,49 @@ type Info struct {
 	// Role is the lowest role that may write the kind. The default is admin. Every role may read it.
 	Role catalog.Role
 	// Protocol is the Raft protocol that every replica of every region must support before an object
-	// is written. The first write raises the region to it. The default is the protocol of StoredAs.
+	// is written. The first write raises the region to it. A new kind needs a new protocol, because older
+	// replicas would ignore its objects. Fields, if set, gives the protocol of later fields.
 	Protocol int
+	Fields   kindindex.FieldGate
+	// OnlyApplyChecks is true for a released kind whose Protocol the state machine does not know, and so must not check.
+	OnlyApplyChecks bool
+	// MaxSpec limits a spec, in bytes of JSON. The default is [catalog.MaxSpec].
+	MaxSpec int
+
+	// Kubernetes describes the resource, whose name is Plural. It is zero if the kind has none.
+	Kubernetes Resource
+	// Ingress says how ingress reads the kind. It is zero if no Gateway does.
+	Ingress IngressUse
 }
+
+// Resource is the Kubernetes side of a kind.
+type Resource struct {
+	// Component lets the replicas read the resource.
+	Component kindindex.Component
+	// CopiedAs is the kind of the replicated objects to which package objectsync copies a cluster's objects. It is
+	// stored data, and empty if that package copies nothing.
+	CopiedAs catalog.ObjectKind
+	// Only is true if the kind exists only in Kubernetes, so that no command knows it.
+	Only bool
+	// NoStatus is true if the resource has no status.
+	NoStatus bool
+	// Object is the Go type of a whole object. It is set for the kinds of the Gateway API.
+	Object reflect.Type
+}
+
+// IngressUse says which parts of ingress read the objects of a kind.
+type IngressUse int
+
+// The uses of a kind. In each, the compiler also reads the objects that operators apply.
+const (
+	// IngressProvisions is for the kinds that decide which Gateways exist, and which Secrets they may use. The ingress
+	// controller and the replicas watch them.
+	IngressProvisions IngressUse = iota + 1
+	// IngressRoutes is for the kinds that only the replicas watch.
+	IngressRoutes
+	// IngressMerges is for the policies that the compiler gets from package objectsync.
+	IngressMerges
+)
 
 // Declaration describes a kind whose spec has the Go type T. The JSON encoding of T is what the
 // client sends and the region stores. If *T has a method Limitations or Warnings, the loader
@@ -63,6 +113,12 @@ type Declaration[T any] struct {
 	// differs from the JSON encoding of T.
 	Read  func(*Document) T
 	Print func(name string, spec T) any
+
+	// Export, if set, changes a spec so that it has the same effect when it is applied later, and reports whether it did.
+	// written is the time of the object's last write.
+	Export func(spec *T, written time.Time) bool
+	// HasEnded, if set, reports whether the phase in a document's status is final; see [Object.Ended].
+	HasEnded func(phase string) bool
 }
 
 // Column is a column of the table that "federator get" prints.
@@ -76,44 +132,62 @@ type Kind struct {
 	Info
 	// Headings are those of the declared columns.
 	Headings []string
-	codec    codec
+	// Type is the Go type of the spec.
+	Type  reflect.Type
+	codec codec
 }
 
 // Declare returns the kind that d describes.
 func Declare[T any](d Declaration[T]) *Kind {
-	c := codec{newSpec: func() any { return new(T) }, required: d.Required}
-	c.validate = func(name string, spec any) []error {
-		if d.Validate == nil {
-			return nil
-		}
-		return d.Validate(name, *spec.(*T))
-	}
-	c.cells = func(spec any) (cells []string) {
-		for _, column := range d.Columns {
-			cells = append(cells, column.Value(*spec.(*T)))
-		}
-		return cells
-	}
-	if d.Read != nil {
-		c.readSpec = reader(d.Read)
-	}
-	if d.Print != nil {
-		c.printSpec = printer(d.Print)
-	}
-	var headings []string
+	k := &Kind{Info: d.Info, Type: reflect.TypeFor[T](), codec: d}
+	k.APIVersion = cmp.Or(k.APIVersion, APIVersion)
+	k.StoredAs = cmp.Or(k.StoredAs, catalog.ObjectKind(strings.ToLower(k.Name)))
+	k.Role = cmp.Or(k.Role, catalog.RoleAdmin)
+	k.MaxSpec = cmp.Or(k.MaxSpec, catalog.MaxSpec)
 	for _, column := range d.Columns {
-		headings = append(headings, column.Heading)
+		k.Headings = append(k.Headings, column.Heading)
 	}
-	return newKind(d.Info, headings, c)
+	return k
 }
 
-// newKind fills in the defaults of info.
-func newKind(info Info, headings []string, c codec) *Kind {
-	info.APIVersion = cmp.Or(info.APIVersion, APIVersion)
-	info.StoredAs = cmp.Or(info.StoredAs, catalog.ObjectKind(strings.ToLower(info.Name)))
-	info.Protocol = cmp.Or(info.Protocol, info.StoredAs.Protocol())
-	info.Role = cmp.Or(info.Role, catalog.RoleAdmin)
-	return &Kind{Info: info, Headings: headings, codec: c}
+// OfGatewayAPI completes the description of a namespaced kind of that API. older are its versions before v1.
+func (i Info) OfGatewayAPI(older ...string) Info {
+	i.APIVersion = GatewayGroup + "/v1"
+	for _, version := range older {
+		i.OlderAPIVersions = append(i.OlderAPIVersions, GatewayGroup+"/"+version)
+	}
+	i.Namespaced = true
+	i.DottedNames = true
+	return i
+}
+
+// Group returns the API group.
+func (k *Kind) Group() string { return groupOf(k.APIVersion) }
+
+// Versions returns the API versions without their group, in order of preference.
+func (k *Kind) Versions() (versions []string) {
+	for _, apiVersion := range append([]string{k.APIVersion}, k.OlderAPIVersions...) {
+		versions = append(versions, path.Base(apiVersion))
+	}
+	return versions
+}
+
+// Entries returns what package kindindex holds of the kind, by the names under which its objects are stored.
+func (k *Kind) Entries() map[string]kindindex.Entry {
+	entries := map[string]kindindex.Entry{}
+	entry := kindindex.Entry{Kind: traffic.Kind(k.Name), Protocol: k.Protocol, Fields: k.Fields}
+	if copied := entry; k.Kubernetes.CopiedAs != "" {
+		copied.Protocol = max(k.Protocol, traffic.Protocol) // which came with the copies
+		entries[string(k.Kubernetes.CopiedAs)] = copied
+	}
+	if k.MaxSpec != catalog.MaxSpec {
+		entry.MaxSpec = k.MaxSpec
+	}
+	entry.Ingress = k.Ingress != 0
+	if k.Protocol != 0 && !k.OnlyApplyChecks || k.Fields != nil {
+		entries[string(k.StoredAs)] = entry
+	}
+	return entries
 }
 
 // Check decodes a spec strictly and validates it. It returns the canonical JSON of the spec.
@@ -151,4 +225,10 @@ func (k *Kind) checkName(name string) error {
 		return fmt.Errorf("expected a name without '/', found %q: a %s has no namespace", name, k.Name)
 	}
 	return nil
+}
+
+// NamespaceOf returns the first part of NAMESPACE/NAME.
+func NamespaceOf(name string) string {
+	namespace, _, _ := strings.Cut(name, "/")
+	return namespace
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/federator/federator/strictyaml"
 )
 
-// decodeKubernetes reads the spec into a type of a Kubernetes API. As in an API server, a null is an
+// DecodeKubernetes reads the spec into a type of a Kubernetes API. As in an API server, a null is an
 // absent field, and a field without "omitempty" is required. The exception is a "weight:" without
 // a value, whose default of 1 would silently change a split.
-func (d *Document) decodeKubernetes(into any) {
+func (d *Document) DecodeKubernetes(into any) {
 	d.kubernetesValue(d.Spec, "spec", reflect.ValueOf(into).Elem())
 }
 
@@ -40,7 +40,7 @@ func (d *Document) kubernetesValue(n *yaml.Node, at string, to reflect.Value) {
 			to.SetMapIndex(reflect.ValueOf(key).Convert(to.Type().Key()), reflect.ValueOf(value).Convert(to.Type().Elem()))
 		}
 	case reflect.String:
-		to.SetString(d.longText(n, at))
+		to.SetString(d.LongText(n, at))
 	case reflect.Bool:
 		to.SetBool(d.Bool(n, at))
 	default:
@@ -66,7 +66,7 @@ func (d *Document) kubernetesFields(to reflect.Value) (fields []strictyaml.Field
 			fields = append(fields, strictyaml.Required(name, func(n *yaml.Node, at string) { d.kubernetesValue(n, at, to.Field(i)) }))
 		default:
 			fields = append(fields, strictyaml.Optional(name, func(n *yaml.Node, at string) {
-				if !strictyaml.IsNull(n) || name == "weight" && isBlank(n) {
+				if !strictyaml.IsNull(n) || name == "weight" && IsBlank(n) {
 					d.kubernetesValue(n, at, to.Field(i))
 				}
 			}))

@@ -13,7 +13,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/specsize"
 	"github.com/federator/federator/internal/yamlinput"
 	"github.com/federator/federator/source/file"
 	"github.com/federator/federator/strictyaml"
@@ -180,8 +179,8 @@ func (in *input) document(root *yaml.Node) {
 		kind:       kind,
 		shortForm:  shortForm,
 		namespace:  in.Namespace,
-		readFile:   in.readFile,
-		noGateways: in.skipGateways,
+		ReadFile:   in.readFile,
+		NoGateways: in.skipGateways,
 	}
 	d.readHeader(root)
 	var spec any
@@ -199,6 +198,16 @@ func (in *input) document(root *yaml.Node) {
 	for _, w := range d.warnings {
 		in.Warnings = append(in.Warnings, Problem{in.path, w.Line, w.Reason})
 	}
+}
+
+// endedIn returns [Object.Ended] for a document that "federator get" or "kubectl get" has printed.
+func endedIn(kind *Kind, root *yaml.Node) string {
+	for _, field := range []string{"reason", "phase"} {
+		if n := strictyaml.ValueOf(strictyaml.ValueOf(root, "status"), field); n != nil && kind.codec.hasEnded(n.Value) {
+			return n.Value
+		}
+	}
+	return ""
 }
 
 // kindOf returns the kind of a document, or records why it has none.
@@ -254,8 +263,8 @@ func (in *input) add(o Object, spec any) (_ Object, added bool) {
 		in.fail(o.Line, "%s: metadata.cluster is %q, but --cluster is %q", o, strictyaml.Clip(o.Cluster), in.Cluster)
 	case hasNamespace && in.Namespace != "" && namespace != in.Namespace:
 		in.fail(o.Line, "%s is in the namespace %q, but --namespace is %q", o, namespace, in.Namespace)
-	case !o.Kind.PerCluster && len(o.Spec) > specsize.Of(string(o.Kind.StoredAs)):
-		in.fail(o.Line, "%s: the spec has %d bytes as JSON, and the limit is %d", o, len(o.Spec), specsize.Of(string(o.Kind.StoredAs)))
+	case !o.Kind.PerCluster && len(o.Spec) > o.Kind.MaxSpec:
+		in.fail(o.Line, "%s: the spec has %d bytes as JSON, and the limit is %d", o, len(o.Spec), o.Kind.MaxSpec)
 	case in.full:
 	case len(in.Objects) == MaxObjects || in.size+len(o.Spec) > MaxBytes:
 		in.full = true

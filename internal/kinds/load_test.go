@@ -1,4 +1,4 @@
-package kinds
+package kinds_test
 
 import (
 	"fmt"
@@ -10,18 +10,20 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
-func load(text string) *Loader {
-	l := &Loader{Kinds: Builtin()}
+func load(text string) *kinds.Loader {
+	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("f", []byte(text), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
 	return l
 }
 
 // header is the first three lines of a document.
 func header(kind, metadata string) string {
-	return fmt.Sprintf("apiVersion: %s\nkind: %s\nmetadata: {%s}\n", APIVersion, kind, metadata)
+	return fmt.Sprintf("apiVersion: %s\nkind: %s\nmetadata: {%s}\n", kinds.APIVersion, kind, metadata)
 }
 
 // specs returns the name and the spec of each object of a valid file.
@@ -132,11 +134,11 @@ func TestFilesAreReadAsEditorsSaveThem(t *testing.T) {
 
 func TestTheNumberAndSizeOfObjectsAreLimited(t *testing.T) {
 	var many strings.Builder
-	for i := range MaxObjects + 2 {
+	for i := range kinds.MaxObjects + 2 {
 		fmt.Fprintf(&many, "- {name: a/s%d, headless: true}\n", i)
 	}
-	if l := load("services:\n" + many.String()); len(l.Mistakes) != 1 || len(l.Objects) != MaxObjects {
-		t.Errorf("expected %d objects and one mistake, found %d and %v", MaxObjects, len(l.Objects), l.Mistakes)
+	if l := load("services:\n" + many.String()); len(l.Mistakes) != 1 || len(l.Objects) != kinds.MaxObjects {
+		t.Errorf("expected %d objects and one mistake, found %d and %v", kinds.MaxObjects, len(l.Objects), l.Mistakes)
 	}
 	large := header("MTLSPolicy", "name: a, namespace: b") + "spec: {callers: [" + strings.Repeat("a/b,", catalog.MaxSpec/4) + "]}"
 	if l := load(large); len(l.Mistakes) != 1 || !strings.Contains(l.Mistakes[0].Reason, "the limit is 65536") {
@@ -145,7 +147,7 @@ func TestTheNumberAndSizeOfObjectsAreLimited(t *testing.T) {
 }
 
 func TestNoTwoKindsShareAName(t *testing.T) {
-	registry, stored := Builtin(), map[catalog.ObjectKind]bool{}
+	registry, stored := builtin.Kinds(), map[catalog.ObjectKind]bool{}
 	for _, k := range registry {
 		for _, word := range append([]string{k.Name, k.Plural}, k.Aliases...) {
 			if found, err := registry.Lookup(word); found != k {

@@ -1,4 +1,4 @@
-package kinds
+package kinds_test
 
 import (
 	"fmt"

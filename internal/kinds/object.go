@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -31,6 +32,16 @@ type Object struct {
 
 // String returns the kind and the name, such as "exportrule/payments".
 func (o Object) String() string { return o.Kind.Ref(o.Name) }
+
+// Exported returns the object in a form that has the same effect when it is applied later, or to
+// another federation. written is the time of its last write, and phase the reason of its status.
+func (o Object) Exported(written time.Time, phase string) (_ Object, err error) {
+	if o.Kind.codec.hasEnded(phase) {
+		o.Ended = phase
+	}
+	o.Spec, err = o.Kind.codec.export(o.Spec, written)
+	return o, err
+}
 
 // FileSpec returns the spec as JSON, in the form that files use.
 func (o Object) FileSpec() (json.RawMessage, error) {

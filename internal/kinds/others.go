@@ -5,9 +5,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/strictyaml"
 )
@@ -79,16 +78,16 @@ func hasOwnGateway(root *yaml.Node) bool {
 		return false
 	}
 	class := strictyaml.ValueOf(spec, "gatewayClassName")
-	return class != nil && class.Value == ingress.ClassName
+	return class != nil && class.Value == GatewayClass
 }
 
 // skipsIngressObject reports whether an object of a kind that only Gateways read is left to another controller.
 func (in *input) skipsIngressObject(root *yaml.Node) bool {
 	name, version := strictyaml.ValueOf(root, "kind"), strictyaml.ValueOf(root, "apiVersion")
-	if !in.SkipOthers || name == nil || version == nil || groupOf(version.Value) != gateway.GroupName {
+	if !in.SkipOthers || name == nil || version == nil || groupOf(version.Value) != GatewayGroup {
 		return false
 	}
-	if kind := in.Kinds.Named(name.Value); kind == nil || kind.Protocol != traffic.IngressProtocol {
+	if kind := in.Kinds.Named(name.Value); kind == nil || kind.Kubernetes.Component != kindindex.Ingress {
 		return false
 	}
 	return in.skipGateways || traffic.Kind(name.Value) == traffic.Gateway && !hasOwnGateway(root)

@@ -6,22 +6,25 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/locality"
 )
 
-func resolutionPolicy() *Kind {
+// ResolutionPolicyKind declares the kind ResolutionPolicy.
+func ResolutionPolicyKind() *Kind {
 	return Declare(Declaration[catalog.Policy]{
 		Info: Info{
 			Name: KindResolutionPolicy, Plural: "resolutionpolicies", Aliases: []string{"policy", "policies", "respol"}, ShortForm: "Policy",
 			Namespaced: true, GlobalName: catalog.DefaultPolicy, StoredAs: catalog.KindPolicy, Role: catalog.RoleOperator,
+			Fields: kindindex.FixedOrder, Kubernetes: Resource{Component: kindindex.Core}, // package intents reads it
 		},
 		Validate: locality.ValidatePolicy,
 		Read:     readPolicy,
 		Print:    printPolicy,
 		Columns: []Column[catalog.Policy]{
-			{"REGION ORDER", func(p catalog.Policy) string { return commas(p.RegionOrder, "") }},
-			{"WEIGHTS", func(p catalog.Policy) string { return commas(pairs(p.Weights), "") }},
-			{"FAILOVER REGIONS", func(p catalog.Policy) string { return commas(p.FailoverRegions, "all") }},
+			{"REGION ORDER", func(p catalog.Policy) string { return Commas(p.RegionOrder, "") }},
+			{"WEIGHTS", func(p catalog.Policy) string { return Commas(Pairs(p.Weights), "") }},
+			{"FAILOVER REGIONS", func(p catalog.Policy) string { return Commas(p.FailoverRegions, "all") }},
 		},
 	})
 }
@@ -65,17 +68,17 @@ func readPolicy(d *Document) catalog.Policy {
 	if namespace, _, ok := strings.Cut(d.Name, "/"); ok && s.Service != "" {
 		d.Name = namespace + "/" + s.Service
 	} else if s.Service != "" {
-		d.Fail(locate(d.Spec, []string{"service"}), "spec.service: a policy for one service requires metadata.namespace")
+		d.Fail(Locate(d.Spec, []string{"service"}), "spec.service: a policy for one service requires metadata.namespace")
 	}
 	for _, o := range s.RegionOrderFrom {
 		if _, repeated := p.RegionOrderFrom[o.From]; repeated || o.Order == nil {
-			d.Fail(locate(d.Spec, []string{"regionOrderFrom"}), "spec.regionOrderFrom: expected one entry with an order for %q", o.From)
+			d.Fail(Locate(d.Spec, []string{"regionOrderFrom"}), "spec.regionOrderFrom: expected one entry with an order for %q", o.From)
 		}
 		p.RegionOrderFrom[o.From] = o.Order
 	}
 	for _, w := range s.Weights {
 		if _, repeated := p.Weights[w.Place]; repeated || w.Weight == nil {
-			d.Fail(locate(d.Spec, []string{"weights"}), "spec.weights: expected one entry with a weight for %q", w.Place)
+			d.Fail(Locate(d.Spec, []string{"weights"}), "spec.weights: expected one entry with a weight for %q", w.Place)
 			continue
 		}
 		p.Weights[w.Place] = *w.Weight

@@ -14,18 +14,12 @@ var ErrUnknown = errors.New("unknown kind")
 // it refers to, and objects are deleted in the reverse order.
 type Registry []*Kind
 
-// Builtin returns the kinds that federator serves.
-func Builtin() Registry {
-	return slices.Concat(
-		Registry{regionTrust(), trustDomain(), exportRule(), staticService(), drillGate()},
-		Registry{resolutionPolicy(), mtlsPolicy(), accessPolicy(), drillSchedule()},
-		// A policy is written before the routes that it protects, and deleted after them.
-		Registry{edgePolicy(), backendTLSPolicy(), ingressGateway(), listenerSet()},
-		trafficKinds(),
-		Registry{tlsRoute(), tcpRoute()},
-		Registry{externalService(), egressPolicy()},
-		Registry{activeBackend(), rollout(), maintenanceKind()},
-	)
+// DeclaredByTest is added to the built-in kinds. Only package kindtest sets it.
+var DeclaredByTest Registry
+
+// Where returns the kinds for which a condition holds.
+func (r Registry) Where(holds func(*Kind) bool) Registry {
+	return slices.DeleteFunc(slices.Clone(r), func(k *Kind) bool { return !holds(k) })
 }
 
 // Named returns the kind whose [Info.Name] is name, or nil.

@@ -1,4 +1,4 @@
-package kinds
+package kinds_test
 
 import (
 	"fmt"
@@ -7,6 +7,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 )
 
 const (
@@ -58,7 +61,7 @@ func TestFilesAreReadAsKubectlReadsThem(t *testing.T) {
 }
 
 func TestObjectsMayShareAnInlineCA(t *testing.T) {
-	const item = "- {apiVersion: " + APIVersion + ", kind: StaticService, metadata: {name: %s, namespace: shop}, spec: %s}\n"
+	const item = "- {apiVersion: " + kinds.APIVersion + ", kind: StaticService, metadata: {name: %s, namespace: shop}, spec: %s}\n"
 	l := load("kind: List\nitems:\n" + fmt.Sprintf(item, "a", "&s {ports: [{port: 80}], check: {https: {ca: [wrong]}}}") + fmt.Sprintf(item, "b", "*s"))
 	if found := fmt.Sprint(l.Mistakes); strings.Count(found, "spec.check.ca: expected text, found a list") != 2 {
 		t.Errorf("expected both objects to read the same field, found %s", found)
@@ -105,7 +108,7 @@ func TestTheDefaultNamespace(t *testing.T) {
 		header("ResolutionPolicy", "name: a, namespace: other") + "spec: {}": `is in the namespace "other", but --namespace is "shop"`,
 		"services: [{name: other/a, headless: true}]":                        `is in the namespace "other", but --namespace is "shop"`,
 	} {
-		l := &Loader{Kinds: Builtin(), Namespace: "shop"}
+		l := &kinds.Loader{Kinds: builtin.Kinds(), Namespace: "shop"}
 		l.Load("f", []byte(text), nil)
 		if found := fmt.Sprint(l.Objects, l.Mistakes); !strings.Contains(found, want) {
 			t.Errorf("expected %q, found %s in:\n%s", want, found, text)
@@ -134,7 +137,7 @@ func TestOnlyObjectsForKubernetesAreSkipped(t *testing.T) {
 		"apiVersion: gateway.networking.k8s.io/v1\nkind: HttpRoute":             false,
 		"kind: Deployment": false,
 	} {
-		l := &Loader{Kinds: Builtin(), SkipOthers: true}
+		l := &kinds.Loader{Kinds: builtin.Kinds(), SkipOthers: true}
 		l.Load("f", []byte(text), nil)
 		if (l.Skipped == 1) != skipped || (len(l.Mistakes) == 0) != skipped {
 			t.Errorf("expected skipped to be %v, found %v and the mistakes %v in:\n%s", skipped, l.SkippedKinds, l.Mistakes, text)

@@ -1,11 +1,16 @@
-package kinds
+package kinds_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/policy/gatewayapi"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // gatewayHeader is the first four lines of a document.
@@ -164,7 +169,7 @@ var routeMistakes = map[string]string{
 }
 
 // withoutName returns a problem without the name of its object.
-func withoutName(p Problem) string {
+func withoutName(p kinds.Problem) string {
 	if _, reason, found := strings.Cut(p.Reason, "/shop/checkout.v2: "); found {
 		p.Reason = reason
 	}
@@ -229,4 +234,24 @@ func FuzzLoadRoute(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(checkRoundTrip)
+}
+
+func TestAGatewayReadsAStoredRouteAsItReadsTheDocument(t *testing.T) {
+	cors := withFilter("{type: CORS, cors: {allowOrigins: ['https://a.example']}}")
+	for _, text := range []string{fullHTTPRoute, fullGRPCRoute, cors} {
+		text = strings.Replace(text, "[{group: '', kind: Service, name: checkout}]", "[{name: public}]\n  hostnames: [shop.example]", 1)
+		l := load(text)
+		var stored traffic.Route
+		if len(l.Objects) != 1 || json.Unmarshal(l.Objects[0].Spec, &stored) != nil {
+			t.Fatalf("expected one route, found %v", l.Mistakes)
+		}
+		kind := traffic.Kind(l.Objects[0].Kind.Name)
+		want := gatewayapi.HTTPRouteOfGateway("shop", new(gatewayapi.HTTPRouteSpec("shop", &stored)))
+		if kind == traffic.GRPCRoute {
+			want = gatewayapi.GRPCRouteOfGateway("shop", new(gatewayapi.GRPCRouteSpec("shop", &stored)))
+		}
+		if diff := cmp.Diff(want, gatewayapi.StoredRouteOfGateway(kind, &stored)); diff != "" || len(want.Rules) == 0 {
+			t.Errorf("%d rules: %s", len(want.Rules), diff)
+		}
+	}
 }

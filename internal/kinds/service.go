@@ -86,7 +86,8 @@ type endpoint struct {
 	ID string `json:"id,omitempty"`
 }
 
-func staticService() *Kind {
+// StaticServiceKind declares the kind StaticService.
+func StaticServiceKind() *Kind {
 	return Declare(Declaration[Service]{
 		Info: Info{Name: KindStaticService, Plural: "staticservices", Namespaced: true, PerCluster: true, Role: catalog.RoleOperator},
 		Read: readService,
@@ -96,7 +97,7 @@ func staticService() *Kind {
 				for _, p := range s.Ports {
 					ports = append(ports, fmt.Sprintf("%d/%s", p.Number, p.Protocol))
 				}
-				return commas(ports, "")
+				return Commas(ports, "")
 			}},
 			{"ENDPOINTS", func(s Service) string { return strconv.Itoa(len(s.Endpoints)) }},
 		},

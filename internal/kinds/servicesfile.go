@@ -59,7 +59,7 @@ func readService(d *Document) Service {
 		if path == inlineCA {
 			return []byte(ca), nil
 		}
-		return d.readFile(path)
+		return d.ReadFile(path)
 	})
 	for _, m := range mistakes {
 		d.Fail(&yaml.Node{Line: m.Line}, "%s", strings.Replace(m.Reason, "services[0]", "spec", 1))
@@ -81,7 +81,7 @@ func (d *Document) withCAFile() (fields []*yaml.Node, ca string) {
 	for _, probe := range copyAt(fields, check).Content {
 		for i := 0; probe.Kind == yaml.MappingNode && i+1 < len(probe.Content); i += 2 {
 			if key, value := probe.Content[i], probe.Content[i+1]; key.Value == "ca" {
-				ca = d.longText(value, "spec.check.ca")
+				ca = d.LongText(value, "spec.check.ca")
 				key.Value, *value = "caFile", yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: inlineCA, Line: value.Line}
 			}
 		}

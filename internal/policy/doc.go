@@ -1,4 +1,4 @@
-// Package policy is the folder of routes and policies, as plain values and pure functions. It has no code of its own.
+// Package policy declares the kinds of routes and policies. The packages below it have them as plain values and pure functions.
 //
 //	Gateway API ─> gatewayapi ─┐                 ┌─> traffic.Merge ─> catalog.Service.Traffic ─> what callers do
 //	YAML, CRDs ─> kinds ───────┴─> stored object ┴─> access, traffic ─> serverport ─> what a server enforces

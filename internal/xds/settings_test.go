@@ -19,6 +19,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	declared "github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
+	policies "github.com/federator/federator/internal/policy"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/ir"
@@ -43,7 +45,7 @@ type settingPlace struct {
 func settingDocument(kind, object, spec string) string {
 	namespace, name, _ := strings.Cut(object, "/")
 	const format = "---\n{apiVersion: %s, kind: %s, metadata: {name: %s, namespace: %q}, spec: %s}\n"
-	return fmt.Sprintf(format, declared.Builtin().Named(kind).APIVersion, kind, name, namespace, spec)
+	return fmt.Sprintf(format, builtin.Kinds().Named(kind).APIVersion, kind, name, namespace, spec)
 }
 
 func settingPlaces() []settingPlace {
@@ -106,7 +108,7 @@ func settingPlaces() []settingPlace {
 			name: "a service", kind: "AccessPolicy", fields: reflect.TypeFor[access.Policy](), spec: `{deny: [{callers: [a/*], paths: [/a]}]}`, refuses: references,
 			prepare: func(r *replica) { r.require("n/s00000", "{}") },
 		},
-		{name: "a service", kind: "MTLSPolicy", fields: reflect.TypeFor[declared.MTLS](), spec: `{}`},
+		{name: "a service", kind: "MTLSPolicy", fields: reflect.TypeFor[policies.MTLS](), spec: `{}`},
 		{name: "a service", kind: "ResolutionPolicy", fields: reflect.TypeFor[catalog.Policy](), spec: `{regionOrder: [east]}`, prepare: withThreeRegions},
 	}
 }
@@ -200,7 +202,7 @@ func (p settingPlace) try(t *testing.T, spec mapping) (o outcome) {
 	if object == "" {
 		object = "n/s00000"
 	}
-	l := &declared.Loader{Kinds: declared.Builtin()}
+	l := &declared.Loader{Kinds: builtin.Kinds()}
 	noFiles := func(string) ([]byte, error) { return nil, fs.ErrNotExist }
 	l.Load("document", []byte(settingDocument(p.kind, object, ir.AsJSON(spec))), noFiles)
 	for _, warning := range l.Warnings {
@@ -277,7 +279,7 @@ func withThreeRegions(r *replica) {
 // store writes an object as the operator's server does.
 func (r *replica) store(o declared.Object) {
 	spec := o.Spec
-	if o.Kind.Name == declared.KindMTLSPolicy { // which is stored with the numbers of its ports
+	if o.Kind.Name == "MTLSPolicy" { // which is stored with the numbers of its ports
 		spec = regexp.MustCompile(`"(\d+)"([\],}])`).ReplaceAll(spec, []byte("$1$2"))
 	}
 	r.put(catalog.Record{Object: &catalog.Object{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	declared "github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kube/kubenames"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -23,7 +24,7 @@ import (
 const tenant = "team"
 
 func (r *replica) applyDocuments(documents ...string) (mistakes int) {
-	l := &declared.Loader{Kinds: declared.Builtin()}
+	l := &declared.Loader{Kinds: builtin.Kinds()}
 	l.Load("documents", []byte(strings.Join(documents, "")), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
 	for _, o := range l.Objects {
 		r.store(o)

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/specsize"
+	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -158,7 +158,7 @@ func ObjectFromPB(p *pb.Object) (*catalog.Object, error) {
 			HLC:        p.GetVersion().GetHlc(),
 			Region:     f.label("version.region", p.GetVersion().GetRegion()),
 		},
-		Spec:    f.blob("spec", p.GetSpec(), specsize.Of(p.GetKind())),
+		Spec:    f.blob("spec", p.GetSpec(), kindindex.MaxSpec(p.GetKind())),
 		Deleted: p.GetDeleted(),
 		Actor:   f.text("actor", p.GetActor(), maxText),
 	}

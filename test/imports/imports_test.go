@@ -20,7 +20,7 @@ const (
 		internal/signals/... internal/rollout/... internal/drillrun internal/explain/... internal/ui/... `
 	// values are the types and pure functions of policies and features that the stages of the core work with.
 	values = ` internal/policy/... internal/rollout/canary internal/machine/maintenance internal/machine/hostnames
-		internal/ingress/publiczone internal/specsize `
+		internal/ingress/publiczone internal/kinds/kindindex `
 	// serving answers clients from the catalog.
 	serving = " dns kube/imports internal/follow internal/xds/... "
 	// writing decides what the catalog holds.
@@ -56,7 +56,7 @@ var rules = []rule{
 		reason: "utilities know nothing of services",
 	},
 	{
-		from: values + "federation/catalog/... locality/...", exceptFrom: "internal/policy/policycheck",
+		from: values + "federation/catalog/... locality/...", exceptFrom: "internal/policy internal/policy/policycheck",
 		to: "...", exceptTo: utilities + values + "federation/catalog locality strictyaml",
 		reason: "the catalog, resolution and the values that they work with do no I/O",
 	},

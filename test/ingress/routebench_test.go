@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
@@ -81,7 +82,7 @@ func (g *routedGateway) route(n int) string {
 }
 
 func (g *routedGateway) request(documents string) *kindspb.ChangeRequest {
-	l := &kinds.Loader{Kinds: kinds.Builtin()}
+	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("routes.yaml", []byte(documents), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
 	if len(l.Mistakes) > 0 {
 		g.t.Fatal(l.Mistakes)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/test/await"
 )
 
@@ -205,7 +206,7 @@ func TestAChangeOfAWellKnownHeaderTakesEffectOrIsReported(t *testing.T) {
 
 // reported is true if a document is invalid, or if a warning says that a part of it is ignored.
 func reported(document string) bool {
-	l := &kinds.Loader{Kinds: kinds.Builtin()}
+	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("route", []byte(document), nil)
 	return len(l.Mistakes) > 0 || slices.ContainsFunc(l.Warnings, func(w kinds.Problem) bool { return strings.Contains(w.Reason, ": ignored") })
 }

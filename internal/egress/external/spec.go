@@ -9,8 +9,6 @@ import (
 const (
 	// Kind is the kind in files and in Kubernetes.
 	Kind traffic.Kind = "ExternalService"
-	// Plural names its Kubernetes resource.
-	Plural = "externalservices"
 	// Region is the region and the cluster of every external service in load reports and access logs.
 	Region = "external"
 )

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -129,20 +129,8 @@ func differences(old, next []*catalog.Object, changed func(catalog.ObjectKey, *c
 
 // KindOf returns the kind of an operator's replicated object, or false if no Gateway reads it.
 func KindOf(storedAs catalog.ObjectKind) (traffic.Kind, bool) {
-	switch storedAs {
-	case "ingressgateway":
-		return Gateway, true
-	case catalog.KindGateway: // between networks
-		return "", false
-	}
-	kinds := [...]traffic.Kind{
-		traffic.HTTPRoute, traffic.GRPCRoute, TLSRoute, TCPRoute, ListenerSet,
-		traffic.ReferenceGrant, traffic.TrafficPolicy, BackendTLSPolicy, EdgePolicy,
-	}
-	if i := slices.IndexFunc(kinds[:], func(k traffic.Kind) bool { return strings.EqualFold(string(k), string(storedAs)) }); i >= 0 {
-		return kinds[i], true
-	}
-	return "", false
+	entry := kindindex.Stored[string(storedAs)]
+	return entry.Kind, entry.Ingress
 }
 
 // add puts the change of one replicated object into a batch. o is nil if it is gone.
@@ -157,7 +145,10 @@ func add(batch *Batch, stored catalog.ObjectKey, o *catalog.Object) {
 	case o == nil || o.Deleted:
 		batch.Delete = append(batch.Delete, key)
 	case kind == EdgePolicy:
-		batch.Policies = append(batch.Policies, edgePolicy(key, o))
+		policy := edgepolicy.Decode(traffic.Origin{Kind: kind, Namespace: key.Namespace, Name: key.Name.Name}, o.Spec)
+		policy.Region = o.Version.Region
+		policy.WrittenAt = writtenAt(o)
+		batch.Policies = append(batch.Policies, policy)
 	case kind == traffic.TrafficPolicy:
 		batch.Policies = append(batch.Policies, decodeTraffic(o))
 	default:
@@ -175,24 +166,11 @@ func decodeTraffic(o *catalog.Object) *traffic.Object {
 	return traffic.Decode(traffic.Stored{Kind: string(o.Kind), Name: o.Name, Region: o.Version.Region, WrittenAt: writtenAt(o), Spec: o.Spec})
 }
 
-// edgePolicy makes a policy invalid if it has a field of a later release, which may restrict something.
-func edgePolicy(key Key, o *catalog.Object) *traffic.Object {
-	spec := &edgepolicy.Policy{}
-	policy := &traffic.Object{
-		Origin:    traffic.Origin{Kind: key.Kind, Namespace: key.Namespace, Name: key.Name.Name},
-		Region:    o.Version.Region,
-		WrittenAt: writtenAt(o),
-		Spec:      spec,
-	}
-	decoder := json.NewDecoder(strings.NewReader(string(o.Spec)))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(spec); err != nil {
-		policy.Invalid = "it cannot be decoded: " + err.Error()
-		var known struct{ TargetRefs []edgepolicy.TargetRef }
-		_ = json.Unmarshal(o.Spec, &known) // without targets, it protects nothing that could fail
-		spec.TargetRefs = known.TargetRefs
-	}
-	return policy
+// storedRoute is an operator's HTTPRoute or GRPCRoute, which is stored in its converted form.
+type storedRoute struct {
+	metav1.ObjectMeta
+	kind  traffic.Kind
+	route traffic.Route
 }
 
 // gatewayObject returns nil for a route without a Gateway. The store validates whatever could be decoded.
@@ -215,11 +193,7 @@ func gatewayObject(key Key, o *catalog.Object) metav1.Object {
 	if !traffic.ConcernsGateways(string(o.Kind), o.Spec) {
 		return nil
 	}
-	route := decode[traffic.Route](o)
-	if key.Kind == traffic.GRPCRoute {
-		return &gateway.GRPCRoute{ObjectMeta: meta, Spec: gatewayapi.GRPCRouteSpec(key.Namespace, &route)}
-	}
-	return &gateway.HTTPRoute{ObjectMeta: meta, Spec: gatewayapi.HTTPRouteSpec(key.Namespace, &route)}
+	return &storedRoute{meta, key.Kind, decode[traffic.Route](o)}
 }
 
 // decode returns the zero spec, which has no effect, for one that cannot be read.

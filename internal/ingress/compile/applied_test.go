@@ -25,10 +25,13 @@ func TestOnlyTheDifferencesOfTwoListsAreRead(t *testing.T) {
 
 func TestAnEdgePolicyOfALaterReleaseIsInvalidAndKeepsItsTargets(t *testing.T) {
 	var batch Batch
-	o := appliedObject("edgepolicy", "shop/a", `{"later":{},"targetRefs":[{"kind":"Gateway","name":"public"}]}`)
+	o := appliedObject("edgepolicy", "shop/a", `{"later":{},"apiKeys":{"sources":[{"secret":"a"}]},"targetRefs":[{"kind":"Gateway","name":"public"}]}`)
 	add(&batch, o.ObjectKey, o)
 	if p := batch.Policies[0]; p.Invalid == "" || len(p.Spec.(*edgepolicy.Policy).TargetRefs) != 1 {
 		t.Errorf("found %+v", p)
+	}
+	if secrets := batch.Policies[0].Spec.(*edgepolicy.Policy).Secrets(); len(secrets) > 0 {
+		t.Errorf("expected nothing but the targets, found the Secrets %q", secrets)
 	}
 }
 

@@ -70,6 +70,8 @@ func (s *Source) newObject(from metav1.Object) *object {
 		o.key.Kind, o.value = traffic.HTTPRoute, &from.Spec
 	case *gateway.GRPCRoute:
 		o.key.Kind, o.value = traffic.GRPCRoute, &from.Spec
+	case *storedRoute:
+		o.key.Kind, o.value = from.kind, &from.route
 	case *gateway.TLSRoute:
 		o.key.Kind, o.value = TLSRoute, &from.Spec
 	case *gateway.TCPRoute:

@@ -19,7 +19,8 @@ import (
 // Report is the status of an object in words, for the command line.
 type Report struct {
 	Origin traffic.Origin
-	// Spec points to the spec of the Gateway API's object, or to the [traffic.Object] of a policy.
+	// Spec points to the spec of the Gateway API's object, to the [traffic.Route] that an operator has applied, or to the
+	// [traffic.Object] of a policy.
 	Spec any
 	// Reason is [traffic.Accepted] if the object takes effect anywhere.
 	Reason   traffic.Reason
@@ -49,6 +50,8 @@ func (r *Report) Concerns(host string, port uint16) bool {
 		hostnames = spec.Hostnames
 	case *gateway.TLSRouteSpec:
 		hostnames = spec.Hostnames
+	case *traffic.Route:
+		return len(spec.Hostnames) == 0 || slices.ContainsFunc(spec.Hostnames, func(name string) bool { return ingress.Covers(name, host) })
 	case *gateway.TCPRouteSpec:
 	default:
 		return false

@@ -73,6 +73,8 @@ func parentRefs(o *object) []gateway.ParentReference {
 		return spec.ParentRefs
 	case *gateway.GRPCRouteSpec:
 		return spec.ParentRefs
+	case *traffic.Route:
+		return gatewayapi.ParentRefs(o.key.Namespace, spec)
 	case *gateway.TLSRouteSpec:
 		return spec.ParentRefs
 	}
@@ -85,6 +87,8 @@ func convert(o *object) gatewayapi.GatewayRoute {
 		return gatewayapi.HTTPRouteOfGateway(o.key.Namespace, spec)
 	case *gateway.GRPCRouteSpec:
 		return gatewayapi.GRPCRouteOfGateway(o.key.Namespace, spec)
+	case *traffic.Route:
+		return gatewayapi.StoredRouteOfGateway(o.key.Kind, spec)
 	case *gateway.TLSRouteSpec:
 		return gatewayapi.TLSRoute(o.key.Namespace, spec)
 	}

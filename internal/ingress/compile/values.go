@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -17,7 +18,7 @@ const (
 	TLSRoute                      = traffic.TLSRoute
 	TCPRoute                      = traffic.TCPRoute
 	BackendTLSPolicy traffic.Kind = "BackendTLSPolicy"
-	EdgePolicy       traffic.Kind = "EdgePolicy"
+	EdgePolicy                    = edgepolicy.Kind
 )
 
 // Key identifies an object of a [Source]. A GatewayClass has no namespace.

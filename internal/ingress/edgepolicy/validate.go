@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -93,7 +94,7 @@ func (p *Policy) Validate() []error {
 }
 
 func (c *checker) target(at string, t TargetRef) {
-	switch group := traffic.GatewayAPI().Group; {
+	switch group := kinds.GatewayGroup; {
 	case !t.IsGateway() && t.Kind != string(traffic.HTTPRoute) && t.Kind != string(traffic.GRPCRoute):
 		c.add(at+".kind", "expected Gateway, HTTPRoute or GRPCRoute, found %.100q", t.Kind)
 	case t.Group != "" && t.Group != group:

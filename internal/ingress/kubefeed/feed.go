@@ -12,6 +12,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -221,15 +222,15 @@ func (f *Feed) objectHandler(k Kind) cache.ResourceEventHandler {
 // set passes on a version of an object. old is nil for the first one.
 func (f *Feed) set(k Kind, old, object *unstructured.Unstructured) {
 	key := compile.Key{Kind: k.Name, Name: nameOf(object)}
-	if k.empty == nil {
-		policy, secrets := edgePolicy(f.Cluster, object)
+	if k.object == nil {
+		policy, secrets := readPolicy(f.Cluster, object)
 		if old == nil || !onlyKeySourcesDiffer(old, object) {
 			secrets = nil // its routes would be public while it waits
 		}
 		f.apply(key, generationOf(object), secrets, func() { f.Source.SetPolicy(policy) })
 		return
 	}
-	typed := k.empty()
+	typed := reflect.New(k.object).Interface().(metav1.Object)
 	withoutStatus := maps.Clone(object.Object)
 	delete(withoutStatus, "status")
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(withoutStatus, typed); err != nil {

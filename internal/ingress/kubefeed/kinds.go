@@ -1,17 +1,18 @@
 package kubefeed
 
 import (
-	"bytes"
 	"encoding/json"
 	"reflect"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -19,63 +20,41 @@ import (
 type Kind struct {
 	Name     traffic.Kind
 	Resource schema.GroupVersionResource
-	// empty returns a new object of the Gateway API. It is nil for EdgePolicy.
-	empty func() metav1.Object
-}
-
-func gatewayKind[T any, P interface {
-	*T
-	metav1.Object
-}](name traffic.Kind, version, resource string) Kind {
-	return Kind{
-		Name:     name,
-		Resource: schema.GroupVersionResource{Group: gateway.GroupName, Version: version, Resource: resource},
-		empty:    func() metav1.Object { return P(new(T)) },
-	}
+	// object is the type of an object of the Gateway API. It is nil for federator's own policy.
+	object reflect.Type
 }
 
 // GatewayKinds returns the kinds that decide which Gateways exist, and which Secrets they may use.
-func GatewayKinds() []Kind {
-	own := traffic.OwnAPI()
-	return []Kind{
-		gatewayKind[gateway.GatewayClass](compile.GatewayClass, "v1", "gatewayclasses"),
-		gatewayKind[gateway.Gateway](compile.Gateway, "v1", "gateways"),
-		gatewayKind[gateway.ListenerSet](compile.ListenerSet, "v1", "listenersets"),
-		// Releases before 1.5 lack v1, which has the same schema.
-		gatewayKind[gateway.ReferenceGrant](traffic.ReferenceGrant, "v1beta1", "referencegrants"),
-		{Name: edgepolicy.Kind, Resource: schema.GroupVersionResource{Group: own.Group, Version: own.Versions[0], Resource: edgepolicy.Plural}},
-	}
-}
+func GatewayKinds() []Kind { return kindsOf(kinds.IngressProvisions) }
 
 // AllKinds also has the routes and the policy for their backends.
-func AllKinds() []Kind {
-	return append(GatewayKinds(),
-		gatewayKind[gateway.HTTPRoute](traffic.HTTPRoute, "v1", "httproutes"),
-		gatewayKind[gateway.GRPCRoute](traffic.GRPCRoute, "v1", "grpcroutes"),
-		gatewayKind[gateway.TLSRoute](compile.TLSRoute, "v1", "tlsroutes"),
-		gatewayKind[gateway.TCPRoute](compile.TCPRoute, "v1", "tcproutes"),
-		gatewayKind[gateway.BackendTLSPolicy](compile.BackendTLSPolicy, "v1", "backendtlspolicies"))
+func AllKinds() []Kind { return append(GatewayKinds(), kindsOf(kinds.IngressRoutes)...) }
+
+// kindsOf returns the kinds of a use, with the policies after their targets.
+func kindsOf(use kinds.IngressUse) []Kind {
+	var targets, policies []Kind
+	for _, k := range builtin.All().Where(func(k *kinds.Kind) bool { return k.Ingress == use }) {
+		resource := schema.GroupVersionResource{Group: k.Group(), Version: k.Versions()[0], Resource: k.Plural}
+		kind := Kind{traffic.Kind(k.Name), resource, k.Kubernetes.Object}
+		if kind.Name == traffic.ReferenceGrant {
+			kind.Resource.Version = "v1beta1" // releases before 1.5 lack v1, which has the same schema
+		}
+		if strings.HasSuffix(k.Name, "Policy") {
+			policies = append(policies, kind)
+		} else {
+			targets = append(targets, kind)
+		}
+	}
+	return append(targets, policies...)
 }
 
-// edgePolicy keeps the targets of a policy that cannot be read, so that their requests fail.
-func edgePolicy(cluster string, object *unstructured.Unstructured) (*traffic.Object, []traffic.Name) {
-	spec := &edgepolicy.Policy{}
-	policy := &traffic.Object{
-		Origin:    traffic.Origin{Kind: edgepolicy.Kind, Cluster: cluster, Namespace: object.GetNamespace(), Name: object.GetName()},
-		CreatedAt: object.GetCreationTimestamp().UTC(),
-		Spec:      spec,
-	}
+// readPolicy also returns the Secrets that the policy names.
+func readPolicy(cluster string, object *unstructured.Unstructured) (policy *traffic.Object, secrets []traffic.Name) {
 	data, _ := json.Marshal(object.Object["spec"]) // it was decoded from JSON
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(spec); err != nil {
-		var readable struct{ TargetRefs []edgepolicy.TargetRef }
-		_ = json.Unmarshal(data, &readable) // the API server enforces their schema
-		*spec = edgepolicy.Policy{TargetRefs: readable.TargetRefs}
-		policy.Invalid = "this release of federator cannot read the policy: " + err.Error()
-	}
-	var secrets []traffic.Name
-	for _, name := range spec.Secrets() {
+	origin := traffic.Origin{Kind: edgepolicy.Kind, Cluster: cluster, Namespace: object.GetNamespace(), Name: object.GetName()}
+	policy = edgepolicy.Decode(origin, data)
+	policy.CreatedAt = object.GetCreationTimestamp().UTC()
+	for _, name := range policy.Spec.(*edgepolicy.Policy).Secrets() {
 		secrets = append(secrets, traffic.Name{Namespace: policy.Namespace, Name: name})
 	}
 	return policy, secrets

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -85,14 +86,16 @@ func (c *converter) convert(k *kind, object *unstructured.Unstructured) *item {
 	namespace := object.GetNamespace()
 	it := &item{kind: k, object: object, created: object.GetCreationTimestamp().UTC(), status: readStatus[objectStatus](object)}
 	it.origin = traffic.Origin{Kind: k.name, Cluster: c.cluster, Namespace: namespace, Name: c.storedName(namespace, object.GetName())}
-	it.key = catalog.ObjectKey{Kind: k.storedAs, Name: c.cluster + "/" + namespace + "/" + it.origin.Name}
-	k.convert(c, it)
+	it.key = catalog.ObjectKey{Kind: k.Kubernetes.CopiedAs, Name: c.cluster + "/" + namespace + "/" + it.origin.Name}
+	if it.key.Kind != "" {
+		k.convert(c, it)
+	}
 	switch {
 	case it.spec == nil:
 	case len(it.spec) > catalog.MaxSpec:
 		it.problem = &problem{reasonTooLarge, tooLarge(it.spec)}
 	default:
-		it.decoded = traffic.Decode(traffic.Stored{Kind: string(k.storedAs), Name: it.key.Name, WrittenAt: time.Now(), Spec: it.spec})
+		it.decoded = traffic.Decode(traffic.Stored{Kind: string(k.Kubernetes.CopiedAs), Name: it.key.Name, WrittenAt: time.Now(), Spec: it.spec})
 		if it.decoded != nil && it.decoded.Invalid != "" {
 			it.problem = &problem{traffic.UnsupportedValue, it.decoded.Invalid}
 		}
@@ -148,7 +151,7 @@ func invalid(errs ...error) *problem {
 
 // verbatim stores the spec of a declared kind as it is.
 func (c *converter) verbatim(it *item) {
-	spec := it.kind.name.Declared().New()
+	spec := reflect.New(it.kind.Type).Interface()
 	if err := decodeSpec(it.object, spec); err != nil {
 		it.problem = invalid(err)
 		return

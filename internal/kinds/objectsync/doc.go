@@ -2,7 +2,8 @@
 // and mTLS policies to the federation, and reports what became of them in their status. It
 // also starts the rollouts that Rollout objects declare.
 //
-// One table, in kinds.go, describes the kinds. Everything else is shared by them:
+// The kinds come from package builtin, and kinds.go has the conversions of those that need one.
+// Everything else is shared by them:
 //
 //   - The watcher starts a dynamic informer for each kind as soon as the API server serves it.
 //   - Each version of an object is converted once, to an item.

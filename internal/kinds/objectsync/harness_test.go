@@ -72,9 +72,9 @@ type conditions struct {
 }
 
 func resourceOf(name string) schema.GroupVersionResource {
-	for _, k := range append(storedKinds(), rolloutKind(), egressKind(), externalKind()) {
+	for _, k := range append(localKinds(storedKinds(), true), rolloutKind()) {
 		if string(k.name) == name {
-			return schema.GroupVersionResource{Group: k.group, Version: k.versions[0], Resource: k.resource}
+			return schema.GroupVersionResource{Group: k.Group(), Version: k.Versions()[0], Resource: k.Plural}
 		}
 	}
 	return definitions
@@ -90,7 +90,7 @@ func serviceName(s string) catalog.ServiceName {
 func scenario(t *testing.T, initially conditions, test func(*harness)) {
 	synctest.Test(t, func(t *testing.T) {
 		lists := map[schema.GroupVersionResource]string{}
-		for _, k := range append(storedKinds(), rolloutKind(), egressKind(), externalKind()) {
+		for _, k := range append(localKinds(storedKinds(), true), rolloutKind()) {
 			lists[resourceOf(string(k.name))] = string(k.name) + "List"
 		}
 		h := &harness{
@@ -287,7 +287,7 @@ func (h *harness) Served(context.Context, schema.GroupVersion) ([]string, error)
 	if h.injected().uninstalled {
 		return nil, nil
 	}
-	served := []string{egressKind().resource, externalKind().resource}
+	served := []string{"egresspolicies", "externalservices"}
 	for _, r := range Resources() {
 		served = append(served, r.Resource)
 	}

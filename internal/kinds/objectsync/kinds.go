@@ -1,26 +1,28 @@
 package objectsync
 
 import (
+	"cmp"
+	"slices"
+
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/internal/rollout"
 )
 
 // GatewayGroup is the API group of routes and ReferenceGrants.
-const GatewayGroup = "gateway.networking.k8s.io"
+const GatewayGroup = kinds.GatewayGroup
 
 // kind describes a watched resource.
 type kind struct {
-	name            traffic.Kind
-	group, resource string
-	// versions are the API versions that can be read, in order of preference.
-	versions []string
-	storedAs catalog.ObjectKind
+	*kinds.Kind
+	name traffic.Kind
 	// convert fills in an item from its object.
 	convert func(*converter, *item)
 	// localize, if set, fills in the part of a converted item that the cluster's sidecars get.
@@ -33,33 +35,68 @@ type kind struct {
 	retire func(stored []byte) []byte
 }
 
+// newKind has a case for each kind whose spec is not stored and merged as it is.
+func newKind(declared *kinds.Kind) *kind {
+	k := &kind{Kind: declared, name: traffic.Kind(declared.Name), convert: (*converter).verbatim, localize: localizeTraffic}
+	switch k.name {
+	case traffic.ReferenceGrant:
+		k.convert = (*converter).grant
+	case traffic.HTTPRoute:
+		k.convert = (*converter).httpRoute
+	case traffic.GRPCRoute:
+		k.convert = (*converter).grpcRoute
+	case traffic.TrafficPolicy:
+		k.convert = (*converter).trafficPolicy
+	case access.AccessPolicy:
+		k.convert = (*converter).accessPolicy
+		k.localize = localizeAccess
+		k.survivesCRD = true
+	case access.MTLSPolicy:
+		k.convert = (*converter).mtlsPolicy
+		k.localize = localizeMTLS
+		k.volatile = true
+		k.retire = retireMTLS
+	case egress.Kind:
+		k.localize = localizeEgress
+	case external.Kind:
+		k.localize = localizeExternal
+	}
+	return k
+}
+
 func (k *kind) isRoute() bool { return k.name.Is(traffic.CategoryRoute) }
 
+// kindsWhere returns the kinds that [traffic.Merge] reads, in which routes come before policies, and then the others by name.
+func kindsWhere(holds func(kinds.Resource) bool) []*kind {
+	var merged, others []*kind
+	for _, declared := range builtin.All().Where(func(k *kinds.Kind) bool { return holds(k.Kubernetes) }) {
+		if k := newKind(declared); k.name.Decoder() != nil {
+			merged = append(merged, k)
+		} else {
+			others = append(others, k)
+		}
+	}
+	slices.SortFunc(others, func(a, b *kind) int { return cmp.Compare(a.name, b.name) })
+	return append(merged, others...)
+}
+
+// storedKinds returns the kinds that are copied to the federation.
+func storedKinds() []*kind {
+	return kindsWhere(func(r kinds.Resource) bool { return r.CopiedAs != "" })
+}
+
+// sidecarKinds returns the kinds that only the cluster's sidecars get.
+func sidecarKinds() []*kind {
+	return kindsWhere(func(r kinds.Resource) bool { return r.Component == kindindex.Sidecars })
+}
+
 // rolloutKind returns the kind whose objects start rollouts. They are not stored; see rollouts.go.
-func rolloutKind() *kind {
-	return &kind{name: "Rollout", group: v1alpha1.Group, resource: "rollouts", versions: []string{v1alpha1.Version}}
-}
-
-// egressKind returns the kind that only the cluster's sidecars get.
-func egressKind() *kind {
-	return &kind{
-		name: egress.Kind, group: v1alpha1.Group, resource: "egresspolicies", versions: []string{v1alpha1.Version},
-		convert: func(*converter, *item) {}, localize: localizeEgress,
-	}
-}
-
-// externalKind returns the kind of external services, which also stay in the cluster.
-func externalKind() *kind {
-	return &kind{
-		name: external.Kind, group: v1alpha1.Group, resource: external.Plural, versions: []string{v1alpha1.Version},
-		convert: func(*converter, *item) {}, localize: localizeExternal,
-	}
-}
+func rolloutKind() *kind { return newKind(rollout.RolloutKind()) }
 
 // localKinds returns the kinds of a cluster with a local catalog. Without sidecars, nothing there enforces access.
 func localKinds(stored []*kind, sidecars bool) []*kind {
 	if sidecars {
-		return append(stored, egressKind(), externalKind())
+		return append(stored, sidecarKinds()...)
 	}
 	for _, k := range stored {
 		if k.name == access.AccessPolicy || k.name == access.MTLSPolicy {
@@ -69,44 +106,8 @@ func localKinds(stored []*kind, sidecars bool) []*kind {
 	return stored
 }
 
-// storedKinds returns the kinds that are copied to the federation.
-func storedKinds() (all []*kind) {
-	for _, d := range traffic.Kinds {
-		all = append(all, &kind{
-			name: d.Kind, group: d.API.Group, resource: d.Plural, versions: d.API.Versions,
-			storedAs: catalog.ObjectKind(d.Kind.StoredFromClusterAs()), convert: converterOf(d.Kind), localize: localizeTraffic,
-		})
-	}
-	own := []string{v1alpha1.Version}
-	return append(all,
-		&kind{
-			name: access.AccessPolicy, group: v1alpha1.Group, resource: "accesspolicies", versions: own,
-			storedAs: catalog.KindClusterAccessPolicy, convert: (*converter).accessPolicy, localize: localizeAccess, survivesCRD: true,
-		},
-		&kind{
-			name: access.MTLSPolicy, group: v1alpha1.Group, resource: "mtlspolicies", versions: own,
-			storedAs: catalog.KindClusterMTLS, convert: (*converter).mtlsPolicy, localize: localizeMTLS, volatile: true, retire: retireMTLS,
-		},
-	)
-}
-
-// converterOf has a case for each kind whose stored spec differs from its spec in Kubernetes.
-func converterOf(name traffic.Kind) func(*converter, *item) {
-	switch name {
-	case traffic.ReferenceGrant:
-		return (*converter).grant
-	case traffic.HTTPRoute:
-		return (*converter).httpRoute
-	case traffic.GRPCRoute:
-		return (*converter).grpcRoute
-	case traffic.TrafficPolicy:
-		return (*converter).trafficPolicy
-	}
-	return (*converter).verbatim
-}
-
 func (k *kind) preferredResource() schema.GroupVersionResource {
-	return schema.GroupVersionResource{Group: k.group, Version: k.versions[0], Resource: k.resource}
+	return schema.GroupVersionResource{Group: k.Group(), Version: k.Versions()[0], Resource: k.Plural}
 }
 
 // Resources returns the resources that a [Syncer] watches, in their preferred versions.
@@ -119,8 +120,8 @@ func Resources() (all []schema.GroupVersionResource) {
 
 // RoutesAndPolicies returns the resources whose status says whether an object is accepted.
 func RoutesAndPolicies() (all []schema.GroupVersionResource) {
-	for _, k := range append(storedKinds(), egressKind(), externalKind()) {
-		if !k.name.Is(traffic.CategoryGrant) {
+	for _, k := range append(storedKinds(), sidecarKinds()...) {
+		if !k.Kubernetes.NoStatus {
 			all = append(all, k.preferredResource())
 		}
 	}

@@ -54,7 +54,7 @@ func localRoute(it *item, route traffic.Route, warnings []error, mistake *proble
 		return &localItem{problem: mistake}
 	}
 	spec := encode(it.created, route)
-	decoded := traffic.Decode(traffic.Stored{Kind: string(it.kind.storedAs), Name: it.key.Name, WrittenAt: time.Now(), Spec: spec})
+	decoded := traffic.Decode(traffic.Stored{Kind: string(it.kind.Kubernetes.CopiedAs), Name: it.key.Name, WrittenAt: time.Now(), Spec: spec})
 	if decoded.Invalid != "" {
 		return &localItem{problem: &problem{traffic.UnsupportedValue, decoded.Invalid}}
 	}

@@ -201,7 +201,7 @@ func TestTheNewestObjectsOverTheLimitDoNotReachTheSidecars(t *testing.T) {
 
 // An API server that is starting may not serve the CRDs yet. Sidecars must not run without their policies then.
 func TestOnlyTheGatewayAPIMayBeMissingWhenSidecarsAreFirstServed(t *testing.T) {
-	route, policy := &kind{group: GatewayGroup}, egressKind()
+	route, policy := storedKinds()[0], sidecarKinds()[0]
 	w := &watcher{missingSince: map[*kind]time.Time{}}
 	if w.listed([]*kind{route}) {
 		t.Error("routes count as listed before the API server has answered")

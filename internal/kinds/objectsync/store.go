@@ -164,7 +164,7 @@ func (s *Syncer) isOrphan(ctx context.Context, w write) (bool, error) {
 		return true, nil
 	}
 	definitions := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
-	crd, err := s.API.Resource(definitions).Get(ctx, w.kind.resource+"."+w.kind.group, metav1.GetOptions{})
+	crd, err := s.API.Resource(definitions).Get(ctx, w.kind.Plural+"."+w.kind.Group(), metav1.GetOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return false, fmt.Errorf("check whether the CRD was deleted: %w", err)
 	}

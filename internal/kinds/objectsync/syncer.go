@@ -210,7 +210,7 @@ func (s *Syncer) collect() *input {
 func (s *Syncer) readStored() {
 	kinds := map[catalog.ObjectKind]*kind{}
 	for _, k := range s.kinds {
-		kinds[k.storedAs] = k
+		kinds[k.Kubernetes.CopiedAs] = k
 	}
 	next, prefix := map[catalog.ObjectKey]*stored{}, s.Cluster+"/"
 	for _, o := range s.Catalog.Objects() {

@@ -127,8 +127,8 @@ func onChange(fn func()) cache.ResourceEventHandler {
 // discover returns the resource of a kind, or false if it cannot be watched yet. served caches the
 // API server's responses.
 func (w *watcher) discover(ctx context.Context, k *kind, served map[schema.GroupVersion][]string) (schema.GroupVersionResource, bool) {
-	for _, name := range k.versions {
-		version := schema.GroupVersion{Group: k.group, Version: name}
+	for _, name := range k.Versions() {
+		version := schema.GroupVersion{Group: k.Group(), Version: name}
 		if _, asked := served[version]; !asked {
 			resources, err := w.api.Served(ctx, version)
 			if err != nil {
@@ -137,8 +137,8 @@ func (w *watcher) discover(ctx context.Context, k *kind, served map[schema.Group
 			}
 			served[version] = resources
 		}
-		resource := version.WithResource(k.resource)
-		if slices.Contains(served[version], k.resource) {
+		resource := version.WithResource(k.Plural)
+		if slices.Contains(served[version], k.Plural) {
 			w.setMissing(k, false)
 			return resource, w.shouldList(ctx, resource)
 		}
@@ -184,10 +184,10 @@ func (w *watcher) listed(kinds []*kind) bool {
 		i, watched := w.informers[k]
 		since, missing := w.missingSince[k]
 		if !watched {
-			return !missing || k.group != GatewayGroup && time.Since(since) <= uninstalledAfter
+			return !missing || k.Group() != GatewayGroup && time.Since(since) <= uninstalledAfter
 		}
-		_, lacking := w.api.Lacking(k.resource)
-		return !i.HasSynced() && (k.group != GatewayGroup || lacking == nil)
+		_, lacking := w.api.Lacking(k.Plural)
+		return !i.HasSynced() && (k.Group() != GatewayGroup || lacking == nil)
 	})
 }
 
@@ -201,7 +201,7 @@ func (w *watcher) list(k *kind) (objects []*unstructured.Unstructured, current b
 	if !watched {
 		return nil, outage == nil && missing && time.Since(missingSince) > uninstalledAfter
 	}
-	since, lacking := w.api.Lacking(k.resource)
+	since, lacking := w.api.Lacking(k.Plural)
 	if errors.Is(lacking, kube.ErrNotInstalled) && time.Since(since) > uninstalledAfter {
 		return nil, outage == nil
 	}

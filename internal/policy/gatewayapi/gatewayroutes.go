@@ -108,6 +108,16 @@ func GRPCRouteOfGateway(namespace string, spec *gateway.GRPCRouteSpec) GatewayRo
 	return r.finish()
 }
 
+// StoredRouteOfGateway validates an operator's HTTPRoute or GRPCRoute, which was converted before it was stored.
+func StoredRouteOfGateway(kind traffic.Kind, route *traffic.Route) GatewayRoute {
+	parents := gateway.CommonRouteSpec{ParentRefs: ParentRefs("", route)}
+	r := newGatewayRoute(&parents, typed[gateway.Hostname](route.Hostnames), maxHostnames, len(route.Rules), traffic.MaxRouteRules)
+	for i := 0; i < len(route.Rules) && len(r.Errors) == 0; i++ {
+		r.add(&converter{}, kind, route.Rules[i], func(*converter, int) {})
+	}
+	return r.finish()
+}
+
 // TLSRoute converts and validates the spec of a route in a namespace.
 func TLSRoute(namespace string, spec *gateway.TLSRouteSpec) GatewayRoute {
 	r := newGatewayRoute(&spec.CommonRouteSpec, spec.Hostnames, maxTLSHostnames, len(spec.Rules), 1)

@@ -39,7 +39,7 @@ type printer struct{ namespace string }
 func HTTPRouteSpec(namespace string, route *traffic.Route) gateway.HTTPRouteSpec {
 	p := printer{namespace}
 	return gateway.HTTPRouteSpec{
-		CommonRouteSpec: p.parents(route),
+		CommonRouteSpec: gateway.CommonRouteSpec{ParentRefs: ParentRefs(namespace, route)},
 		Hostnames:       typed[gateway.Hostname](route.Hostnames),
 		Rules: each(route.Rules, func(r traffic.RouteRule) gateway.HTTPRouteRule {
 			rule := gateway.HTTPRouteRule{
@@ -66,7 +66,7 @@ func HTTPRouteSpec(namespace string, route *traffic.Route) gateway.HTTPRouteSpec
 func GRPCRouteSpec(namespace string, route *traffic.Route) gateway.GRPCRouteSpec {
 	p := printer{namespace}
 	return gateway.GRPCRouteSpec{
-		CommonRouteSpec: p.parents(route),
+		CommonRouteSpec: gateway.CommonRouteSpec{ParentRefs: ParentRefs(namespace, route)},
 		Hostnames:       typed[gateway.Hostname](route.Hostnames),
 		Rules: each(route.Rules, func(r traffic.RouteRule) gateway.GRPCRouteRule {
 			return gateway.GRPCRouteRule{
@@ -107,8 +107,10 @@ func (p printer) otherNamespace(service traffic.Name) *gateway.Namespace {
 	return new(gateway.Namespace(service.Namespace))
 }
 
-func (p printer) parents(route *traffic.Route) gateway.CommonRouteSpec {
-	return gateway.CommonRouteSpec{ParentRefs: append(each(route.Parents, p.parent), each(route.Gateways, p.gatewayParent)...)}
+// ParentRefs returns the parents of a stored route in a namespace.
+func ParentRefs(namespace string, route *traffic.Route) []gateway.ParentReference {
+	p := printer{namespace}
+	return append(each(route.Parents, p.parent), each(route.Gateways, p.gatewayParent)...)
 }
 
 func (p printer) gatewayParent(parent traffic.GatewayParent) gateway.ParentReference {

@@ -97,7 +97,7 @@ func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) 
 	}
 	if len(s.Shadowed) > 0 {
 		action := "remove the part that has no effect, or make it more specific"
-		if d := s.Origin.Kind.Declared(); d != nil && d.ShadowedAdvice != "" {
+		if d := s.Origin.Kind.Decoder(); d != nil && d.ShadowedAdvice != "" {
 			action = d.ShadowedAdvice
 		}
 		add(shadowed, "all of it takes effect", strings.Join(brief.Most(s.Shadowed, 3), "; "), action)

@@ -34,21 +34,11 @@ func Decode(s Stored) *Object {
 	if o.Namespace == "" || o.Name == "" || fromCluster && o.Cluster == "" {
 		errs = append(errs, fmt.Errorf("its stored name %.100q is incomplete", s.Name))
 	}
-	kind.Declared().decode(o, s.Spec, fromCluster, &errs)
+	kind.Decoder().decode(o, s.Spec, fromCluster, &errs)
 	if err := errors.Join(errs...); err != nil {
 		o.Invalid = fmt.Sprintf("%.1000s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	return o
-}
-
-func (d Declaration[T]) decode(o *Object, data []byte, fromCluster bool, errs *[]error) {
-	spec, created := decodeSpec(data, fromCluster, errs, func(spec *T) []error { return d.Validate(spec, o.WrittenAt) })
-	o.CreatedAt = created
-	if d.assign != nil {
-		d.assign(o, spec)
-	} else {
-		o.Spec, o.Targets = spec, d.Targets(spec)
-	}
 }
 
 // decodeSpec never returns nil. It appends what is wrong to errs.

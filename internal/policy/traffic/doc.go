@@ -6,7 +6,7 @@
 // translates for its clients, and whose [Split] values package locality applies for all clients.
 // [Status] values say what became of each object.
 //
-// Each kind of route or policy has one [Declaration], which is listed in [Kinds].
+// Each kind of route or policy is declared in package policy, and has one of the [Decoders].
 //
 // The package is below the catalog, so that every reader of the catalog enforces the same rules.
 package traffic

@@ -1,86 +1,96 @@
 package traffic
 
 import (
-	"strconv"
+	"slices"
+	"strings"
 	"time"
 )
 
-// Kinds lists the kinds of routes and policies that [Merge] reads, in the order in which they are written.
-// To add a kind, write its [Declaration] and list it here.
-//
-// It is a table and not an argument, because the Raft state machine and the released
-// catalog.ObjectKind.Protocol read it. Only tests change it, through package kindtest.
-var Kinds = []*Declared{referenceGrant(), routeKind(HTTPRoute), routeKind(GRPCRoute), trafficPolicy(), telemetryPolicy()}
+// Protocol is the Raft protocol that came with routes, traffic policies and access policies.
+const Protocol = 9
 
-func referenceGrant() *Declared {
-	return Declare(Declaration[Grant]{
-		KindInfo: KindInfo{
-			Kind:     ReferenceGrant,
-			Category: CategoryGrant,
-			API:      GatewayAPI(),
-			Plural:   "referencegrants",
-			Aliases:  []string{"refgrant", "refgrants"},
-			Role:     RoleOperator,
-			Protocol: Protocol,
-		},
-		Validate: func(g *Grant, _ time.Time) []error { return g.Validate() },
-		Columns:  []Column[Grant]{{"FROM", grantSources}, {"TO", grantTargets}},
-		assign:   func(o *Object, g *Grant) { o.Grant = g },
-	})
+// IngressProtocol is the Raft protocol that came with Gateways, their routes and their policies.
+const IngressProtocol = 13
+
+// Category says what the objects of a kind do.
+type Category int
+
+// The categories of kinds.
+const (
+	// CategoryPolicy changes how the requests to its targets are handled.
+	CategoryPolicy Category = iota + 1
+	// CategoryRoute chooses the backends of its parents.
+	CategoryRoute
+	// CategoryGrant permits references to a namespace. Its objects have no status.
+	CategoryGrant
+)
+
+// Decoder says how [Decode] reads the objects of a kind for [Merge]. The kind itself is declared in package policy.
+type Decoder struct {
+	Kind     Kind
+	Category Category
+	// ShadowedAdvice, if set, is what "federator check" advises when a part of an object has no effect.
+	ShadowedAdvice string
+
+	storedAs string
+	// decode fills in the spec of an object, and appends what is wrong with it to errs.
+	decode func(o *Object, data []byte, fromCluster bool, errs *[]error)
 }
 
-func routeKind(kind Kind) *Declared {
-	return Declare(Declaration[Route]{
-		KindInfo: KindInfo{
-			Kind:     kind,
-			Category: CategoryRoute,
-			API:      GatewayAPI(),
-			Plural:   kind.StoredAs() + "s",
-			Role:     RoleOperator,
-			Protocol: Protocol,
-		},
-		Validate: func(r *Route, _ time.Time) []error { return r.Validate(kind) },
-		Columns: []Column[Route]{
-			{"PARENTS", routeParents},
-			{"RULES", func(r Route) string { return strconv.Itoa(len(r.Rules)) }},
-			{"BACKENDS", routeBackends},
-		},
-		assign: func(o *Object, r *Route) { o.Route = r },
-	})
+// Decoders has one entry for each kind that [Merge] reads. Only tests change it, through package kindtest.
+var Decoders = []*Decoder{
+	DecoderOf(Decoder{Kind: ReferenceGrant, Category: CategoryGrant},
+		func(g *Grant, _ time.Time) []error { return g.Validate() },
+		func(o *Object, g *Grant) { o.Grant = g }),
+	routeDecoder(HTTPRoute),
+	routeDecoder(GRPCRoute),
+	DecoderOf(Decoder{Kind: TrafficPolicy, Category: CategoryPolicy},
+		func(p *Policy, written time.Time) []error { return append(p.Validate(), p.ValidateExpiry(written)...) },
+		func(o *Object, p *Policy) { o.Policy = p }),
+	DecoderOf(Decoder{Kind: TelemetryPolicy, Category: CategoryPolicy, ShadowedAdvice: collectorAdvice},
+		func(t *Telemetry, _ time.Time) []error { return t.Validate() },
+		func(o *Object, t *Telemetry) { o.Telemetry = t }),
 }
 
-func trafficPolicy() *Declared {
-	return Declare(Declaration[Policy]{
-		KindInfo: KindInfo{
-			Kind:     TrafficPolicy,
-			Category: CategoryPolicy,
-			API:      OwnAPI(),
-			Plural:   "trafficpolicies",
-			Aliases:  []string{"trafpol"},
-			Role:     RoleOperator,
-			Protocol: Protocol,
-			Required: []string{"targetRefs"},
-		},
-		Validate: func(p *Policy, written time.Time) []error { return append(p.Validate(), p.ValidateExpiry(written)...) },
-		Columns:  []Column[Policy]{{"TARGETS", policyTargets}, {"SETTINGS", policySections}},
-		assign:   func(o *Object, p *Policy) { o.Policy = p },
-	})
+const collectorAdvice = "export the collector with that port, or name it by collector.address"
+
+func routeDecoder(kind Kind) *Decoder {
+	return DecoderOf(Decoder{Kind: kind, Category: CategoryRoute},
+		func(r *Route, _ time.Time) []error { return r.Validate(kind) },
+		func(o *Object, r *Route) { o.Route = r })
 }
 
-func telemetryPolicy() *Declared {
-	return Declare(Declaration[Telemetry]{
-		KindInfo: KindInfo{
-			Kind:           TelemetryPolicy,
-			Category:       CategoryPolicy,
-			API:            OwnAPI(),
-			Plural:         "telemetrypolicies",
-			Aliases:        []string{"telpol"},
-			Role:           RoleOperator,
-			Protocol:       Protocol,
-			ShadowedAdvice: "export the collector with that port, or name it by collector.address",
-		},
-		Validate: func(t *Telemetry, _ time.Time) []error { return t.Validate() },
-		Columns:  []Column[Telemetry]{{"SERVICES", telemetryTargets}, {"ACCESS LOG", accessLogColumn}, {"TRACING", tracingColumn}},
-		assign:   func(o *Object, t *Telemetry) { o.Telemetry = t },
-	})
+// DecoderOf completes a decoder for specs of the type T. validate returns everything that is wrong with a spec that was
+// written at the given time. assign puts the spec into its field of the object, or sets [Object.Spec] and [Object.Targets].
+func DecoderOf[T any](d Decoder, validate func(*T, time.Time) []error, assign func(*Object, *T)) *Decoder {
+	d.storedAs = d.Kind.StoredAs()
+	d.decode = func(o *Object, data []byte, fromCluster bool, errs *[]error) {
+		spec, created := decodeSpec(data, fromCluster, errs, func(spec *T) []error { return validate(spec, o.WrittenAt) })
+		o.CreatedAt = created
+		assign(o, spec)
+	}
+	return &d
+}
+
+// Decoder returns nil if [Merge] does not read the kind.
+func (k Kind) Decoder() *Decoder {
+	if i := slices.IndexFunc(Decoders, func(d *Decoder) bool { return d.Kind == k }); i >= 0 {
+		return Decoders[i]
+	}
+	return nil
+}
+
+// Is reports whether [Merge] reads the kind with the category.
+func (k Kind) Is(c Category) bool {
+	d := k.Decoder()
+	return d != nil && d.Category == c
+}
+
+// KindOf returns the kind of a replicated object, or false if [Merge] does not read it.
+func KindOf(storedAs string) (Kind, bool) {
+	name := strings.TrimPrefix(storedAs, clusterPrefix)
+	if i := slices.IndexFunc(Decoders, func(d *Decoder) bool { return strings.EqualFold(name, d.storedAs) }); i >= 0 {
+		return Decoders[i].Kind, true
+	}
+	return "", false
 }

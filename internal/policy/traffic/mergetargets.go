@@ -1,6 +1,6 @@
 package traffic
 
-// judgeTargets adds the statuses of the policies whose kinds are declared with [Declaration.Targets].
+// judgeTargets adds the statuses of the policies whose decoders set [Object.Targets].
 func (m *merger) judgeTargets() {
 	for _, o := range m.Objects {
 		for i, ref := range o.Targets {

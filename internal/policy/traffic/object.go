@@ -25,7 +25,7 @@ func (n Name) Compare(o Name) int {
 // Kind is the value of "kind" in a document.
 type Kind string
 
-// The kinds that code refers to by name. [Kinds] has their declarations.
+// The kinds that code refers to by name. [Merge] reads them.
 const (
 	HTTPRoute       Kind = "HTTPRoute"
 	GRPCRoute       Kind = "GRPCRoute"
@@ -34,7 +34,7 @@ const (
 	TelemetryPolicy Kind = "TelemetryPolicy"
 )
 
-// The kinds that only ingress gateways read. They are not in [Kinds].
+// The kinds that only ingress gateways read.
 const (
 	Gateway     Kind = "Gateway"
 	ListenerSet Kind = "ListenerSet"
@@ -48,7 +48,7 @@ const (
 const clusterPrefix = "cluster"
 
 // StoredAs returns the kind of the replicated objects that operators write. Their names are
-// NAMESPACE/NAME, and their spec has the type of the kind's [Declaration].
+// NAMESPACE/NAME, and their spec has the type of the kind's declaration.
 func (k Kind) StoredAs() string { return strings.ToLower(string(k)) }
 
 // StoredFromClusterAs returns the kind of the replicated objects that come from Kubernetes clusters.

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/internal/test/await"
@@ -78,7 +79,7 @@ func check(t testing.TB, err error) {
 // Apply stores the documents of a file as "federator apply" does.
 func (r *Replica) Apply(documents string) {
 	r.t.Helper()
-	l := &kinds.Loader{Kinds: kinds.Builtin()}
+	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("test.yaml", []byte(documents), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
 	if len(l.Mistakes) > 0 {
 		r.t.Fatal(l.Mistakes)

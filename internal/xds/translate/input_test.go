@@ -17,6 +17,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -151,7 +152,7 @@ func (c *goldenCase) applied(t *testing.T) (objects []storedObject) {
 	if c.objects == "" {
 		return nil
 	}
-	l := &kinds.Loader{Kinds: kinds.Builtin()}
+	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load(c.file("in"), []byte(c.objects), func(string) ([]byte, error) { return nil, fs.ErrNotExist })
 	if len(l.Mistakes) > 0 {
 		t.Fatal(l.Mistakes)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/source/file"
 )
 
@@ -44,7 +45,7 @@ func (a *App) PrintDocument(kind, name string, spec []byte) error {
 
 // warningsOf returns what "federator apply" would warn of in a valid file of documents.
 func warningsOf(path string, data []byte) (warnings []string) {
-	loader := kinds.Loader{Kinds: kinds.Builtin()}
+	loader := kinds.Loader{Kinds: builtin.Kinds()}
 	loader.Load(path, data, file.Beside(path))
 	for _, w := range loader.Warnings {
 		warnings = append(warnings, output.Sanitize(w.String()))

@@ -4,10 +4,11 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 )
 
 func TestTheCanaryRouteIsValid(t *testing.T) {
-	l := &kinds.Loader{Kinds: kinds.Builtin()}
+	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("canary.yaml", []byte(testPlan().canaryRoute()), nil)
 	if len(l.Mistakes) > 0 || len(l.Objects) != 1 {
 		t.Fatalf("expected one route, found %v and the mistakes %v", l.Objects, l.Mistakes)

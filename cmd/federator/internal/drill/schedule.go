@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/drill/schedulefile"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -125,7 +126,7 @@ func (a *app) scheduleGetCmd() *cobra.Command {
 // the released form, in which the service is an object.
 func (a *app) printSchedule(name string, spec []byte) (err error) {
 	if a.Format != output.JSON {
-		schedule := kinds.Object{Kind: kinds.Builtin().Named(kinds.KindDrillSchedule), Name: name, Spec: spec}
+		schedule := kinds.Object{Kind: builtin.Kinds().Named(kinds.KindDrillSchedule), Name: name, Spec: spec}
 		if spec, err = schedule.FileSpec(); err != nil {
 			return err
 		}

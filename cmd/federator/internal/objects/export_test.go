@@ -8,7 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/rollout/canary"
 )
@@ -36,7 +36,7 @@ func (a *agent) activeBackend(service string) string {
 }
 
 func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
-	old := newAgent(t, kinds.Builtin())
+	old := newAgent(t, builtin.Kinds())
 	spec := func(service string) canary.Spec {
 		return canary.Spec{Strategy: canary.Strategy{Service: service, To: service + "-v2"}}
 	}
@@ -57,7 +57,7 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 		old.store(catalog.KindActiveBackend, "shop/"+service, active)
 	}
 	for _, format := range []string{"yaml", "json"} {
-		exported, next := old.succeeds("", "get all -o "+format), newAgent(t, kinds.Builtin())
+		exported, next := old.succeeds("", "get all -o "+format), newAgent(t, builtin.Kinds())
 		next.succeeds(exported, "apply --dry-run -f -", "activebackend/shop/pay created (dry run)")
 		if found := next.activeBackend("pay"); found != "pay" {
 			t.Errorf("a dry run made %s the active backend", found)
@@ -72,7 +72,7 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 			}
 		}
 		next.succeeds(document("Rollout", "shop/web", "{service: web, to: web-v2}"), "apply -f -", "rollout/shop/web unchanged")
-		third := newAgent(t, kinds.Builtin())
+		third := newAgent(t, builtin.Kinds())
 		third.succeeds(next.succeeds("", "get all -o "+format), "apply -f -", "no rollout starts", "activebackend/shop/cart created")
 	}
 	old.succeeds(document("ActiveBackend", "shop/pay", "{backend: pay-v1}"), "apply -f -", "unchanged", "shop/pay-v2 keeps answering")
@@ -80,7 +80,7 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 }
 
 func TestAnExportedFaultEndsWhenItsOriginalDoes(t *testing.T) {
-	old, next := newAgent(t, kinds.Builtin()), newAgent(t, kinds.Builtin())
+	old, next := newAgent(t, builtin.Kinds()), newAgent(t, builtin.Kinds())
 	before := time.Now()
 	const policy = "{targetRefs: [{kind: Service, name: checkout}], fault: {abort: {httpStatus: 503, percentage: 50}, duration: 1h}}"
 	old.succeeds(document("TrafficPolicy", "shop/chaos", policy), "apply -f -")

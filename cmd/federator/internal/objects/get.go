@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/rollout"
 	"github.com/federator/federator/peering/rpc"
 )
 
@@ -109,7 +110,7 @@ func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted
 		request := &kindspb.ListRequest{Kind: w.Kind.Name, Name: w.Name, Cluster: w.Cluster, Consistent: consistent, FromClusters: fromClusters}
 		for more := true; more; more = request.GetAfter() != "" {
 			page, err := agent.List(ctx, request)
-			if w.Kind.Name == kinds.KindActiveBackend && len(wanted) > 1 && rpc.Reason(err) == "UNKNOWN_KIND" {
+			if w.Kind.Name == rollout.KindActiveBackend && len(wanted) > 1 && rpc.Reason(err) == "UNKNOWN_KIND" {
 				fmt.Fprintln(c.Err, "warning: the agent is too old to list the results of rollouts; another federation would start them all again")
 				break
 			}

@@ -6,19 +6,20 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindspb"
 )
 
 func TestJSONHasTheStatusAndOnlyAnOperatorsObjectCanBeApplied(t *testing.T) {
 	for cluster, applies := range map[string]bool{"": true, "west-1": false} {
 		data, err := json.Marshal(fetched{
-			Object: kinds.Object{Kind: kinds.Builtin().Named("AccessPolicy"), Name: "shop/p", Cluster: cluster, Spec: []byte(`{"defaultDeny":true}`)},
+			Object: kinds.Object{Kind: builtin.Kinds().Named("AccessPolicy"), Name: "shop/p", Cluster: cluster, Spec: []byte(`{"defaultDeny":true}`)},
 			status: &kindspb.Status{Reason: "TargetNotFound", Problems: []string{"why"}},
 		})
 		if want := `"status":{"accepted":false,"problems":["why"],"reason":"TargetNotFound"}}`; err != nil || !strings.HasSuffix(string(data), want) {
 			t.Fatalf("got %s (%v), want it to end in %s", data, err, want)
 		}
-		loader := &kinds.Loader{Kinds: kinds.Builtin()}
+		loader := &kinds.Loader{Kinds: builtin.Kinds()}
 		if loader.Load("f", data, nil); (len(loader.Mistakes) == 0) != applies {
 			t.Errorf("%s has the mistakes %v, want it to be accepted: %t", data, loader.Mistakes, applies)
 		}

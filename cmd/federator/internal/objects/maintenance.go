@@ -14,13 +14,14 @@ import (
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/machine/maintenancerun"
 )
 
 func (c commands) maintenanceCmd() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List what is in maintenance", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.getCmd().RunE(cmd, []string{kinds.KindMaintenance})
+			return c.getCmd().RunE(cmd, []string{maintenancerun.KindName})
 		},
 	}
 	cmd := usage.Parent("maintenance", "Take endpoints or machines out of service, and return them")
@@ -77,7 +78,7 @@ duration, repeat the command.`,
 
 // maintenanceObjects returns an object for each endpoint. The same selection always has the same name.
 func (c commands) maintenanceObjects(spec maintenance.Spec, endpoints []string) (objects []kinds.Object, err error) {
-	kind := c.kinds.Named(kinds.KindMaintenance)
+	kind := c.kinds.Named(maintenancerun.KindName)
 	for _, endpoint := range endpoints {
 		if err := maintenance.ValidateEndpoint(endpoint); err != nil {
 			return nil, err
@@ -118,7 +119,7 @@ func (c commands) stopMaintenanceCmd() *cobra.Command {
 					return err
 				}
 				for _, name := range names {
-					objects = append(objects, kinds.Object{Kind: c.kinds.Named(kinds.KindMaintenance), Name: name})
+					objects = append(objects, kinds.Object{Kind: c.kinds.Named(maintenancerun.KindName), Name: name})
 				}
 			}
 			return c.change(cmd.Context(), kindspb.ObjectsClient.Delete, &kindspb.ChangeRequest{}, objects)
@@ -130,7 +131,7 @@ func (c commands) stopMaintenanceCmd() *cobra.Command {
 
 func (c commands) maintenanceEntries(ctx context.Context) (entries []maintenance.Entry, err error) {
 	err = c.call(ctx, func(ctx context.Context, agent kindspb.ObjectsClient) error {
-		request := &kindspb.ListRequest{Kind: kinds.KindMaintenance, Consistent: true}
+		request := &kindspb.ListRequest{Kind: maintenancerun.KindName, Consistent: true}
 		for {
 			page, err := agent.List(ctx, request)
 			if err != nil {

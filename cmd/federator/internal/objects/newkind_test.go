@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindtest"
 )
 
@@ -14,7 +14,7 @@ func cachePolicy(service, seconds string) string {
 
 func TestANewPolicyKindIsAppliedListedAndJudged(t *testing.T) {
 	kindtest.Declare(t, state.Protocol)
-	a := newAgent(t, kinds.Builtin())
+	a := newAgent(t, builtin.Kinds())
 	a.fails(cachePolicy("checkout", "0"), "apply -f -", "seconds: expected at least 1")
 	a.fails(document("CachePolicy", "shop/a", "{seconds: 1}"), "apply -f -", "targetRefs")
 	a.succeeds(checkout+cachePolicy("checkout", "73")+cachePolicy("missing", "1"), "apply -f -", "cachepolicy/shop/checkout created")
@@ -34,7 +34,7 @@ func TestANewPolicyKindIsAppliedListedAndJudged(t *testing.T) {
 
 func TestANewPolicyKindWaitsForItsProtocol(t *testing.T) {
 	kindtest.Declare(t, state.Protocol+1)
-	a := newAgent(t, kinds.Builtin())
+	a := newAgent(t, builtin.Kinds())
 	a.fails(cachePolicy("checkout", "1"), "apply -f -", "upgrade us-west/a first")
 
 	// The state machine refuses it too, whoever proposes it.

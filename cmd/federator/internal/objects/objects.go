@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindspb"
 )
 
@@ -27,7 +28,7 @@ type commands struct {
 
 // Commands returns the commands for the built-in kinds.
 func Commands(a *cli.App) []*cobra.Command {
-	c := commands{a, kinds.Builtin()}
+	c := commands{a, builtin.Kinds()}
 	return append(c.all(), c.maintenanceCmd())
 }
 

@@ -17,6 +17,8 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/rollout"
 )
 
 // document returns a YAML document. name is NAME or NAMESPACE/NAME.
@@ -48,7 +50,7 @@ func greetingKind(protocol int) *kinds.Kind {
 }
 
 func TestANewKindNeedsOnlyItsDeclaration(t *testing.T) {
-	a := newAgent(t, append(kinds.Builtin(), greetingKind(state.Protocol)))
+	a := newAgent(t, append(builtin.Kinds(), greetingKind(state.Protocol)))
 	hello, goodbye := document("Greeting", "shop/door", "{text: hello}"), document("Greeting", "shop/door", "{text: goodbye}")
 	a.fails(document("Greeting", "shop/door", "{}"), "validate -f -", "standard input:4: greeting/shop/door: expected a text")
 	a.succeeds(hello, "validate -f -", "greeting/shop/door is valid")
@@ -124,15 +126,15 @@ func gatewayDocument(kind, name, spec string) string {
 }
 
 func TestTheOutputOfGetRecreatesEveryKind(t *testing.T) {
-	a, b := newAgent(t, kinds.Builtin()), newAgent(t, kinds.Builtin())
+	a, b := newAgent(t, builtin.Kinds()), newAgent(t, builtin.Kinds())
 	input := everyKind(a)
 	a.succeeds(input, "apply -f -")
 	printed, written := a.succeeds("", "get all -o yaml", "name: checkout\n", "a: b", "BEGIN CERTIFICATE"), a.audit()
 	for _, k := range a.kinds {
-		if k.Name == kinds.KindRollout { // applying one starts it, which requires a whole replica
+		if k.Name == rollout.KindRollout { // applying one starts it, which requires a whole replica
 			continue
 		}
-		if k.Name == kinds.KindActiveBackend { // it cannot be deleted, and has a test of its own
+		if k.Name == rollout.KindActiveBackend { // it cannot be deleted, and has a test of its own
 			continue
 		}
 		contains(t, "get all -o yaml", printed, []string{"kind: " + k.Name + "\n"})
@@ -162,7 +164,7 @@ func TestTheOutputOfGetRecreatesEveryKind(t *testing.T) {
 }
 
 func TestNothingIsWrittenUnlessEveryObjectPassesItsChecks(t *testing.T) {
-	a := newAgent(t, append(kinds.Builtin(), greetingKind(state.Protocol+1)))
+	a := newAgent(t, append(builtin.Kinds(), greetingKind(state.Protocol+1)))
 	a.succeeds(checkout+document("MTLSPolicy", "shop/checkout", "{callers: [shop/web]}"), "apply -f -")
 	before := a.audit()
 	first, last := document("RegionTrust", "us-west", "{all: true}"), document("MTLSPolicy", "shop/checkout", "{}")
@@ -194,7 +196,7 @@ func TestNothingIsWrittenUnlessEveryObjectPassesItsChecks(t *testing.T) {
 }
 
 func TestApplyingAnUnchangedGateLeavesItOpen(t *testing.T) {
-	a := newAgent(t, kinds.Builtin())
+	a := newAgent(t, builtin.Kinds())
 	key := catalog.ObjectKey{Kind: catalog.KindGate, Name: "freeze"}
 	open := fmt.Sprintf(`{"operators":["alice"],"openUntil":%q}`, time.Now().Add(time.Hour).Format(time.RFC3339))
 	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.PutObject{ObjectKey: key, Spec: []byte(open)})
@@ -208,7 +210,7 @@ func TestApplyingAnUnchangedGateLeavesItOpen(t *testing.T) {
 }
 
 func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
-	a, dir := &agent{t: t, kinds: kinds.Builtin()}, t.TempDir()
+	a, dir := &agent{t: t, kinds: builtin.Kinds()}, t.TempDir()
 	for name, content := range map[string]string{
 		"a.yaml": checkout, "b.YML": document("DrillGate", "b", "{operators: [a]}"), "sub/c.json": `{"kind": "Policy", "name": "default", "spec": {}}`,
 		"empty.yaml": "# nothing\n", "README.md": "text", ".hidden.yaml": "{", "none/x.txt": "",
@@ -234,7 +236,7 @@ func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
 }
 
 func TestAListLongerThanOnePageIsComplete(t *testing.T) {
-	a := newAgent(t, kinds.Builtin())
+	a := newAgent(t, builtin.Kinds())
 	const services = 300
 	input := "services:\n"
 	for i := range services {
@@ -247,7 +249,7 @@ func TestAListLongerThanOnePageIsComplete(t *testing.T) {
 }
 
 func TestAnAgentOfRelease02IsRecognised(t *testing.T) {
-	a := &agent{t: t, kinds: kinds.Builtin()}
+	a := &agent{t: t, kinds: builtin.Kinds()}
 	a.serve(grpc.NewServer())
 	for _, line := range []string{"apply -f -", "get policies", "delete policy default"} {
 		a.fails(checkout, line, "release 0.2 or older", "Upgrade the agent")

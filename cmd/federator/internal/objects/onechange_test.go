@@ -11,14 +11,14 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 )
 
 // deltas returns how many changes other regions have seen.
 func (a *agent) deltas() uint64 { return a.node.Own().Version.Seq }
 
 func TestOneCommandIsOneChange(t *testing.T) {
-	a := newAgent(t, kinds.Builtin())
+	a := newAgent(t, builtin.Kinds())
 	trust := document("RegionTrust", "us-west", `{regions: []}`) // which cannot be deleted
 	for _, step := range []struct{ line, input string }{
 		{"apply -f -", everyKind(a)},
@@ -32,7 +32,7 @@ func TestOneCommandIsOneChange(t *testing.T) {
 }
 
 func TestObjectsAreCheckedAgainstTheOthersOfTheirCommand(t *testing.T) {
-	a := newAgent(t, kinds.Builtin())
+	a := newAgent(t, builtin.Kinds())
 	before := a.deltas()
 	for _, line := range []string{"apply -f -", "apply --dry-run -f -"} {
 		a.fails(checkout+document("MTLSPolicy", "shop/checkout", "{ports: [nothing]}"), line, `port "nothing"`)
@@ -67,7 +67,7 @@ func (p refusingProposer) Propose(ctx context.Context, meta state.Meta, cmd stat
 }
 
 func TestAWriteThatRaftRefusesChangesNothing(t *testing.T) {
-	a := newAgent(t, kinds.Builtin())
+	a := newAgent(t, builtin.Kinds())
 	before := a.deltas()
 	a.server.Proposer = refusingProposer{a, catalog.KindPolicy}
 	a.fails(checkout+document("ResolutionPolicy", "default", "{}"), "apply -f -", "the disk is full", "none of them has changed")
@@ -77,7 +77,7 @@ func TestAWriteThatRaftRefusesChangesNothing(t *testing.T) {
 }
 
 func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
-	a := newAgent(t, kinds.Builtin())
+	a := newAgent(t, builtin.Kinds())
 	older := a.server.Self
 	older.MaxProtocol = 15
 	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.UpdateReplica{Replica: older})
@@ -91,7 +91,7 @@ func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 }
 
 func TestOneObjectDoesNotPreventADowngrade(t *testing.T) {
-	a := newAgent(t, kinds.Builtin())
+	a := newAgent(t, builtin.Kinds())
 	a.succeeds(checkout, "apply -f -")
 	a.succeeds(checkout+document("ResolutionPolicy", "default", "{}"), "apply -f -")
 	a.node.Read(func(st *state.State) {
@@ -102,7 +102,7 @@ func TestOneObjectDoesNotPreventADowngrade(t *testing.T) {
 }
 
 func TestAChangeBeyondTheLimit(t *testing.T) {
-	a := newAgent(t, append(kinds.Builtin(), greetingKind(0)))
+	a := newAgent(t, append(builtin.Kinds(), greetingKind(0)))
 	var greetings, services strings.Builder
 	for i := range 4200 { // their specs are within the limit of a command
 		greetings.WriteString(document("Greeting", fmt.Sprint("shop/g", i), "{text: "+strings.Repeat("x", 950)+"}"))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
 )
@@ -55,7 +56,7 @@ func bundleParts(conn grpc.ClientConnInterface, profile time.Duration) []bundleP
 		contentPart("profiles/heap.pprof", support.GetProfile, &supportpb.ProfileRequest{Name: "heap"}),
 		contentPart("profiles/goroutine.pprof", support.GetProfile, &supportpb.ProfileRequest{Name: "goroutine"}),
 	}
-	for _, kind := range kinds.Builtin() {
+	for _, kind := range builtin.Kinds() {
 		if !kind.PerCluster { // services.json summarizes those, and their health checks may hold credentials
 			parts = append(parts, objectsPart(kindspb.NewObjectsClient(conn), kind))
 		}

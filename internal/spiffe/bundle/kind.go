@@ -1,4 +1,4 @@
-package kinds
+package bundle
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/pemfile"
-	"github.com/federator/federator/internal/spiffe/bundle"
 	"github.com/federator/federator/strictyaml"
 )
 
@@ -29,51 +29,56 @@ type TrustDomain struct {
 	Bundle string `json:"bundle,omitempty"`
 }
 
-func trustDomain() *Kind {
-	return Declare(Declaration[TrustDomain]{
-		Info:     Info{Name: KindTrustDomain, Plural: "trustdomains", StoredAs: bundle.KindTrustDomain, Role: catalog.RoleAdmin},
+// KindName is the value of "kind" in the documents of foreign trust domains.
+const KindName = "TrustDomain"
+
+// Declaration declares that kind.
+func Declaration() *kinds.Kind {
+	return kinds.Declare(kinds.Declaration[TrustDomain]{
+		Info:     kinds.Info{Name: KindName, Plural: "trustdomains", StoredAs: KindTrustDomain, Role: catalog.RoleAdmin},
 		Validate: validateTrustDomain,
 		Read:     readTrustDomain,
-		Columns: []Column[TrustDomain]{
-			{"PROFILE", func(t TrustDomain) string { return bundle.Endpoint{URL: t.URL, ID: t.EndpointID}.Profile() }},
-			{"URL", func(t TrustDomain) string { return t.URL }},
-			{"WORKLOADS", func(t TrustDomain) string { return commas(t.Workloads, "every workload") }},
+		Columns: []kinds.Column[TrustDomain]{
+			{Heading: "PROFILE", Value: func(t TrustDomain) string { return Endpoint{URL: t.URL, ID: t.EndpointID}.Profile() }},
+			{Heading: "URL", Value: func(t TrustDomain) string { return t.URL }},
+			{Heading: "WORKLOADS", Value: func(t TrustDomain) string { return kinds.Commas(t.Workloads, "every workload") }},
 		},
 	})
 }
 
-func readTrustDomain(d *Document) (t TrustDomain) {
+func readTrustDomain(d *kinds.Document) (t TrustDomain) {
 	d.Fields(d.Spec, "spec", []strictyaml.Field{
-		strictyaml.Optional("url", func(n *yaml.Node, at string) { t.URL = d.longText(n, at) }),
+		strictyaml.Optional("url", func(n *yaml.Node, at string) { t.URL = d.LongText(n, at) }),
 		strictyaml.Optional("endpointID", func(n *yaml.Node, at string) { t.EndpointID = d.Text(n, at) }),
 		strictyaml.Optional("workloads", func(n *yaml.Node, at string) { d.Decode(n, at, &t.Workloads) }),
-		strictyaml.Optional("webCA", func(n *yaml.Node, at string) { t.WebCA = d.longText(n, at) }),
-		strictyaml.Optional("bundle", func(n *yaml.Node, at string) { t.Bundle = d.longText(n, at) }),
+		strictyaml.Optional("webCA", func(n *yaml.Node, at string) { t.WebCA = d.LongText(n, at) }),
+		strictyaml.Optional("bundle", func(n *yaml.Node, at string) { t.Bundle = d.LongText(n, at) }),
 	})
 	return t
 }
 
 func validateTrustDomain(name string, t TrustDomain) []error {
-	errs := split(identity.ValidateTrustDomain(name))
+	errs := kinds.SplitErrors(identity.ValidateTrustDomain(name))
 	if t.URL == "" && t.Bundle == "" {
 		errs = append(errs, errors.New("expected a url or a bundle, found neither"))
 	}
-	endpoint := bundle.Endpoint{URL: t.URL, ID: t.EndpointID}
+	endpoint := Endpoint{URL: t.URL, ID: t.EndpointID}
 	if t.WebCA != "" {
 		roots, err := pemfile.Certificates([]byte(t.WebCA))
-		errs, endpoint.WebRoots = append(errs, inField("webCA", err)...), identity.DER(roots)
+		errs = append(errs, kinds.InField("webCA", err)...)
+		endpoint.WebRoots = identity.DER(roots)
 	}
-	errs = append(errs, split(endpoint.Validate())...)
+	errs = append(errs, kinds.SplitErrors(endpoint.Validate())...)
 	if t.Bundle != "" {
-		_, err := bundle.Parse([]byte(t.Bundle))
-		errs = append(errs, inField("bundle", err)...)
+		_, err := Parse([]byte(t.Bundle))
+		errs = append(errs, kinds.InField("bundle", err)...)
 	}
 	if t.Workloads != nil && len(t.Workloads) == 0 {
-		errs = append(errs, inField("workloads", errors.New("the list is empty; name the workloads, or remove the field to give the bundle to all"))...)
+		errs = append(errs, kinds.InField("workloads", errors.New("the list is empty; name the workloads, or remove the field to give the bundle to all"))...)
 	}
 	for _, w := range t.Workloads {
 		if catalog.ValidateCaller(w) != nil || strings.Count(w, "/") != 1 {
-			errs = append(errs, inField("workloads", fmt.Errorf("expected NAMESPACE/ACCOUNT or NAMESPACE/*, found %.100q", w))...)
+			errs = append(errs, kinds.InField("workloads", fmt.Errorf("expected NAMESPACE/ACCOUNT or NAMESPACE/*, found %.100q", w))...)
 		}
 	}
 	return errs

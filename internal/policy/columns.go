@@ -1,4 +1,4 @@
-package traffic
+package policy
 
 import (
 	"cmp"
@@ -6,13 +6,14 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // This file has the cells of the tables that "federator get" prints.
 
-func commas(list []string, ifEmpty string) string { return cmp.Or(strings.Join(list, ","), ifEmpty) }
-
-func routeParents(r Route) string {
+func routeParents(r traffic.Route) string {
 	var parents []string
 	for _, p := range r.Parents {
 		switch {
@@ -27,11 +28,11 @@ func routeParents(r Route) string {
 	for _, p := range r.Gateways {
 		parents = append(parents, p.String())
 	}
-	return commas(parents, "")
+	return kinds.Commas(parents, "")
 }
 
 // routeBackends names each backend once, with its weight where a rule has several.
-func routeBackends(r Route) string {
+func routeBackends(r traffic.Route) string {
 	var backends []string
 	for _, rule := range r.Rules {
 		for _, b := range rule.Backends {
@@ -47,18 +48,18 @@ func routeBackends(r Route) string {
 			}
 		}
 	}
-	return commas(backends, "none")
+	return kinds.Commas(backends, "none")
 }
 
-func grantSources(g Grant) string {
+func grantSources(g traffic.Grant) string {
 	var from []string
 	for _, f := range g.From {
 		from = append(from, f.Kind.StoredAs()+"/"+f.Namespace)
 	}
-	return commas(from, "")
+	return kinds.Commas(from, "")
 }
 
-func grantTargets(g Grant) string {
+func grantTargets(g traffic.Grant) string {
 	var to []string
 	for _, t := range g.To {
 		switch {
@@ -70,18 +71,18 @@ func grantTargets(g Grant) string {
 			to = append(to, t.Name)
 		}
 	}
-	return commas(to, "")
+	return kinds.Commas(to, "")
 }
 
-func policyTargets(p Policy) string {
+func policyTargets(p traffic.Policy) string {
 	var names []string
 	for _, t := range p.TargetRefs {
 		names = append(names, strings.TrimSuffix(strings.ToLower(t.Kind)+"/"+t.Name+"/"+t.SectionName, "/"))
 	}
-	return commas(names, "")
+	return kinds.Commas(names, "")
 }
 
-func policySections(p Policy) string {
+func policySections(p traffic.Policy) string {
 	var names []string
 	for field, section := range reflect.ValueOf(p.Settings).Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
@@ -89,18 +90,18 @@ func policySections(p Policy) string {
 			names = append(names, name)
 		}
 	}
-	return commas(names, "")
+	return kinds.Commas(names, "")
 }
 
-func telemetryTargets(t Telemetry) string {
+func telemetryTargets(t traffic.Telemetry) string {
 	var names []string
 	for _, ref := range t.TargetRefs {
 		names = append(names, ref.Name)
 	}
-	return commas(names, "all")
+	return kinds.Commas(names, "all")
 }
 
-func accessLogColumn(t Telemetry) string {
+func accessLogColumn(t traffic.Telemetry) string {
 	switch {
 	case t.AccessLog == nil:
 		return "off"
@@ -110,7 +111,7 @@ func accessLogColumn(t Telemetry) string {
 	return "all"
 }
 
-func tracingColumn(t Telemetry) string {
+func tracingColumn(t traffic.Telemetry) string {
 	if t.Tracing == nil {
 		return "off"
 	}

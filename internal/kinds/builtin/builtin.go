@@ -1,0 +1,46 @@
+// Package builtin lists the kinds that federator serves. Package kinds describes what follows from the list.
+package builtin
+
+import (
+	"github.com/federator/federator/internal/egress"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/kindindex"
+	"github.com/federator/federator/internal/machine/maintenancerun"
+	"github.com/federator/federator/internal/policy"
+	"github.com/federator/federator/internal/rollout"
+	"github.com/federator/federator/internal/spiffe/bundle"
+	"github.com/federator/federator/kube/api/v1alpha1"
+)
+
+// All returns every kind, in the order of a [kinds.Registry].
+func All() kinds.Registry {
+	return append(kinds.Registry{
+		kinds.RegionTrustKind(), bundle.Declaration(), kinds.ExportRuleKind(), kinds.StaticServiceKind(), kinds.DrillGateKind(),
+		kinds.ResolutionPolicyKind(), policy.MTLSPolicyKind(), policy.AccessPolicyKind(), kinds.DrillScheduleKind(), drill(),
+		// A policy is written before the routes that it protects, and deleted after them.
+		edgepolicy.Declaration(), compile.BackendTLSPolicyKind(),
+		compile.GatewayClassKind(), compile.GatewayKind(), compile.ListenerSetKind(),
+		policy.ReferenceGrantKind(), policy.HTTPRouteKind(), policy.GRPCRouteKind(), policy.TrafficPolicyKind(), policy.TelemetryPolicyKind(),
+		compile.TLSRouteKind(), compile.TCPRouteKind(),
+		external.Declaration(), egress.Declaration(),
+		rollout.ActiveBackendKind(), rollout.RolloutKind(), maintenancerun.Declaration(),
+	}, kinds.DeclaredByTest...)
+}
+
+// Kinds returns the kinds of "federator apply".
+func Kinds() kinds.Registry {
+	return All().Where(func(k *kinds.Kind) bool { return !k.Kubernetes.Only })
+}
+
+// drill is read by package intents. It is declared here, because its type is in a released package.
+func drill() *kinds.Kind {
+	return kinds.Declare(kinds.Declaration[v1alpha1.DrillSpec]{Info: kinds.Info{
+		Name:       "Drill",
+		Plural:     v1alpha1.ResourceDrills,
+		Namespaced: true,
+		Kubernetes: kinds.Resource{Component: kindindex.Core, Only: true},
+	}})
+}

@@ -1,0 +1,80 @@
+package kindindex
+
+import (
+	"encoding/json"
+
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// This file has the field gates. They are not beside their declarations, because the state machine calls them.
+
+// The Raft protocols that came with fields.
+const (
+	pathParsingProtocol  = 11
+	fixedOrderProtocol   = 16
+	tokenOptionsProtocol = 16
+)
+
+// maxEarlierNetworks is the longest list of addresses that releases before tokenOptionsProtocol accept.
+const maxEarlierNetworks = 256
+
+func requiredIf(hasField bool, protocol int) int {
+	if hasField {
+		return protocol
+	}
+	return 0
+}
+
+// PathParsing is the gate of that field of access policies.
+func PathParsing(_ string, spec []byte) int {
+	return requiredIf(access.UsesPathParsing(spec), pathParsingProtocol)
+}
+
+// GatewayReferences is the gate of routes and grants that name Gateways or their objects.
+func GatewayReferences(storedAs string, spec []byte) int {
+	return requiredIf(traffic.ConcernsGateways(storedAs, spec), traffic.IngressProtocol)
+}
+
+// RateLimitScope is the gate of that field of traffic policies.
+func RateLimitScope(_ string, spec []byte) int {
+	return requiredIf(traffic.UsesRateLimitScope(spec), traffic.IngressProtocol)
+}
+
+// FixedOrder is the gate of that field of resolution policies. An older replica would send clients to a standby region.
+func FixedOrder(_ string, spec []byte) int {
+	var policy struct{ FixedOrder bool }
+	return requiredIf(json.Unmarshal(spec, &policy) == nil && policy.FixedOrder, fixedOrderProtocol)
+}
+
+// TokenOptions is the gate of the later fields of edge policies.
+func TokenOptions(_ string, spec []byte) int {
+	return requiredIf(hasTokenOptions(spec), tokenOptionsProtocol)
+}
+
+// hasTokenOptions reports whether an edge policy has requireExpiration, jwks.maxAge or a long list of addresses.
+// An older replica would fail its requests, and could not receive a spec above the usual size.
+func hasTokenOptions(spec []byte) bool {
+	if len(spec) > usualSpec {
+		return true
+	}
+	var policy struct {
+		ClientAddresses struct{ Allow, Deny []string }
+
+		JWT struct {
+			Providers []struct {
+				RequireExpiration json.RawMessage
+				JWKS              struct{ MaxAge json.RawMessage }
+			}
+		}
+	}
+	if json.Unmarshal(spec, &policy) != nil {
+		return false
+	}
+	for _, p := range policy.JWT.Providers {
+		if p.RequireExpiration != nil || p.JWKS.MaxAge != nil {
+			return true
+		}
+	}
+	return max(len(policy.ClientAddresses.Allow), len(policy.ClientAddresses.Deny)) > maxEarlierNetworks
+}

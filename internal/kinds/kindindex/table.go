@@ -1,0 +1,44 @@
+// Code generated from package builtin by "make manual". DO NOT EDIT.
+
+package kindindex
+
+// Stored describes the kinds that require a protocol, by the names under which their objects are stored.
+var Stored = map[string]Entry{
+	"accesspolicy":           {Kind: "AccessPolicy", Protocol: 9, Fields: PathParsing},
+	"active-backend":         {Kind: "ActiveBackend", Protocol: 9},
+	"backendtlspolicy":       {Kind: "BackendTLSPolicy", Protocol: 13, Ingress: true},
+	"clusteraccesspolicy":    {Kind: "AccessPolicy", Protocol: 9, Fields: PathParsing},
+	"clustergrpcroute":       {Kind: "GRPCRoute", Protocol: 9, Fields: GatewayReferences},
+	"clusterhttproute":       {Kind: "HTTPRoute", Protocol: 9, Fields: GatewayReferences},
+	"clustermtls":            {Kind: "MTLSPolicy", Protocol: 9},
+	"clusterreferencegrant":  {Kind: "ReferenceGrant", Protocol: 9, Fields: GatewayReferences},
+	"clustertelemetrypolicy": {Kind: "TelemetryPolicy", Protocol: 9},
+	"clustertrafficpolicy":   {Kind: "TrafficPolicy", Protocol: 9, Fields: RateLimitScope},
+	"edgepolicy":             {Kind: "EdgePolicy", Protocol: 13, Fields: TokenOptions, MaxSpec: 1048576, Ingress: true},
+	"egresspolicy":           {Kind: "EgressPolicy", Protocol: 14},
+	"externalservice":        {Kind: "ExternalService", Protocol: 14},
+	"grpcroute":              {Kind: "GRPCRoute", Protocol: 9, Fields: GatewayReferences, Ingress: true},
+	"httproute":              {Kind: "HTTPRoute", Protocol: 9, Fields: GatewayReferences, Ingress: true},
+	"ingressgateway":         {Kind: "Gateway", Protocol: 13, Ingress: true},
+	"listenerset":            {Kind: "ListenerSet", Protocol: 13, Ingress: true},
+	"policy":                 {Kind: "ResolutionPolicy", Protocol: 0, Fields: FixedOrder},
+	"referencegrant":         {Kind: "ReferenceGrant", Protocol: 9, Fields: GatewayReferences, Ingress: true},
+	"rollout":                {Kind: "Rollout", Protocol: 9},
+	"tcproute":               {Kind: "TCPRoute", Protocol: 13, Ingress: true},
+	"telemetrypolicy":        {Kind: "TelemetryPolicy", Protocol: 9},
+	"tlsroute":               {Kind: "TLSRoute", Protocol: 13, Ingress: true},
+	"trafficpolicy":          {Kind: "TrafficPolicy", Protocol: 9, Fields: RateLimitScope, Ingress: true},
+}
+
+// Components has the Kubernetes resources that the core installation cannot read.
+var Components = map[string]Component{
+	"backendtlspolicies": "federator-ingress",
+	"edgepolicies":       "federator-ingress",
+	"egresspolicies":     "federator-sidecars",
+	"externalservices":   "federator-sidecars",
+	"gatewayclasses":     "federator-ingress",
+	"gateways":           "federator-ingress",
+	"listenersets":       "federator-ingress",
+	"tcproutes":          "federator-ingress",
+	"tlsroutes":          "federator-ingress",
+}
