@@ -2,14 +2,9 @@ package kubecluster
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net"
 	"strconv"
-
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/ingress"
@@ -21,7 +16,7 @@ import (
 func (c Config) hasIngress() bool { return c.Ingress != nil && c.Ingress.Cluster() != nil }
 
 // openIngress prepares the reading of the cluster's Gateways, and of the ingress controller's report.
-func (k *Cluster) openIngress(client dynamic.Interface) (err error) {
+func (k *Cluster) openIngress(api *objectsync.ClusterAPI) (err error) {
 	log := k.Log.WithGroup("kube")
 	k.report = &secretreport.Client{
 		Address:    k.controllerAddress,
@@ -33,7 +28,7 @@ func (k *Cluster) openIngress(client dynamic.Interface) (err error) {
 		Log:        log,
 	}
 	k.gateways, err = kubesync.New(kubesync.Config{
-		API: k.API, Dynamic: client, Core: k.API.CoreInformers, Cluster: k.self.Cluster, Store: k.Ingress,
+		API: api, Statuses: k.statuses, Core: k.API.CoreInformers, Cluster: k.self.Cluster, Store: k.Ingress,
 		Leading: k.Writer.Leading, ControllerFault: k.report.Fault, Log: log,
 	})
 	return err
@@ -47,22 +42,3 @@ func (k *Cluster) controllerAddress() (string, error) {
 	}
 	return net.JoinHostPort(service.Spec.ClusterIP, strconv.Itoa(ingress.ReportPort)), nil
 }
-
-// sharedInformers gives objectsync the informers that run for ingress. A second one for a resource would double the
-// memory, and might miss the new list that follows an outage, which [kube.Cluster] tracks for each resource.
-type sharedInformers struct {
-	objectsync.API
-	gateways *kubesync.Syncer
-}
-
-func (s sharedInformers) NewInformer(resource schema.GroupVersionResource) cache.SharedIndexInformer {
-	if informer := s.gateways.Informer(resource); informer != nil {
-		return runningInformer{informer}
-	}
-	return s.API.NewInformer(resource)
-}
-
-// runningInformer is run by its owner.
-type runningInformer struct{ cache.SharedIndexInformer }
-
-func (runningInformer) RunWithContext(context.Context) {}

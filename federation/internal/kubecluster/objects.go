@@ -24,8 +24,10 @@ func (k *Cluster) openObjects() error {
 	if err != nil {
 		return err
 	}
+	api := &objectsync.ClusterAPI{Cluster: k.API, Interface: client}
+	k.statuses = objectsync.NewStatusWriter(client, k.Log.WithGroup("kube"))
 	config := objectsync.Config{
-		API: objectsync.ClusterAPI{Cluster: k.API, Interface: client}, Services: k.Exports,
+		API: api, Statuses: k.statuses, Services: k.Exports,
 		Cluster: k.self.Cluster, Region: k.self.Region, TrustDomain: k.Members.TrustDomain, Catalog: k.Catalog,
 		Federation: objectStore{k.Members, Intents{Region: k.Region, Catalog: k.Catalog}}, Leading: k.Writer.Leading,
 		Rollouts: rolloutStarter{k}, External: k.External, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
@@ -34,10 +36,10 @@ func (k *Cluster) openObjects() error {
 		config.Local, config.WithoutSidecars = k.Local, !k.Sidecars
 	}
 	if k.hasIngress() {
-		if err := k.openIngress(client); err != nil {
+		if err := k.openIngress(api); err != nil {
 			return err
 		}
-		config.API, config.Local = sharedInformers{config.API, k.gateways}, k.gateways.Policies(k.Local)
+		config.Local = k.gateways.Policies(k.Local)
 	}
 	k.objects, err = objectsync.New(config)
 	if err != nil {

@@ -138,9 +138,6 @@ func nameOf(object any) traffic.Name {
 	return traffic.Name(name)
 }
 
-// Informer returns the informer of a kind.
-func (f *Feed) Informer(kind traffic.Kind) cache.SharedIndexInformer { return f.informers[kind] }
-
 // Object returns the latest version of an object, or nil. The caller must not change it.
 func (f *Feed) Object(key compile.Key) *unstructured.Unstructured {
 	informer := f.informers[key.Kind]

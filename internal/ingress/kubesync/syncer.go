@@ -9,28 +9,39 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/informers"
-	"k8s.io/client-go/tools/cache"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/internal/ingress/secretreport"
+	"github.com/federator/federator/internal/kinds/objectsync"
+	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wait"
+)
+
+// The rate of status updates, in the cluster and in one namespace.
+const (
+	clusterStatusEvery   = 20 * time.Millisecond
+	namespaceStatusEvery = 40 * time.Millisecond
+	statusBurst          = 50
 )
 
 // Config holds the dependencies of a [Syncer].
 type Config struct {
-	API     kubefeed.API
-	Dynamic dynamic.Interface
+	API kubefeed.API
+	// Statuses is run by the caller.
+	Statuses *objectsync.StatusWriter
 	// Core is run by the caller.
 	Core    informers.SharedInformerFactory
 	Cluster string
@@ -48,9 +59,9 @@ type Syncer struct {
 	source   *compile.Source
 	feed     *kubefeed.Feed
 	gate     *gate
-	statuses *statusWriter
+	statuses objectsync.StatusSource
 
-	hasPolicies atomic.Bool
+	hasPolicies, ready atomic.Bool
 
 	mu     sync.Mutex
 	report secretreport.Report
@@ -64,7 +75,11 @@ func New(c Config) (*Syncer, error) {
 		return err != nil
 	}
 	s.gate = newGate(controllerDown, func() bool { return s.feed.PoliciesAreStale() })
-	s.statuses = newStatusWriter(s)
+	s.statuses = objectsync.StatusSource{
+		FieldManager: ingress.FieldManager,
+		Limit:        writelimit.New(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst),
+		Next:         s.nextStatus,
+	}
 	core := c.Core.Core().V1()
 	configMaps := core.ConfigMaps().Informer()
 	err := configMaps.SetTransform(onlyAuthorities)
@@ -95,21 +110,10 @@ func onlyAuthorities(object any) (any, error) {
 	}, nil
 }
 
-// Informer returns the informer that the Syncer runs for a resource, or nil.
-func (s *Syncer) Informer(resource schema.GroupVersionResource) cache.SharedIndexInformer {
-	for _, k := range s.feed.Kinds {
-		if k.Resource == resource {
-			return s.feed.Informer(k.Name)
-		}
-	}
-	return nil
-}
-
 // Run works until ctx ends.
 func (s *Syncer) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	defer s.statuses.queue.ShutDown()
 	running.Go(func() { s.feed.Run(ctx) })
 	if !s.feed.Await(ctx) {
 		return nil
@@ -117,9 +121,52 @@ func (s *Syncer) Run(ctx context.Context) error {
 	s.gate.start()
 	s.source.SetReady()
 	running.Go(func() { s.gate.run(ctx) })
-	running.Go(func() { s.statuses.write(ctx) })
-	s.statuses.follow(ctx)
+	s.ready.Store(true)
+	s.followStatuses(ctx)
 	return nil
+}
+
+// followStatuses queues the objects whose status has changed, and all of them when the replica becomes the writer.
+func (s *Syncer) followStatuses(ctx context.Context) {
+	watcher := s.source.Watch()
+	defer watcher.Close()
+	for led := false; ; {
+		leading := s.Leading()
+		if leading && !led {
+			for _, k := range s.feed.Kinds {
+				s.queueStatuses(s.feed.Keys(k.Name)...)
+			}
+		}
+		led = leading
+		select {
+		case <-ctx.Done():
+			return
+		case <-watcher.Changed():
+			s.queueStatuses(watcher.Take().Objects...)
+		case <-wait.NextPoll(ctx, time.Second):
+		}
+	}
+}
+
+func (s *Syncer) queueStatuses(keys ...compile.Key) {
+	for _, key := range keys {
+		s.Statuses.Add(&s.statuses, key.Kind, key.Name)
+	}
+}
+
+// nextStatus returns nil if an object needs no update now.
+func (s *Syncer) nextStatus(kind traffic.Kind, name traffic.Name) *objectsync.StatusUpdate {
+	key := compile.Key{Kind: kind, Name: name}
+	object := s.feed.Object(key)
+	if object == nil || !s.ready.Load() || !s.Leading() || !s.feed.InEffect(key, object) {
+		return nil
+	}
+	status := merge(kind, object, s.source.Status(key), s.invalidParameters(key), time.Now())
+	if status == nil || reflect.DeepEqual(status, object.Object["status"]) {
+		return nil
+	}
+	i := slices.IndexFunc(s.feed.Kinds, func(k kubefeed.Kind) bool { return k.Name == kind })
+	return &objectsync.StatusUpdate{Resource: s.feed.Kinds[i].Resource, Object: object, Status: status}
 }
 
 func (s *Syncer) latest() secretreport.Report {
@@ -152,7 +199,7 @@ func (s *Syncer) changed(key compile.Key) {
 
 // applyState passes on what the report says about an object, and queues its status. The caller holds the lock.
 func (s *Syncer) applyState(key compile.Key) {
-	defer s.statuses.queue.Add(key)
+	defer s.queueStatuses(key)
 	if key.Kind != compile.Gateway {
 		return
 	}

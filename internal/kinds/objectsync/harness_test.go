@@ -111,6 +111,7 @@ func scenario(t *testing.T, initially conditions, test func(*harness)) {
 			config.External = h.external
 			config.Local, config.WithoutSidecars = h.local, initially.onlyIngress
 		}
+		config.Statuses = NewStatusWriter(h, config.Log)
 		s, err := New(config)
 		h.must(err)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -118,6 +119,7 @@ func scenario(t *testing.T, initially conditions, test func(*harness)) {
 		defer running.Wait()
 		defer cancel()
 		running.Go(func() { s.Run(ctx) })
+		running.Go(func() { h.must(config.Statuses.Run(ctx)) })
 		if h.local != nil {
 			running.Go(func() { h.local.Run(ctx) })
 		}

@@ -56,6 +56,7 @@ type Services interface {
 // Config holds the dependencies of a [Syncer].
 type Config struct {
 	API      API
+	Statuses *StatusWriter
 	Services Services
 	// Cluster and Region are the replica's own.
 	Cluster, Region, TrustDomain string
@@ -79,7 +80,7 @@ type Syncer struct {
 	Config
 	kinds    []*kind
 	watcher  *watcher
-	statuses *statusWriter
+	statuses *plannedStatuses
 	metrics  metrics
 	wake     chan struct{}
 
@@ -95,6 +96,7 @@ type Syncer struct {
 // New returns a Syncer. It does not contact the API server.
 func New(c Config) (*Syncer, error) {
 	s := &Syncer{Config: c, kinds: storedKinds(), wake: make(chan struct{}, 1), state: newStoreState(), rollouts: newRolloutState(), metrics: newMetrics()}
+	s.statuses = newPlannedStatuses(s)
 	routesWanted := c.Services.AnyOptedIn
 	if c.Local != nil {
 		s.kinds, routesWanted = localKinds(s.kinds, !c.WithoutSidecars), func() bool { return true }
@@ -120,10 +122,7 @@ func (s *Syncer) wakeUp() {
 func (s *Syncer) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	s.statuses = newStatusWriter(s)
-	defer s.statuses.queue.ShutDown()
 	running.Go(func() { s.watcher.run(ctx) })
-	running.Go(func() { s.statuses.run(ctx) })
 	changes := s.Catalog.Watch()
 	defer changes.Close()
 	resync := time.NewTicker(resyncInterval)

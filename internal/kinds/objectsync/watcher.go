@@ -42,14 +42,41 @@ type API interface {
 	MayList(context.Context, schema.GroupVersionResource) (bool, error)
 }
 
-// ClusterAPI implements [API].
+// ClusterAPI implements [API]. All controllers of a replica share one, and with it one informer for each resource.
 type ClusterAPI struct {
 	*kube.Cluster
 	dynamic.Interface
+
+	mu        sync.Mutex
+	informers map[schema.GroupResource]*sharedInformer
+}
+
+// sharedInformer is run by the first of its users, who all stop together.
+type sharedInformer struct {
+	cache.SharedIndexInformer
+	once sync.Once
+}
+
+func (i *sharedInformer) RunWithContext(ctx context.Context) {
+	i.once.Do(func() { i.SharedIndexInformer.RunWithContext(ctx) })
+}
+
+// NewInformer implements [API]. The first caller chooses the version, because all versions of a kind have one schema.
+func (c *ClusterAPI) NewInformer(resource schema.GroupVersionResource) cache.SharedIndexInformer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.informers == nil {
+		c.informers = map[schema.GroupResource]*sharedInformer{}
+	}
+	key := resource.GroupResource()
+	if c.informers[key] == nil {
+		c.informers[key] = &sharedInformer{SharedIndexInformer: c.Cluster.NewInformer(resource)}
+	}
+	return c.informers[key]
 }
 
 // Served implements [API].
-func (c ClusterAPI) Served(ctx context.Context, version schema.GroupVersion) (resources []string, err error) {
+func (c *ClusterAPI) Served(ctx context.Context, version schema.GroupVersion) (resources []string, err error) {
 	body, err := c.Core.Discovery().RESTClient().Get().AbsPath("/apis", version.Group, version.Version).SetHeader("Accept", "application/json").Do(ctx).Raw()
 	if apierrors.IsNotFound(err) {
 		return nil, nil
@@ -66,7 +93,7 @@ func (c ClusterAPI) Served(ctx context.Context, version schema.GroupVersion) (re
 }
 
 // MayList implements [API].
-func (c ClusterAPI) MayList(ctx context.Context, r schema.GroupVersionResource) (bool, error) {
+func (c *ClusterAPI) MayList(ctx context.Context, r schema.GroupVersionResource) (bool, error) {
 	review, err := c.Core.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{
 		Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: "list", Group: r.Group, Resource: r.Resource}},
 	}, metav1.CreateOptions{})

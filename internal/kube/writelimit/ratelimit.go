@@ -2,7 +2,6 @@
 package writelimit
 
 import (
-	"context"
 	"maps"
 	"time"
 
@@ -36,13 +35,15 @@ func (a *Limiter) Take(namespace string, now time.Time) {
 }
 
 // Reserve records a change in a namespace, and returns how long it must wait for the namespace's
-// limit. [Limiter.Wait] then applies the cluster's limit.
+// limit. [Limiter.ReserveCluster] then applies the cluster's limit.
 func (a *Limiter) Reserve(namespace string, now time.Time) time.Duration {
 	return a.limiterOf(namespace, now).ReserveN(now, 1).DelayFrom(now)
 }
 
-// Wait waits for the cluster's limit. Unlike the other methods, any goroutine may call it.
-func (a *Limiter) Wait(ctx context.Context) error { return a.all.Wait(ctx) }
+// ReserveCluster records a change in the cluster, and returns how long it must wait for the cluster's limit.
+func (a *Limiter) ReserveCluster(now time.Time) time.Duration {
+	return a.all.ReserveN(now, 1).DelayFrom(now)
+}
 
 func (a *Limiter) limiterOf(namespace string, now time.Time) *rate.Limiter {
 	if a.of[namespace] == nil {
