@@ -151,8 +151,8 @@ type CircuitBreaker struct {
 // Retry repeats failed requests. A request that a server has answered is repeated only if its
 // status is listed in Codes or GRPCCodes. Envoy also repeats an idempotent request that was reset.
 type Retry struct {
-	// Attempts is the number of retries after the first try. The default is 2 if codes or grpcCodes are set, and otherwise 5.
-	// gRPC clients make at most 4.
+	// Attempts is the number of retries after the first try. The default is 2 if codes or grpcCodes are set, and otherwise 5,
+	// or 1 for an ExternalService. gRPC clients make at most 4.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10
 	Attempts *uint32 `json:"attempts,omitempty"`

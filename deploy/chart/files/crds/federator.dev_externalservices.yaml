@@ -219,8 +219,8 @@ spec:
                 properties:
                   attempts:
                     description: |-
-                      Attempts is the number of retries after the first try. The default is 2 if codes or grpcCodes are set, and otherwise 5.
-                      gRPC clients make at most 4.
+                      Attempts is the number of retries after the first try. The default is 2 if codes or grpcCodes are set, and otherwise 5,
+                      or 1 for an ExternalService. gRPC clients make at most 4.
                     format: int32
                     maximum: 10
                     minimum: 0
