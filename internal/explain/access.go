@@ -38,14 +38,15 @@ func (e *explanation) receivers() (backends []traffic.Backend) {
 			backends = append(backends, s.Backends...)
 		}
 		for _, b := range e.service.Backends {
-			if own.Cluster = b.Set.Cluster; !slices.ContainsFunc(splits, func(s *traffic.Split) bool { return s.Cluster == "" || s.Cluster == own.Cluster }) {
+			own.Cluster = b.Set.Cluster
+			if !slices.ContainsFunc(splits, func(s *traffic.Split) bool { return s.Cluster == "" || s.Cluster == own.Cluster }) {
 				backends = append(backends, own)
 			}
 		}
 	case e.rule != nil:
 		backends = slices.Clone(e.rule.Backends)
 	}
-	return slices.DeleteFunc(backends, func(b traffic.Backend) bool { return b.Weight == 0 || b.Problem != "" || b.Filters.Redirect != nil })
+	return slices.DeleteFunc(backends, func(b traffic.Backend) bool { return !isUsable(b) || b.Filters.Redirect != nil })
 }
 
 // receiver is a pool of servers that a request can reach.

@@ -65,7 +65,10 @@ func (e *explanation) addBackends() {
 		e.out.Resolution = e.resolveRule()
 	}
 	res := e.out.Resolution
-	res.Service, res.From, res.FromReason, res.Headless = header.Service, header.From, header.FromReason, header.Headless
+	res.Service = header.Service
+	res.From = header.From
+	res.FromReason = header.FromReason
+	res.Headless = header.Headless
 }
 
 // backendGroups returns the backends that stand in for each other, because they share an xDS
@@ -76,7 +79,8 @@ func (e *explanation) backendGroups() (groups [][]traffic.Backend) {
 			return b.Problem == "" && g[0].Problem == "" && reflect.DeepEqual(e.applied(g[0].Filters), e.applied(b.Filters))
 		})
 		if i < 0 {
-			i, groups = len(groups), append(groups, nil)
+			i = len(groups)
+			groups = append(groups, nil)
 		}
 		groups[i] = append(groups[i], b)
 	}
@@ -100,7 +104,8 @@ func (e *explanation) resolveRule() *pb.ResolveResponse {
 		if b := group[0]; b.Problem != "" {
 			share := scale(10_000)
 			out.Split.Versions = append(out.Split.Versions, &pb.ResolvedVersion{
-				Service: b.Service.String(), Cluster: b.Cluster, ConfiguredBp: share, AchievedBp: share, ShareBp: share, Reason: b.Problem, Fails: true,
+				Service: b.Service.String(), Cluster: b.Cluster, Reason: b.Problem, Fails: true,
+				ConfiguredBp: share, AchievedBp: share, ShareBp: share,
 			})
 			continue
 		}
@@ -119,9 +124,14 @@ func (e *explanation) resolveRule() *pb.ResolveResponse {
 				l.ShareBp = scale(l.ShareBp)
 			}
 		}
-		out.Priorities, out.Omissions = append(out.Priorities, part.Priorities...), append(out.Omissions, part.Omissions...)
-		out.Explanation, out.Remarks = append(out.Explanation, part.Explanation...), append(out.Remarks, part.Remarks...)
-		out.Policy, out.Drill, out.Panic, out.Stale = part.Policy, cmp.Or(out.Drill, part.Drill), out.Panic || part.Panic, out.Stale || part.Stale
+		out.Priorities = append(out.Priorities, part.Priorities...)
+		out.Omissions = append(out.Omissions, part.Omissions...)
+		out.Explanation = append(out.Explanation, part.Explanation...)
+		out.Remarks = append(out.Remarks, part.Remarks...)
+		out.Policy = part.Policy
+		out.Drill = cmp.Or(out.Drill, part.Drill)
+		out.Panic = out.Panic || part.Panic
+		out.Stale = out.Stale || part.Stale
 	}
 	return out
 }
@@ -138,8 +148,11 @@ func (e *explanation) addConnections() {
 		return out
 	}
 	addresses := e.in
-	addresses.Service, addresses.Port, addresses.DirectOnly = e.service, 0, true
-	e.out.Tcp, e.out.Dns = split(e.in), split(addresses)
+	addresses.Service = e.service
+	addresses.Port = 0
+	addresses.DirectOnly = true
+	e.out.Tcp = split(e.in)
+	e.out.Dns = split(addresses)
 }
 
 // whyNoSplit says why the routes of the port do not reach connections, or returns "" if they ask
@@ -152,7 +165,7 @@ func (e *explanation) whyNoSplit() string {
 		return ""
 	case i < 0:
 		return "every rule has matches, and only a rule without matches applies to connections"
-	case !slices.ContainsFunc(rules[i].Backends, func(b traffic.Backend) bool { return b.Weight > 0 && b.Problem == "" }):
+	case !slices.ContainsFunc(rules[i].Backends, isUsable):
 		return "the rule without matches has no usable backend"
 	case slices.ContainsFunc(rules[i].Backends, func(b traffic.Backend) bool { return b.Cluster != rules[i].Cluster }):
 		return "a route on one cluster's Service has a ServiceImport as a backend"

@@ -75,10 +75,9 @@ func (s *Explainer) newPodCall(ctx context.Context, r *routespb.ExplainCallReque
 	if catalog.ValidateLabel("namespace", c.from.Namespace) != nil || !traffic.IsSubdomain(c.from.Name) {
 		return nil, apierror.Invalid("expected a pod as NAMESPACE/NAME, found %.100q", r.GetPod())
 	}
-	if c.request, err = explainedRequest(&routespb.ExplainRequest{Method: r.GetMethod(), Path: r.GetPath(), Headers: r.GetHeaders()}); err != nil {
+	if c.request, err = requestOfCall(r); err != nil {
 		return nil, err
 	}
-	c.request.Client = traffic.Envoy
 	pod := c.directory.Pod(c.from.Namespace, c.from.Name)
 	_, address, exists := cluster.Describe(ctx, c.from)
 	if pod == nil && !exists {
@@ -97,11 +96,16 @@ func (s *Explainer) newPodCall(ctx context.Context, r *routespb.ExplainCallReque
 	return c, nil
 }
 
+func requestOfCall(r *routespb.ExplainCallRequest) (traffic.Request, error) {
+	return explainedRequest(&routespb.ExplainRequest{Method: r.GetMethod(), Path: r.GetPath(), Headers: r.GetHeaders()})
+}
+
 func (c *podCall) hasSidecar() bool { return c.out.Identity != "" }
 
 func (c *podCall) explainOutside(egress sidecar.Egress) {
 	c.out.Match = routespb.MatchOutside
-	c.out.ProtocolReason, c.out.MtlsReason = "calls to the outside pass through unchanged", "the address belongs to no pod or Service"
+	c.out.ProtocolReason = "calls to the outside pass through unchanged"
+	c.out.MtlsReason = "the address belongs to no pod or Service"
 	d := &routespb.Access{Decision: routespb.Allowed, Reason: "no EgressPolicy denies by default"}
 	c.out.Access = append(c.out.Access, d)
 	if rules := egress.Enforced; rules != nil {
@@ -156,9 +160,12 @@ func (c *podCall) explainDirect(destination sidecar.Destination) {
 
 func (c *podCall) explainService(destination sidecar.Destination) error {
 	c.out.Match, c.out.Target = routespb.MatchService, destination.Service.String()
-	service, cond := c.directory.Service(destination.Service, destination.Consumer), c.directory.Conditions()
+	service := c.directory.Service(destination.Service, destination.Consumer)
+	cond := c.directory.Conditions()
 	if destination.Kind == sidecar.FederatedService {
-		c.out.Match, service, cond = routespb.MatchClusterset, c.explainer.Catalog.Service(destination.Service), c.explainer.Catalog.Conditions()
+		c.out.Match = routespb.MatchClusterset
+		service = c.explainer.Catalog.Service(destination.Service)
+		cond = c.explainer.Catalog.Conditions()
 	}
 	if destination.Kind == sidecar.Direct && (service == nil || !slices.Contains(service.Ports, service.TCPPort(destination.Port))) {
 		c.explainDirect(destination)
@@ -182,15 +189,19 @@ func (c *podCall) explainService(destination sidecar.Destination) error {
 
 // newExplanation starts to follow the call through a service. Unless it is routed, the service's own endpoints get it.
 func (c *podCall) newExplanation(service *catalog.Service, port uint16, cond *catalog.Conditions, routed bool) *explanation {
-	s, mtls := c.explainer, cond.MTLS[service.Name.String()]
+	s := c.explainer
+	mtls := cond.MTLS[service.Name.String()]
 	if routed && mtls != nil && mtls.Redirect[port] != 0 {
 		port = mtls.Redirect[port]
 	}
 	if !routed {
-		service, mtls = new(*service), nil
+		service = new(*service)
+		mtls = nil
 		service.Traffic, service.Versions = nil, nil
 	}
-	e := &explanation{explainer: s, servers: c.servers, service: service, port: service.TCPPort(port), client: traffic.Envoy, request: c.request}
+	e := &explanation{
+		explainer: s, servers: c.servers, service: service, port: service.TCPPort(port), client: traffic.Envoy, request: c.request,
+	}
 	e.in = locality.Input{
 		Service: service.Offering(e.port, mtls, s.TrustDomain), Conditions: cond, Client: c.place, Port: port, Cluster: s.Self.Cluster,
 	}
@@ -215,7 +226,9 @@ func (c *podCall) addRouting(e *explanation) error {
 	if c.out.Match == routespb.MatchClusterset {
 		e.addWarnings()
 	}
-	c.out.Routing, c.out.Warnings, e.out.Warnings = e.out, e.out.Warnings, nil
+	c.out.Routing = e.out
+	c.out.Warnings = e.out.Warnings
+	e.out.Warnings = nil
 	return e.addPolicy()
 }
 

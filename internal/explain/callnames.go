@@ -55,8 +55,9 @@ func (c *podCall) dialled(written string) (netip.AddrPort, error) {
 			return at, nil
 		}
 	}
-	return netip.AddrPort{}, rpc.Error(codes.NotFound, "NOT_FOUND", fmt.Sprintf("%.100s is not a Service with a %s and TCP port %d in cluster %s; "+
-		"for a host outside the cluster or a headless Service, pass the IP address that the name resolves to", host, kind, port, c.explainer.Self.Cluster))
+	message := fmt.Sprintf("%.100s is not a Service with a %s and TCP port %d in cluster %s; for a host outside the cluster "+
+		"or a headless Service, pass the IP address that the name resolves to", host, kind, port, c.explainer.Self.Cluster)
+	return netip.AddrPort{}, rpc.Error(codes.NotFound, "NOT_FOUND", message)
 }
 
 func (c *podCall) clustersetAddresses(name catalog.ServiceName, port uint16) (addresses []netip.AddrPort) {

@@ -15,7 +15,6 @@ import (
 	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/machine/machinecatalog"
 	"github.com/federator/federator/internal/policy/serverport"
-	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -49,10 +48,9 @@ func (s *Explainer) explainMachineCall(ctx context.Context, workload string, r *
 		},
 	}}
 	c.own = c.machines.Machine(&sidecar.Machine{}, namespace, account)
-	if c.request, err = explainedRequest(&routespb.ExplainRequest{Method: r.GetMethod(), Path: r.GetPath(), Headers: r.GetHeaders()}); err != nil {
+	if c.request, err = requestOfCall(r); err != nil {
 		return nil, err
 	}
-	c.request.Client = traffic.Envoy
 	if ip, notIP := netip.ParseAddr(host); notIP == nil {
 		c.to = netip.AddrPortFrom(ip.Unmap().WithZone(""), port)
 		err = c.explainAddress()

@@ -63,18 +63,21 @@ func (s *Explainer) networkRemarks(in locality.Input, forDNS, shown locality.Res
 	if s.VIPs == nil {
 		remarks = append(remarks, "this applies to gRPC and Envoy clients; clients that use only DNS "+direct)
 	} else {
-		remarks = append(remarks, "this applies to gRPC and Envoy clients, and to pods, for which DNS answers with the clusterset IP; other DNS clients "+direct)
+		remarks = append(remarks, "this applies to gRPC and Envoy clients, and to pods, "+
+			"for which DNS answers with the clusterset IP; other DNS clients "+direct)
 	}
 	for _, p := range in.Service.Ports {
 		if in.Port == 0 && p.Protocol != catalog.TCP {
-			remarks = append(remarks, fmt.Sprintf("port %d/%s gets no endpoints in other networks, because gateways carry only TCP", p.Number, p.Protocol))
+			remarks = append(remarks, fmt.Sprintf("port %d/%s gets no endpoints in other networks, because gateways carry only TCP",
+				p.Number, p.Protocol))
 		}
 	}
 	return remarks
 }
 
 func assumedPaths(t *catalog.Topology, region string) string {
-	return fmt.Sprintf("the client is in network %s, whose gateways this replica does not probe, so they are assumed to work; to see their state, run this command in region %s", t.NetworkOf(region), region)
+	return fmt.Sprintf("the client is in network %s, whose gateways this replica does not probe, so they are assumed to work; "+
+		"to see their state, run this command in region %s", t.NetworkOf(region), region)
 }
 
 func usesGateways(res *locality.Resolution) bool {
@@ -109,7 +112,8 @@ func (e *explanation) addNetworkWarnings() {
 		e.warn(assumedPaths(t, e.in.Client.Region))
 	}
 	for _, b := range locality.AllBackends(e.service) {
-		path, remote := t.Paths[b.Region], t.NetworkOf(b.Region) != t.NetworkOf(e.in.Client.Region)
+		path := t.Paths[b.Region]
+		remote := t.NetworkOf(b.Region) != t.NetworkOf(e.in.Client.Region)
 		if !remote || len(b.Health) == 0 {
 			continue
 		}

@@ -86,20 +86,28 @@ func (s *Explainer) newExplanation(ctx context.Context, r *routespb.ExplainReque
 	if err != nil {
 		return nil, err
 	}
-	e.in = locality.Input{Service: e.service.Offering(e.port, mtls, s.TrustDomain), Conditions: cond, Client: from.Locality, Port: e.port.Number, Cluster: cluster}
+	offering := e.service.Offering(e.port, mtls, s.TrustDomain)
+	e.in = locality.Input{Service: offering, Conditions: cond, Client: from.Locality, Port: e.port.Number, Cluster: cluster}
 	if s.Ramp != nil {
 		e.in.Ramp = s.Ramp(e.service.Name)
 	}
 	e.out = &routespb.ExplainResponse{
 		Port: uint32(e.port.Number), Cluster: cluster, Method: e.request.Method, Path: e.request.Path, Grpc: e.client == traffic.GRPC,
-		Resolution: &pb.ResolveResponse{Service: e.service.Name.String(), From: from.String(), FromReason: from.reason, Headless: e.service.Headless},
+		Resolution: &pb.ResolveResponse{
+			Service: e.service.Name.String(), From: from.String(), FromReason: from.reason, Headless: e.service.Headless,
+		},
 	}
 	return e, nil
 }
 
 // explainedRequest checks a request and fills in its defaults.
 func explainedRequest(r *routespb.ExplainRequest) (traffic.Request, error) {
-	request := traffic.Request{Method: strings.ToUpper(cmp.Or(r.GetMethod(), http.MethodGet)), Path: cmp.Or(r.GetPath(), "/"), Headers: map[string][]string{}}
+	request := traffic.Request{
+		Client:  traffic.Envoy,
+		Method:  strings.ToUpper(cmp.Or(r.GetMethod(), http.MethodGet)),
+		Path:    cmp.Or(r.GetPath(), "/"),
+		Headers: map[string][]string{},
+	}
 	call := strings.TrimPrefix(r.GetGrpcMethod(), "/")
 	if r.GetGrpcMethod() != "" {
 		if service, method, _ := strings.Cut(call, "/"); service == "" || method == "" || strings.ContainsAny(method, "/?") {
@@ -112,7 +120,8 @@ func explainedRequest(r *routespb.ExplainRequest) (traffic.Request, error) {
 	}
 	switch {
 	case !strings.HasPrefix(request.Path, "/") || len(request.Path) > maxExplainedText:
-		return request, apierror.Invalid("expected a path that starts with '/' and has at most %d bytes, found %.100q", maxExplainedText, request.Path)
+		return request, apierror.Invalid("expected a path that starts with '/' and has at most %d bytes, found %.100q",
+			maxExplainedText, request.Path)
 	case len(request.Method) > 32 || strings.ContainsFunc(request.Method, func(r rune) bool { return r < 'A' || r > 'Z' }):
 		return request, apierror.Invalid("expected an HTTP method such as GET, found %.100q", request.Method)
 	case len(r.GetHeaders()) > maxExplainedHeaders:
@@ -187,12 +196,10 @@ func sourceOf(o traffic.Origin) *routespb.Source {
 func (e *explanation) chooseRule() {
 	e.out.Outcome = routespb.OutcomeNoRoute
 	for _, rule := range e.service.Traffic.RulesFor(e.port.Number, e.in.Cluster) {
-		conditions, unmet := rule.Match.Evaluate(&e.request)
-		e.out.Matches = append(e.out.Matches, &routespb.Match{
-			Route: sourceOf(rule.Origin), Rule: uint32(rule.Index + 1), RuleName: rule.Name, Conditions: conditions, Matched: unmet == "", Mismatch: unmet,
-		})
+		match := tryRule(rule.Origin, rule.Index, rule.Name, &rule.Match, &e.request)
+		e.out.Matches = append(e.out.Matches, match)
 		e.out.Outcome = routespb.OutcomeNoMatch
-		if unmet == "" {
+		if match.GetMatched() {
 			e.rule = &rule
 			break
 		}
@@ -200,19 +207,33 @@ func (e *explanation) chooseRule() {
 	if e.rule == nil {
 		return
 	}
-	switch {
-	case e.rule.Filters.Redirect != nil:
-		e.out.Outcome = routespb.OutcomeRedirect
-	case slices.ContainsFunc(e.rule.Backends, func(b traffic.Backend) bool { return b.Weight > 0 && b.Problem == "" }):
-		e.out.Outcome = routespb.OutcomeForward
-	default:
-		e.out.Outcome = routespb.OutcomeNoBackend
-	}
+	e.out.Outcome = outcomeOf(e.rule.Filters, e.rule.Backends)
 	e.addFilters("", e.rule.Filters)
 	for _, b := range e.rule.Backends {
 		e.addFilters(b.Service.String(), b.Filters)
 	}
 }
+
+// tryRule says whether a rule of a route matches a request.
+func tryRule(route traffic.Origin, index int, name string, match *traffic.Match, r *traffic.Request) *routespb.Match {
+	conditions, unmet := match.Evaluate(r)
+	return &routespb.Match{
+		Route: sourceOf(route), Rule: uint32(index + 1), RuleName: name, Conditions: conditions, Matched: unmet == "", Mismatch: unmet,
+	}
+}
+
+// outcomeOf returns what a rule does with the requests that it matches.
+func outcomeOf(filters traffic.Filters, backends []traffic.Backend) string {
+	switch {
+	case filters.Redirect != nil:
+		return routespb.OutcomeRedirect
+	case slices.ContainsFunc(backends, isUsable):
+		return routespb.OutcomeForward
+	}
+	return routespb.OutcomeNoBackend
+}
+
+func isUsable(b traffic.Backend) bool { return b.Weight > 0 && b.Problem == "" }
 
 func (e *explanation) addFilters(backend string, filters traffic.Filters) {
 	for _, effect := range e.applied(filters).Effects(&e.rule.Match, e.request.Path) {

@@ -35,7 +35,8 @@ func (s *Explainer) Resolve(r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
 	if s.Ramp != nil {
 		in.Ramp = s.Ramp(service.Name)
 	}
-	shown, mtls := locality.Resolve(in), cond.MTLS[service.Name.String()]
+	shown := locality.Resolve(in)
+	mtls := cond.MTLS[service.Name.String()]
 	res := shown // for address records
 	if cond.Topology.Separate() {
 		res = locality.Resolve(directOnly(in))
@@ -53,20 +54,21 @@ func (s *Explainer) Resolve(r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
 	}
 	out := resolution(shown, cond)
 	addLanes(out, &shown, service)
-	out.Headless, out.From, out.FromReason = service.Headless, from.String(), from.reason
+	out.Headless = service.Headless
+	out.From = from.String()
+	out.FromReason = from.reason
 	addSplitSources(out.Split, in)
 	out.DnsAnswers = dns.Answers(res, service.Headless, from.known)
+	var remarks []string
 	if vips := s.clustersetIPs(service, from); len(vips) > 0 {
 		out.DnsAnswers = vips
-		why := fmt.Sprintf("DNS answers clients in cluster %s with its clusterset IP %s, which forwards to these endpoints", s.Self.Cluster, strings.Join(vips, ", "))
-		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
+		remarks = append(remarks, fmt.Sprintf("DNS answers clients in cluster %s with its clusterset IP %s, which forwards to these endpoints",
+			s.Self.Cluster, strings.Join(vips, ", ")))
 	}
-	remarks := slices.Concat(
-		s.networkRemarks(in, res, shown), splitRemarks(res, shown), xdsRemarks(service, mtls, s.TrustDomain), routeRemarks(s.Catalog, service),
-	)
-	for _, why := range remarks {
-		out.Explanation, out.Remarks = append(out.Explanation, why), append(out.Remarks, why)
-	}
+	remarks = slices.Concat(remarks, s.networkRemarks(in, res, shown), splitRemarks(res, shown),
+		xdsRemarks(service, mtls, s.TrustDomain), routeRemarks(s.Catalog, service))
+	out.Explanation = append(out.Explanation, remarks...)
+	out.Remarks = append(out.Remarks, remarks...)
 	for _, omission := range maintenanceOmissions(service) {
 		out.Omissions = append(out.Omissions, omission)
 		out.Explanation = append(out.Explanation, omission.GetReason())
@@ -159,20 +161,25 @@ func (s *Explainer) locateAddress(cond *catalog.Conditions, written string) (cli
 		return clientLocation{}, apierror.Invalid("client address %q: expected an IP address, for example 10.1.2.3", written)
 	}
 	addr = addr.Unmap().WithZone("")
-	cluster := cond.ClusterOf(addr, s.Self.Cluster)
-	switch at, network, inside := cond.Place(addr, s.Self.Cluster); {
+	at, network, inside := cond.Place(addr, s.Self.Cluster)
+	from := clientLocation{Locality: at, cluster: cond.ClusterOf(addr, s.Self.Cluster), known: inside || network.IsValid(), inside: inside}
+	switch {
 	case inside:
-		return clientLocation{Locality: at, cluster: cluster, reason: fmt.Sprintf("(%s is in %s of this cluster)", addr, network), known: true, inside: true}, nil
-	case network.IsValid():
-		return clientLocation{Locality: at, cluster: cluster, reason: fmt.Sprintf("(%s is in %s)", addr, network), known: true}, nil
+		from.reason = fmt.Sprintf("(%s is in %s of this cluster)", addr, network)
+	case from.known:
+		from.reason = fmt.Sprintf("(%s is in %s)", addr, network)
+	default:
+		from.Locality = s.own()
+		from.reason = fmt.Sprintf("(no cluster announces a network with %s, so the locality of this replica is used)", addr)
 	}
-	return clientLocation{Locality: s.own(), cluster: cluster, reason: fmt.Sprintf("(no cluster announces a network with %s, so the locality of this replica is used)", addr)}, nil
+	return from, nil
 }
 
 // resolution converts a resolution and its explanation for the operator API.
 func resolution(res locality.Resolution, cond *catalog.Conditions) *pb.ResolveResponse {
 	distances, _ := cond.DistancesFrom(res.Client.Region)
-	out := &pb.ResolveResponse{Service: res.Service.String(), Policy: res.Policy, Panic: res.Panic, Stale: res.Stale, Split: resolvedSplit(&res)}
+	out := &pb.ResolveResponse{Service: res.Service.String(), Policy: res.Policy, Panic: res.Panic, Stale: res.Stale}
+	out.Split = resolvedSplit(&res)
 	if d := res.Drill; d != nil {
 		out.Drill = fmt.Sprintf("%s takes %d %% of the traffic of %s", d.ID, d.Share/(locality.Unit/100), d.Scope)
 	}
@@ -320,7 +327,8 @@ func maintenanceOmissions(service *catalog.Service) (omissions []*pb.Omission) {
 				}
 				seen[w.Endpoint] = true
 				subject := fmt.Sprintf("endpoint %s of cluster %s", w.Endpoint.Address, b.Set.Cluster)
-				omissions = append(omissions, &pb.Omission{Subject: subject, Reason: fmt.Sprintf("%s is in maintenance %s", subject, w.Entries[0])})
+				reason := fmt.Sprintf("%s is in maintenance %s", subject, w.Entries[0])
+				omissions = append(omissions, &pb.Omission{Subject: subject, Reason: reason})
 			}
 		}
 	}

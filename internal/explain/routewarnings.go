@@ -20,7 +20,8 @@ func directCallsFail(parent, backend catalog.ServiceName) string {
 }
 
 func policyNotApplied(policy traffic.Origin, parent, backend catalog.ServiceName) string {
-	return fmt.Sprintf("%s does not apply to the requests that %s routes to %s; to cover them, add service %s, its route or a named rule to the policy's targetRefs",
+	return fmt.Sprintf("%s does not apply to the requests that %s routes to %s; "+
+		"to cover them, add service %s, its route or a named rule to the policy's targetRefs",
 		policy, parent, backend, parent.Name)
 }
 
@@ -188,7 +189,7 @@ func failingRequests(s *catalog.Service) (found []string) {
 		rule := &s.Traffic.Rules[i]
 		if why := rule.WhyRequestsFail(); why != "" {
 			share := "all"
-			if slices.ContainsFunc(rule.Backends, func(b traffic.Backend) bool { return b.Weight > 0 && b.Problem == "" }) {
+			if slices.ContainsFunc(rule.Backends, isUsable) {
 				share = "some"
 			}
 			add("%s requests that match rule %d of %s fail: %s", share, rule.Index+1, rule.Origin, why)

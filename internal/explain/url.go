@@ -99,11 +99,14 @@ func (s *Explainer) newVisit(r *routespb.ExplainURLRequest) (v *visit, err error
 	port := parsed.Port()
 	switch parsed.Scheme {
 	case "http":
-		v.protocols, port = []ingress.Protocol{ingress.HTTP, ingress.TCP}, cmp.Or(port, "80")
+		v.protocols = []ingress.Protocol{ingress.HTTP, ingress.TCP}
+		port = cmp.Or(port, "80")
 	case "https":
-		v.protocols, port = []ingress.Protocol{ingress.HTTPS, ingress.TLS, ingress.TCP}, cmp.Or(port, "443")
+		v.protocols = []ingress.Protocol{ingress.HTTPS, ingress.TLS, ingress.TCP}
+		port = cmp.Or(port, "443")
 	case "tls":
-		v.protocols, port = []ingress.Protocol{ingress.TLS, ingress.TCP}, cmp.Or(port, "443")
+		v.protocols = []ingress.Protocol{ingress.TLS, ingress.TCP}
+		port = cmp.Or(port, "443")
 	case "tcp":
 		v.protocols = []ingress.Protocol{ingress.TCP}
 	default:
@@ -124,7 +127,6 @@ func (s *Explainer) newVisit(r *routespb.ExplainURLRequest) (v *visit, err error
 	if err != nil {
 		return nil, err
 	}
-	v.request.Client = traffic.Envoy
 	v.request.Headers["host"] = []string{parsed.Host}
 	v.from, err = s.locateClient(s.Catalog.Conditions(), &pb.ResolveRequest{From: r.GetFrom()})
 	return v, err
@@ -185,17 +187,11 @@ func (v *visit) explain(g *ingress.Gateway, l *ingress.Listener) (*routespb.Gate
 		return out, nil
 	}
 	out.Edge = append(out.Edge, describeEdge(rule.Edge)...)
-	switch {
-	case rule.Failure != "":
+	if rule.Failure != "" {
 		out.Routing.Outcome, out.Failure = routespb.OutcomeFailure, rule.Failure
 		return out, nil
-	case rule.Filters.Redirect != nil:
-		out.Routing.Outcome = routespb.OutcomeRedirect
-	case slices.ContainsFunc(rule.Backends, func(b traffic.Backend) bool { return b.Weight > 0 && b.Problem == "" }):
-		out.Routing.Outcome = routespb.OutcomeForward
-	default:
-		out.Routing.Outcome = routespb.OutcomeNoBackend
 	}
+	out.Routing.Outcome = outcomeOf(rule.Filters, rule.Backends)
 	v.addFilters(out.Routing, rule)
 	for _, b := range rule.Backends {
 		backend, err := v.explainBackend(g, l, rule, b)
@@ -224,16 +220,9 @@ func (v *visit) chooseRule(l *ingress.Listener, out *routespb.ExplainResponse) *
 		if rule == nil {
 			continue
 		}
-		conditions, unmet := rule.Match.Evaluate(&v.request)
-		out.Matches = append(out.Matches[max(0, len(out.Matches)+1-maxExplainedMatches):], &routespb.Match{
-			Route:      sourceOf(rule.Origin),
-			Rule:       uint32(rule.Index + 1),
-			RuleName:   rule.Name,
-			Conditions: conditions,
-			Matched:    unmet == "",
-			Mismatch:   unmet,
-		})
-		if unmet == "" {
+		match := tryRule(rule.Origin, rule.Index, rule.Name, &rule.Match, &v.request)
+		out.Matches = append(out.Matches[max(0, len(out.Matches)+1-maxExplainedMatches):], match)
+		if match.GetMatched() {
 			return rule
 		}
 	}
@@ -249,7 +238,8 @@ func (v *visit) chooseStream(g *ingress.Gateway, l *ingress.Listener) *ingress.R
 	}
 	rule := &ingress.Rule{Origin: stream.Origin, Action: traffic.Action{Backends: stream.Backends}}
 	if policies := g.Edge.Default; policies != nil {
-		rule.Edge, rule.Failure = &edgepolicy.Effective{Addresses: policies.Addresses}, policies.Failure
+		rule.Edge = &edgepolicy.Effective{Addresses: policies.Addresses}
+		rule.Failure = policies.Failure
 	}
 	return rule
 }
@@ -340,7 +330,8 @@ func (v *visit) explainBackend(
 	e.out.Resolution.FromReason = v.from.reason
 	e.addBackends()
 	call.addServers(e, secured == nil)
-	out.Access, out.Tls = call.out.Access, describeBackendTLS(call.out, secured)
+	out.Access = call.out.Access
+	out.Tls = describeBackendTLS(call.out, secured)
 	e.rule = &traffic.Rule{Policy: rule.Policy.Over(service.Traffic.ServicePolicy())}
 	out.Routing = e.out
 	return out, e.addPolicy()

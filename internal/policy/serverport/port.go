@@ -177,7 +177,8 @@ func (p Port) Decide(r access.Request, preferred ...catalog.ServiceName) Verdict
 	}
 	var allowed access.Decision
 	var dryRun *access.Decision
-	for _, scope := range preferring(p.Scopes, preferred, func(s access.Scope) catalog.ServiceName { return catalog.ServiceName(s.Service) }) {
+	scopes := preferring(p.Scopes, preferred, func(s access.Scope) catalog.ServiceName { return catalog.ServiceName(s.Service) })
+	for _, scope := range scopes {
 		if p.GRPC {
 			scope.Port.Protocol = access.HTTP
 		}

@@ -32,12 +32,12 @@ func (s *Policies) refuseBrokenRoutes(service *catalog.Service, next *catalog.MT
 		switch {
 		case !link.IsBackend() || !switches(link.Port):
 		case !slices.ContainsFunc(link.Version.Backends, identified):
-			return apierror.Unmet("NOT_OFFERED", "%s is a backend of %s and names no identity, so the requests that are routed to it would fail; %s",
-				link.Version.Name, service.Name, serverport.HowToSetIdentities)
+			return apierror.Unmet("NOT_OFFERED", "%s is a backend of %s and names no identity, "+
+				"so the requests that are routed to it would fail; %s", link.Version.Name, service.Name, serverport.HowToSetIdentities)
 		case !link.Governs() && !link.VersionUsesMTLS(current):
-			return apierror.Unmet("NOT_OFFERED", "%s is a backend of %s in another namespace and does not require mTLS, so the requests that are "+
-				"routed to it would fail; take it out of the route, or run federator mtls require NAMESPACE/NAME --force for both services",
-				link.Version.Name, service.Name)
+			return apierror.Unmet("NOT_OFFERED", "%s is a backend of %s in another namespace and does not require mTLS, "+
+				"so the requests that are routed to it would fail; take it out of the route, "+
+				"or run federator mtls require NAMESPACE/NAME --force for both services", link.Version.Name, service.Name)
 		}
 	}
 	for _, link := range serverport.LinksTo(s.Catalog.Services(), service.Name) {
@@ -48,8 +48,8 @@ func (s *Policies) refuseBrokenRoutes(service *catalog.Service, next *catalog.MT
 		if !link.Governs() {
 			remedy = fmt.Sprintf("pass --force, and then require mTLS for %s too", link.Parent.Name)
 		}
-		return apierror.Unmet("SHARED_SERVERS", "%s is a backend of %s, whose clients use plaintext on port %d, so the requests that are routed to it "+
-			"would fail; %s", service.Name, link.Parent.Name, link.Port.Number, remedy)
+		return apierror.Unmet("SHARED_SERVERS", "%s is a backend of %s, whose clients use plaintext on port %d, "+
+			"so the requests that are routed to it would fail; %s", service.Name, link.Parent.Name, link.Port.Number, remedy)
 	}
 	return nil
 }

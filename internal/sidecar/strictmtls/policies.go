@@ -21,8 +21,8 @@ import (
 const maxSuggested = 5
 
 // ErrPodsNotListed is the answer to a command that needs a [Cluster] which is not ready.
-var ErrPodsNotListed = rpc.Error(codes.Unavailable, "UNAVAILABLE", "this replica has not listed the Services and pods of its cluster yet; "+
-	"try again, or see why with: federator check")
+var ErrPodsNotListed = rpc.Error(codes.Unavailable, "UNAVAILABLE",
+	"this replica has not listed the Services and pods of its cluster yet; try again, or see why with: federator check")
 
 // Policies answers "federator mtls".
 type Policies struct {

@@ -121,7 +121,8 @@ func mtlsPolicy(r *pb.RequireMTLSRequest, service *catalog.Service, trustDomain 
 func redirect(policy *catalog.MTLS, service *catalog.Service, plain, secure string) error {
 	from, err := apierror.FindPort(service, plain)
 	if n, notNumber := strconv.ParseUint(plain, 10, 16); notNumber == nil && n > 0 {
-		from, err = catalog.Port{Protocol: catalog.TCP, Number: uint16(n)}, nil
+		from = catalog.Port{Protocol: catalog.TCP, Number: uint16(n)}
+		err = nil
 	}
 	if err != nil {
 		return err
@@ -136,8 +137,8 @@ func redirect(policy *catalog.MTLS, service *catalog.Service, plain, secure stri
 	for _, b := range service.Backends {
 		_, before := b.Set.Exposes(from)
 		if _, after := b.Set.Exposes(to); before && !after {
-			return apierror.Unmet("NOT_OFFERED", "expected port %s in every cluster that exports port %s of %s, found none in %s; export it there first",
-				secure, plain, service.Name, b.Set.Cluster)
+			return apierror.Unmet("NOT_OFFERED", "expected port %s in every cluster that exports port %s of %s, found none in %s; "+
+				"export it there first", secure, plain, service.Name, b.Set.Cluster)
 		}
 	}
 	policy.Redirect[from.Number] = to.Number

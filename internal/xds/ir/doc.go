@@ -2,7 +2,7 @@
 // catalog look like to any client.
 //
 // A [View] follows the catalog and compiles each [Service] into its rules, clusters and endpoints. It also
-// finds the policies that govern a server. One goroutine updates it, and the translators only read it.
+// keeps the [serverport.Index] of servers. One goroutine updates it, and the translators only read it.
 //
 // The resources have these names:
 //
