@@ -41,8 +41,6 @@ func (s *Server) propose(ctx context.Context, cmd state.Command) (state.Result, 
 	return s.store().Propose(ctx, cmd)
 }
 
-func (s *Server) awaitFounding(ctx context.Context) { s.store().AwaitFounding(ctx) }
-
 func (s *Server) catchUp(ctx context.Context, dryRun bool) error {
 	return s.store().CatchUp(ctx, dryRun)
 }

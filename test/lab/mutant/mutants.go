@@ -22,9 +22,9 @@ func SkipsWrites() Mutant {
 // AnswersFromMemory answers consistent reads with what the replica happens to know.
 func AnswersFromMemory() Mutant {
 	return Mutant{
-		Name: "answers-from-memory", File: "federation/operator/objects.go",
-		Old: "\tif err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, refused(err)\n\t}\n\tvar agreed",
-		New: "\tif MUTATED {\n\t} else if err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, refused(err)\n\t}\n\tvar agreed",
+		Name: "answers-from-memory", File: "internal/kinds/objectapi/objects.go",
+		Old: "\tif err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, apierror.Refused(err)\n\t}\n\tvar agreed",
+		New: "\tif MUTATED {\n\t} else if err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, apierror.Refused(err)\n\t}\n\tvar agreed",
 		Why: "a read that asked to be consistent is answered without asking the leader, so that a follower that lags returns what was overwritten",
 	}
 }
