@@ -15,9 +15,8 @@ const IstioDryRunAnnotation = "istio.io/dry-run"
 
 // DryRunCaveat says why Envoy's log of a dry run can be incomplete. Envoy could move a TCP connection
 // to the dry run only by closing it, which would fail the requests in progress.
-const DryRunCaveat = "Envoy's --serve applies a dry run only to new connections, and callers keep theirs open; " +
-	"restart those Envoys one at a time before you rely on their logs. " +
-	"Sidecars cover open HTTP connections within a minute, and other connections when the caller reconnects"
+const DryRunCaveat = "Sidecars apply a dry run to open HTTP connections within a minute, and to others when the caller reconnects. " +
+	"An explicit Envoy with --serve applies it only to new connections; restart those Envoys one at a time before you rely on their logs"
 
 // extensionMethods are the widely used HTTP methods that a route cannot match.
 var extensionMethods = []string{"COPY", "LOCK", "MKCOL", "MOVE", "PROPFIND", "PROPPATCH", "PURGE", "QUERY", "REPORT", "SEARCH", "UNLOCK"}
