@@ -54,8 +54,8 @@ func KeepsDeleted() Mutant {
 func KeepsDeletedInSnapshots() Mutant {
 	return Mutant{
 		Name: "keeps-deleted-in-snapshots", File: "federation/catalog/reset.go",
-		Old: "\tc.regions[s.Region] = next\n\tfor i := range s.Records {",
-		New: "\tc.regions[s.Region] = next\n\tif MUTATED && old != nil {\n\t\thas := map[RecordKey]bool{}\n\t\tfor i := range s.Records {\n\t\t\thas[s.Records[i].Key()] = true\n\t\t}\n" +
+		Old: "\tc.records.regions[s.Region] = next\n\tfor i := range s.Records {",
+		New: "\tc.records.regions[s.Region] = next\n\tif MUTATED && old != nil {\n\t\thas := map[RecordKey]bool{}\n\t\tfor i := range s.Records {\n\t\t\thas[s.Records[i].Key()] = true\n\t\t}\n" +
 			"\t\tfor k, r := range old.records {\n\t\t\tif !has[k] {\n\t\t\t\ts.Records = append(s.Records, *r)\n\t\t\t}\n\t\t}\n\t}\n\tfor i := range s.Records {",
 		Why: "what was deleted while a reader was away is in its view for good once it came back by a complete snapshot",
 	}
@@ -94,9 +94,9 @@ func DropsConnections() Mutant {
 // LeaksGoroutines starts goroutines that nobody ends.
 func LeaksGoroutines() Mutant {
 	return Mutant{
-		Name: "leaks-goroutines", File: "federation/run.go",
-		Old: "\t\tr.catalog.Advance(time.Now())\n",
-		New: "\t\tr.catalog.Advance(time.Now())\n\t\t\tif MUTATED {\n\t\t\t\tgo func() { <-ctx.Done() }()\n\t\t\t}\n",
+		Name: "leaks-goroutines", File: "federation/follower.go",
+		Old: "\t\tf.catalog.Advance(time.Now())\n",
+		New: "\t\tf.catalog.Advance(time.Now())\n\t\t\tif MUTATED {\n\t\t\t\tgo func() { <-ctx.Done() }()\n\t\t\t}\n",
 		Why: "five goroutines a second stay until the replica stops",
 	}
 }
