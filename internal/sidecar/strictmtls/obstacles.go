@@ -125,13 +125,16 @@ func (s *Policies) checkPlaintextCallers(
 		}
 	}
 	report := s.Sidecars.Survey(ctx, s.Catalog.Service(service.Name), question)
-	lines := slices.Concat(report.Obstacles, report.Gaps)
 	if len(report.Obstacles) == 0 || r.GetForce() {
-		return lines, nil
+		return slices.Concat(report.Obstacles, report.Gaps), nil
+	}
+	gaps := ""
+	if len(report.Gaps) > 0 {
+		gaps = ".\nThe following does not block the command, but the list may lack callers:\n  " + strings.Join(report.Gaps, "\n  ")
 	}
 	return nil, apierror.Unmet("PLAINTEXT_CALLERS", "requiring mTLS for %s could make calls fail:\n  %s\n"+
-		"Give these callers a sidecar, and repeat the command when nothing has used plaintext for %s (see --window), or pass --force",
-		service.Name, strings.Join(lines, "\n  "), window)
+		"Give these callers a sidecar, and repeat the command when nothing has used plaintext for %s (see --window), or pass --force%s",
+		service.Name, strings.Join(report.Obstacles, "\n  "), window, gaps)
 }
 
 // stricterBackends says which other services a policy makes strict, because routes lead to their sidecars.
