@@ -49,9 +49,10 @@ func (w *world) newMeshedCluster(self catalog.Replica) *meshedCluster {
 	running.Go(func() { local.Run(w.t.Context()) })
 	w.t.Cleanup(running.Wait)
 	log := &plaintext.Table{Started: time.Now().Add(-time.Hour)}
-	describe := func(_ context.Context, pod sidecar.PodName) (string, netip.Addr, bool) {
-		app, _, found := strings.Cut(pod.Name, "-")
-		return "deployment/" + app, netip.Addr{}, found
+	describe := func(_ context.Context, pod sidecar.PodName) (sidecar.PodDescription, bool) {
+		end := strings.LastIndex(pod.Name, "-")
+		app := pod.Name[:max(0, end)]
+		return sidecar.PodDescription{Workload: "deployment/" + app, Account: app}, end >= 0
 	}
 	return &meshedCluster{local, &strictmtls.Surveyor{
 		Members: &membership.Members{Self: self, TrustDomain: domain, Catalog: w.server.Catalog},
@@ -123,6 +124,9 @@ func TestAPortBecomesStrictOnlyWhenNoCallWouldFail(t *testing.T) {
 	wants(t, err, codes.FailedPrecondition, "PLAINTEXT_CALLERS")
 	wantsText(t, err, "pod jobs/batch-1 (deployment/batch) called port 81 in cluster west-1 in plaintext, last seen 10m",
 		"replica e0 in cluster eu-1 could not be asked", "--force")
+	if blocking, _, _ := strings.Cut(err.Error(), "does not block"); strings.Contains(blocking, "replica e0") {
+		t.Errorf("a replica that does not block the command is listed among the callers: %v", err)
+	}
 	wants(t, require(&pb.RequireMTLSRequest{Window: durationpb.New(time.Second)}), codes.InvalidArgument, "INVALID")
 	w.must(require(&pb.RequireMTLSRequest{Ports: []string{"http"}, Window: hour}))
 
@@ -247,6 +251,15 @@ func TestCallsFromAPodAreExplained(t *testing.T) {
 	}
 	_, err := explain("absent", "cart:80", "")
 	wants(t, err, codes.NotFound, "NOT_FOUND")
+}
+
+func TestThePodOfAGatewayIsNotExplainedAsAPlaintextCaller(t *testing.T) {
+	w, cluster := newMeshedWorld(t)
+	cluster.deploy("cart", 1, true)
+	w.withGateways().applyDocuments(publicGateway, false)
+	_, err := w.server.RoutesServer().ExplainCall(w.as(), &routespb.ExplainCallRequest{Pod: "shop/public-gateway-0", Destination: "cart:80"})
+	wants(t, err, codes.FailedPrecondition, "GATEWAY_POD")
+	wantsText(t, err, "federator resolve URL --gateway shop/public")
 }
 
 func TestACallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
@@ -79,11 +80,15 @@ func (s *Explainer) newPodCall(ctx context.Context, r *routespb.ExplainCallReque
 		return nil, err
 	}
 	pod := c.directory.Pod(c.from.Namespace, c.from.Name)
-	_, address, exists := cluster.Describe(ctx, c.from)
+	described, exists := cluster.Describe(ctx, c.from)
 	if pod == nil && !exists {
 		return nil, errNoPod(r.GetPod(), s.Self.Cluster)
 	}
-	if place, _, inside := s.Catalog.Conditions().Place(address, s.Self.Cluster); inside {
+	if gateway := s.gatewayRunningAs(c.from.Namespace, described.Account); pod == nil && gateway != nil {
+		return nil, apierror.Unmet("GATEWAY_POD", "pod %s is an Envoy of Gateway %s, which calls only the backends of its routes; "+
+			"to explain a request through it, run: federator resolve URL --gateway %[2]s", r.GetPod(), gateway.Name)
+	}
+	if place, _, inside := s.Catalog.Conditions().Place(described.Address, s.Self.Cluster); inside {
 		c.place = place
 	}
 	if c.to, err = c.dialled(r.GetDestination()); err != nil {
@@ -94,6 +99,19 @@ func (s *Explainer) newPodCall(ctx context.Context, r *routespb.ExplainCallReque
 		c.out.Identity = identity.WorkloadID(s.TrustDomain, pod.Namespace, pod.Account).String()
 	}
 	return c, nil
+}
+
+// gatewayRunningAs returns the Gateway whose Envoys have a service account, or nil.
+func (s *Explainer) gatewayRunningAs(namespace, account string) *ingress.Gateway {
+	if s.Ingress == nil {
+		return nil
+	}
+	for _, g := range s.Ingress.Store.Gateways() {
+		if g.Name.Namespace == namespace && ingress.Account(g.Name.Name) == account {
+			return g
+		}
+	}
+	return nil
 }
 
 func requestOfCall(r *routespb.ExplainCallRequest) (traffic.Request, error) {

@@ -99,6 +99,15 @@ type Pod struct {
 	Ports []PodPort
 }
 
+// PodDescription is what the API server says about a pod, which need not have a sidecar.
+type PodDescription struct {
+	// Workload is KIND/NAME, or empty.
+	Workload string
+	Account  string
+	// Address is invalid for a new pod.
+	Address netip.Addr
+}
+
 // PodPort is one port on which a program listens.
 type PodPort struct {
 	Number uint16

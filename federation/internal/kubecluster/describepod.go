@@ -11,21 +11,22 @@ import (
 	"github.com/federator/federator/internal/sidecar"
 )
 
-// DescribePod asks the API server for the workload of a pod, as KIND/NAME, and for its address. Either may be
-// missing. ok is false if there is no such pod, or no answer.
-func (k *Cluster) DescribePod(ctx context.Context, name sidecar.PodName) (workload string, address netip.Addr, ok bool) {
+// DescribePod asks the API server for a pod. ok is false if there is no such pod, or no answer.
+func (k *Cluster) DescribePod(ctx context.Context, name sidecar.PodName) (d sidecar.PodDescription, ok bool) {
 	pod, err := k.API.Core.CoreV1().Pods(name.Namespace).Get(ctx, name.Name, metav1.GetOptions{})
 	if err != nil {
-		return "", netip.Addr{}, false
+		return d, false
 	}
-	address, _ = netip.ParseAddr(pod.Status.PodIP) // a new pod has none
+	d.Account = pod.Spec.ServiceAccountName
+	d.Address, _ = netip.ParseAddr(pod.Status.PodIP) // a new pod has none
 	owner := metav1.GetControllerOf(pod)
 	if owner == nil {
-		return "", address, true
+		return d, true
 	}
+	d.Workload = strings.ToLower(owner.Kind) + "/" + owner.Name
 	deployment, found := strings.CutSuffix(owner.Name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
 	if found && owner.Kind == "ReplicaSet" {
-		return "deployment/" + deployment, address, true
+		d.Workload = "deployment/" + deployment
 	}
-	return strings.ToLower(owner.Kind) + "/" + owner.Name, address, true
+	return d, true
 }

@@ -106,7 +106,10 @@ func (s *Surveyor) addCallers(
 		out.Callers = append(out.Callers, listed)
 		if c.Pod != (sidecar.PodName{}) {
 			listed.Pod = c.Pod.Namespace + "/" + c.Pod.Name
-			describing.Go(func() { listed.Workload, _, _ = s.Cluster.Describe(ctx, c.Pod) })
+			describing.Go(func() {
+				pod, _ := s.Cluster.Describe(ctx, c.Pod)
+				listed.Workload = pod.Workload
+			})
 		}
 	}
 }

@@ -3,7 +3,6 @@ package strictmtls
 import (
 	"cmp"
 	"context"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -49,9 +48,8 @@ type Cluster struct {
 	Directory sidecar.Directory
 	// Namespace is that of federator's own pods.
 	Namespace string
-	// Describe asks the API server for a pod, which need not have a sidecar. The workload is KIND/NAME, or
-	// empty. ok is false if there is no such pod, or no answer.
-	Describe func(context.Context, sidecar.PodName) (workload string, address netip.Addr, ok bool)
+	// Describe asks the API server for a pod. It returns false if there is no such pod, or no answer.
+	Describe func(context.Context, sidecar.PodName) (sidecar.PodDescription, bool)
 }
 
 // Directory returns nil unless the replica serves the sidecars of pods. s may be nil.
