@@ -25,9 +25,9 @@ func TestApplyingOneServiceLooksAtNoOther(t *testing.T) {
 		return least
 	}
 	alone := allocated()
-	others := &state.PutSets{Cluster: "west-1", Source: sourceAPI}
+	others := &state.PutSets{Cluster: "west-1", Source: "api"}
 	for i := range 500 {
-		others.Upserts = append(others.Upserts, set("west-1", sourceAPI, fmt.Sprint("s", i), "10.1.0.1"))
+		others.Upserts = append(others.Upserts, set("west-1", "api", fmt.Sprint("s", i), "10.1.0.1"))
 	}
 	w.do(others)
 	if among := allocated(); among > 2*alone {

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
@@ -47,7 +48,7 @@ func (s *Server) ListAudit(_ context.Context, r *pb.ListAuditRequest) (*pb.ListA
 			asked = append(asked, e)
 		}
 	}
-	part, next, err := list(r.GetPage(), asked, func(e *state.AuditEntry) string { return strconv.FormatUint(e.Seq, 10) },
+	part, next, err := objectapi.Page(r.GetPage(), asked, func(e *state.AuditEntry) string { return strconv.FormatUint(e.Seq, 10) },
 		func(e *state.AuditEntry) *pb.AuditEntry { return auditEntry(*e, s.Self.Region) })
 	return &pb.ListAuditResponse{Entries: part, NextPage: next}, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -41,7 +42,7 @@ func (s *Server) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.Endpo
 			positions = append(positions, position{&w, b, at})
 		}
 	}
-	part, next, err := list(r.GetPage(), positions,
+	part, next, err := objectapi.Page(r.GetPage(), positions,
 		func(p position) string { return p.backend.Set.Cluster + "/" + p.backend.Set.Endpoints[p.at].ID },
 		func(p position) *pb.EndpointInfo { return p.healthSources.endpoint(*p.backend, p.at) })
 	return &pb.EndpointsResponse{Service: service.Name.String(), Endpoints: part, NextPage: next}, err

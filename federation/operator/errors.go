@@ -1,11 +1,6 @@
 package operator
 
-import (
-	"github.com/federator/federator/internal/feature/apierror"
-)
-
-// maxSuggested is how many names a message lists.
-const maxSuggested = 5
+import "github.com/federator/federator/internal/feature/apierror"
 
 // These are short names for the errors of package apierror.
 

@@ -72,7 +72,7 @@ func (s *Server) snapshotForCheck(v *diagnose.View) []feature.Snapshot {
 	policies := &policycheck.Snapshot{
 		Refusals:        v.Refusals,
 		Policies:        s.Catalog.ClusterPolicies(),
-		TrafficStatuses: s.trafficStatuses(),
+		TrafficStatuses: s.Ingress.TrafficStatuses(s.Catalog),
 		AccessStatuses:  sidecar.AccessStatuses(s.Catalog, s.Sidecars.Directory(), s.Self.Cluster, s.TrustDomain),
 	}
 	return []feature.Snapshot{rotations, bundles, policies, &xdsclients.ServerSnapshot{XDS: v.XDS}}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -16,7 +17,7 @@ func (s *Server) Members(_ context.Context, r *pb.MembersRequest) (*pb.MembersRe
 	asked := slices.DeleteFunc(s.observer().Members(s.Raft.Stats()), func(m diagnose.MemberView) bool {
 		return r.GetRegion() != "" && m.Replica.Region != r.GetRegion()
 	})
-	part, next, err := list(r.GetPage(), asked, func(m diagnose.MemberView) string { return m.Replica.Region + "/" + m.Replica.Name },
+	part, next, err := objectapi.Page(r.GetPage(), asked, func(m diagnose.MemberView) string { return m.Replica.Region + "/" + m.Replica.Name },
 		func(m diagnose.MemberView) *pb.Member { return m.Proto() })
 	return &pb.MembersResponse{Members: part, NextPage: next}, err
 }

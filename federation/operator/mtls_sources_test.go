@@ -16,11 +16,11 @@ import (
 func TestAClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T) {
 	w := newWorld(t)
 	w.apply(cart("shop/cart"))
-	_, err := w.server.propose(w.as(), &state.RaiseProtocol{Protocol: catalog.TrafficProtocol})
+	_, err := w.server.store().Propose(w.as(), &state.RaiseProtocol{Protocol: catalog.TrafficProtocol})
 	w.must(err)
 	fromCluster := func(removed bool) {
 		stored := traffic.FromCluster[access.StoredMTLS]{Spec: access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: removed}}
-		_, err := w.server.write(w.as(), catalog.ObjectKey{Kind: catalog.KindClusterMTLS, Name: "west-1/shop/cart"}, stored)
+		_, err := w.server.store().Write(w.as(), catalog.ObjectKey{Kind: catalog.KindClusterMTLS, Name: "west-1/shop/cart"}, stored)
 		w.must(err)
 	}
 	listed := func() []*pb.MTLSInfo {

@@ -164,12 +164,12 @@ func TestAListThatChangesGoesOnWhereItWas(t *testing.T) {
 	all := []string{"a", "b", "c", "d", "e"}
 	name := func(s string) string { return s }
 	entry := func(s string) *pb.ServiceSummary { return &pb.ServiceSummary{Name: s} }
-	_, next, err := list(&pb.Page{Size: 3}, all, name, entry)
+	_, next, err := objectapi.Page(&pb.Page{Size: 3}, all, name, entry)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for what, now := range map[string]string{"nothing": "abcde", "new before": "aabcde", "gone before": "bcde", "the last one is gone": "abde"} {
-		part, end, err := list(&pb.Page{After: next}, strings.Split(now, ""), name, entry)
+		part, end, err := objectapi.Page(&pb.Page{After: next}, strings.Split(now, ""), name, entry)
 		if err != nil || len(part) != 2 || part[0].GetName() != "d" || end != "" {
 			t.Errorf("%s: found %v, %q, %v", what, part, end, err)
 		}

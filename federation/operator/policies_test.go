@@ -39,6 +39,7 @@ func TestPoliciesOfClustersDoNotMakeTheListLongerThanAMessage(t *testing.T) {
 	if n := len(shown) + int(list.GetClusterPoliciesLeftOut()); n != many || list.GetClusterPoliciesLeftOut() == 0 {
 		t.Fatalf("expected what does not fit of %d to be counted, found %d shown and %d left out", many, len(shown), list.GetClusterPoliciesLeftOut())
 	}
+	const maxListed = 4 << 20
 	if size := proto.Size(list); size > maxListed+1<<20 {
 		t.Errorf("expected at most some %d bytes, found %d", maxListed, size)
 	}

@@ -104,7 +104,7 @@ func TestAnExpiredFaultIsShownAsExpired(t *testing.T) {
 	w.expectText(w.applyDocuments(fault, false), "the fault expired at ", "delete the policy and apply it again")
 	list, err := w.objectsService().List(w.as(), &kindspb.ListRequest{Kind: "TrafficPolicy"})
 	w.must(err)
-	w.expectText(list.GetObjects()[0].GetStatus().GetReason(), reasonExpired)
+	w.expectText(list.GetObjects()[0].GetStatus().GetReason(), "Expired")
 }
 
 func staticService(name, identity, address string) string {

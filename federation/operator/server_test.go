@@ -213,8 +213,8 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 	}
 	dry, err := w.server.ApplyServices(w.as(), &pb.ApplyServicesRequest{Document: []byte(document), DryRun: true})
 	w.must(err)
-	if actions(dry) != "shop/checkout created" || len(w.server.sets("west-1")) != 0 {
-		t.Errorf("a dry run said %q and left %d sets", actions(dry), len(w.server.sets("west-1")))
+	if actions(dry) != "shop/checkout created" || len(w.sets("west-1")) != 0 {
+		t.Errorf("a dry run said %q and left %d sets", actions(dry), len(w.sets("west-1")))
 	}
 	for _, step := range []struct {
 		text  string
@@ -233,8 +233,8 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 			t.Errorf("expected %q, found %q", step.want, actions(r))
 		}
 	}
-	if _, err := w.server.DeleteService(w.as(), &pb.DeleteServiceRequest{Service: "shop/catalog"}); err != nil || len(w.server.sets("west-1")) != 0 {
-		t.Errorf("expected nothing left, found %v and %v", w.server.sets("west-1"), err)
+	if _, err := w.server.DeleteService(w.as(), &pb.DeleteServiceRequest{Service: "shop/catalog"}); err != nil || len(w.sets("west-1")) != 0 {
+		t.Errorf("expected nothing left, found %v and %v", w.sets("west-1"), err)
 	}
 	_, err = w.server.DeleteService(w.as(), &pb.DeleteServiceRequest{Service: "shop/catalog"})
 	wants(t, err, codes.NotFound, "NOT_FOUND")
@@ -253,11 +253,11 @@ func TestOnlyAnEmptyListPrunesAll(t *testing.T) {
 	}
 	r, err := prune("clients: [{prefix: 10.1.0.0/16}]")
 	w.must(err)
-	if len(r.GetChanges()) != 0 || len(w.server.sets("west-1")) != 1 || !strings.Contains(strings.Join(r.GetWarnings(), " "), "nothing was changed") {
-		t.Errorf("clients alone changed %v and left %d services, with warnings %q", r.GetChanges(), len(w.server.sets("west-1")), r.GetWarnings())
+	if len(r.GetChanges()) != 0 || len(w.sets("west-1")) != 1 || !strings.Contains(strings.Join(r.GetWarnings(), " "), "nothing was changed") {
+		t.Errorf("clients alone changed %v and left %d services, with warnings %q", r.GetChanges(), len(w.sets("west-1")), r.GetWarnings())
 	}
-	if _, err := prune("services: []"); err != nil || len(w.server.sets("west-1")) != 0 {
-		t.Errorf("an empty list left %d services: %v", len(w.server.sets("west-1")), err)
+	if _, err := prune("services: []"); err != nil || len(w.sets("west-1")) != 0 {
+		t.Errorf("an empty list left %d services: %v", len(w.sets("west-1")), err)
 	}
 }
 
@@ -274,7 +274,7 @@ func TestServicesOfAnotherSourceOrClusterOrWithMistakesAreRefused(t *testing.T) 
 	wants(t, err, codes.NotFound, "NOT_FOUND")
 	_, err = w.server.ApplyServices(w.as(), &pb.ApplyServicesRequest{Document: []byte("services: [{}]")})
 	wants(t, err, codes.InvalidArgument, "INVALID")
-	_, err = w.server.ApplyServices(w.as(), &pb.ApplyServicesRequest{Document: bytes.Repeat([]byte(" "), maxDocument+1)})
+	_, err = w.server.ApplyServices(w.as(), &pb.ApplyServicesRequest{Document: bytes.Repeat([]byte(" "), 4<<20+1)})
 	wants(t, err, codes.InvalidArgument, "INVALID")
 }
 
@@ -417,4 +417,10 @@ func TestServicesAndEndpointsAreListed(t *testing.T) {
 	if !slices.Equal(lines, want) {
 		t.Errorf("expected %q, found %q", want, lines)
 	}
+}
+
+// sets returns those of a cluster in the region's state.
+func (w *world) sets(cluster string) (all []*catalog.EndpointSet) {
+	w.node.Read(func(st *state.State) { all = st.Sets() })
+	return slices.DeleteFunc(slices.Clone(all), func(set *catalog.EndpointSet) bool { return set.Cluster != cluster })
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )
@@ -25,7 +26,7 @@ func (s *Server) Services(_ context.Context, r *pb.ServicesRequest) (*pb.Service
 		}
 		asked = append(asked, service)
 	}
-	part, next, err := list(r.GetPage(), asked, func(s *catalog.Service) string { return s.Name.String() },
+	part, next, err := objectapi.Page(r.GetPage(), asked, func(s *catalog.Service) string { return s.Name.String() },
 		func(one *catalog.Service) *pb.ServiceSummary {
 			out := summary(one, cond, s.Zone)
 			out.ActiveBackend = s.activeBackend(one)

@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/kinds/corekinds"
 	"github.com/federator/federator/internal/region/limits"
 	"github.com/federator/federator/peering/pb"
 )
@@ -36,7 +37,7 @@ func (s *Server) snapshot() *diagnose.View {
 	v.Objects = s.store().All()
 	v.Trust = s.Trust.List()
 	v.Usage = limits.Measure(s.Catalog, v.KnownRegions)
-	v.RegionTrust = s.regionTrust()
+	v.RegionTrust = corekinds.RegionTrust{Store: s.store()}.ByRegion()
 	v.UnsignedCopies = s.Catalog.UnsignedCopies()
 	s.addOptionalParts(v)
 	foreign := s.Known.ForeignObjects()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -43,7 +44,7 @@ func (s *Server) ListXDSClients(ctx context.Context, r *pb.ListXDSClientsRequest
 			out.Gaps = append(out.Gaps, fmt.Sprintf("replica %s has %d more clients", server.GetReplica(), n))
 		}
 	}
-	if out.Clients, out.NextPage, err = list(r.GetPage(), out.Clients, (*pb.XDSClient).GetId, itself); out.NextPage != "" {
+	if out.Clients, out.NextPage, err = objectapi.Page(r.GetPage(), out.Clients, (*pb.XDSClient).GetId, objectapi.Itself); out.NextPage != "" {
 		out.Gaps = nil
 	}
 	return out, err

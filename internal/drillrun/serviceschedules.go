@@ -38,15 +38,13 @@ func (s *Service) ApplySchedule(ctx context.Context, r *pb.ApplyScheduleRequest)
 	}
 	key := catalog.ObjectKey{Kind: catalog.KindSchedule, Name: r.GetName()}
 	o := &catalog.Object{ObjectKey: key, Spec: spec, Actor: s.Meta(ctx).Actor}
-	out := &pb.ApplyScheduleResponse{Action: "created"}
+	out := &pb.ApplyScheduleResponse{}
 	if reasons := scheduleObstacles(s.World(), r.GetName(), next); len(reasons) > 0 {
 		out.Warnings = append(out.Warnings, "the drill could not run now: "+strings.Join(reasons, "; "))
 	}
-	if old, err := s.Get(catalog.KindSchedule, r.GetName()); err == nil {
-		out.Action, o.Version = "changed", old.Version
-		if sameSchedule(old.Spec, spec) {
-			out.Action = "unchanged"
-		}
+	var old *catalog.Object
+	if out.Action, old = objectapi.ActionOf(s.Store, key, next); old != nil {
+		o.Version = old.Version
 	}
 	if !r.GetDryRun() && out.Action != "unchanged" {
 		if o, err = s.Write(ctx, key, next); err != nil {
@@ -55,15 +53,6 @@ func (s *Service) ApplySchedule(ctx context.Context, r *pb.ApplyScheduleRequest)
 	}
 	out.Schedule = s.scheduleInfo(o, next)
 	return out, nil
-}
-
-func sameSchedule(old, next []byte) bool {
-	var o catalog.Schedule
-	if json.Unmarshal(old, &o) != nil {
-		return false
-	}
-	canonical, err := json.Marshal(o)
-	return err == nil && string(canonical) == string(next)
 }
 
 // ListSchedules lists schedules, when each is due and how its last drill went.

@@ -88,7 +88,8 @@ func MTLSPolicyKind() *kinds.Kind {
 				errs = append(errs, kinds.InField("ports", catalog.ValidateLabel("port", port))...)
 			}
 			for _, from := range slices.Sorted(maps.Keys(m.Redirect)) {
-				errs = append(errs, kinds.InField("redirect", catalog.ValidateLabel("port", from), catalog.ValidateLabel("port", m.Redirect[from]))...)
+				errs = append(errs, kinds.InField("redirect",
+					catalog.ValidateLabel("port", from), catalog.ValidateLabel("port", m.Redirect[from]))...)
 			}
 			return errs
 		},

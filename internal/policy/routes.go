@@ -83,10 +83,12 @@ func reportRoute(d *kinds.Document, r *gatewayapi.Result) {
 		d.Report(traffic.FieldErrorf("parentRefs", `expected a parent with kind: Service and group: "", a ServiceImport or a Gateway`))
 	}
 	for _, i := range r.Foreign {
-		d.Warn(traffic.FieldErrorf(fmt.Sprintf("parentRefs[%d]", i), "ignored, because it is not a Service, a ServiceImport or a Gateway of federator"))
+		d.Warn(traffic.FieldErrorf(fmt.Sprintf("parentRefs[%d]", i), "ignored, because it is not a Service, a ServiceImport or a Gateway of "+
+			"federator"))
 	}
 	if len(r.Route.Parents) > 0 && len(r.Route.Hostnames) > 0 {
-		d.Warn(traffic.FieldErrorf("hostnames", "they apply only to the Gateways; the route governs all requests to a service among its parents"))
+		d.Warn(traffic.FieldErrorf("hostnames", "they apply only to the Gateways; "+
+			"the route governs all requests to a service among its parents"))
 	}
 	d.Report(r.Errors...)
 	d.Warn(r.Warnings...)

@@ -1,6 +1,7 @@
 package objectapi
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -166,4 +167,18 @@ func MetaOf(o *catalog.Object) *pb.ObjectMeta {
 		Generation: o.Version.Generation, Written: timestamppb.New(time.Unix(0, o.Version.HLC)),
 		Region: o.Version.Region, Actor: o.Actor,
 	}
+}
+
+// ActionOf returns whether writing a spec of the type T creates an object, changes it or leaves it unchanged, and the
+// object if it exists.
+func ActionOf[T any](s *Store, key catalog.ObjectKey, next T) (action string, old *catalog.Object) {
+	old, err := s.Get(key.Kind, key.Name)
+	if err != nil {
+		return "created", nil
+	}
+	var was T
+	if json.Unmarshal(old.Spec, &was) != nil || !bytes.Equal(EncodeSpec(was), EncodeSpec(next)) {
+		return "changed", old
+	}
+	return "unchanged", old
 }

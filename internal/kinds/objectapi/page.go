@@ -35,7 +35,8 @@ func Page[S any, T proto.Message](page *pb.Page, all []S, name func(S) string, e
 		part = append(part, e)
 		size += protowire.SizeTag(1) + protowire.SizeBytes(proto.Size(e))
 		if page == nil && size > rpc.MaxMessage {
-			return nil, "", rpc.Error(codes.ResourceExhausted, "TOO_LONG", fmt.Sprintf("the list of %d entries does not fit into one message; use a federator command that is as new as the agent and supports paging, or add a filter", len(all)))
+			return nil, "", rpc.Error(codes.ResourceExhausted, "TOO_LONG", fmt.Sprintf("the list of %d entries does not fit into one message; "+
+				"use a federator command that is as new as the agent and supports paging, or add a filter", len(all)))
 		}
 	}
 	return part, "", nil

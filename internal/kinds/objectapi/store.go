@@ -1,7 +1,9 @@
 package objectapi
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -121,4 +123,24 @@ func (s *Store) AwaitCatalog(ctx context.Context) {
 	}
 	for behind() && wait.For(ctx, 2*time.Millisecond) {
 	}
+}
+
+// Cluster returns the named cluster, or the replica's own by default. It must belong to this region.
+func (s *Store) Cluster(name string) (string, error) {
+	name = cmp.Or(name, s.Self.Cluster)
+	var known []string
+	s.Raft.Read(func(st *state.State) {
+		for _, c := range st.Clusters() {
+			known = append(known, c.Name)
+		}
+	})
+	if slices.Contains(known, name) {
+		return name, nil
+	}
+	if owner := s.Catalog.Conditions().ClusterRegion[name]; owner != "" {
+		return "", apierror.Unmet("OTHER_REGION", "cluster %s belongs to region %s, but this replica is in region %s; "+
+			"run the command on a replica of %s",
+			name, owner, s.Self.Region, owner)
+	}
+	return "", apierror.Missing("cluster", name, known)
 }

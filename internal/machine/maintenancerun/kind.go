@@ -38,7 +38,8 @@ func Declaration() *kinds.Kind {
 }
 
 func validateMaintenance(_ string, s maintenance.Spec) []error {
-	errs := slices.Concat(kinds.InField("endpoint", maintenance.ValidateEndpoint(s.Endpoint)), kinds.InField("reason", maintenance.ValidateReason(s.Reason)))
+	errs := slices.Concat(kinds.InField("endpoint", maintenance.ValidateEndpoint(s.Endpoint)),
+		kinds.InField("reason", maintenance.ValidateReason(s.Reason)))
 	if s.Service != "" {
 		_, err := catalog.ParseServiceName(s.Service)
 		errs = append(errs, kinds.InField("service", err)...)

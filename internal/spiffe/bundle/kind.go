@@ -74,7 +74,8 @@ func validateTrustDomain(name string, t TrustDomain) []error {
 		errs = append(errs, kinds.InField("bundle", err)...)
 	}
 	if t.Workloads != nil && len(t.Workloads) == 0 {
-		errs = append(errs, kinds.InField("workloads", errors.New("the list is empty; name the workloads, or remove the field to give the bundle to all"))...)
+		errs = append(errs, kinds.InField("workloads", errors.New("the list is empty; "+
+			"name the workloads, or remove the field to give the bundle to all"))...)
 	}
 	for _, w := range t.Workloads {
 		if catalog.ValidateCaller(w) != nil || strings.Count(w, "/") != 1 {

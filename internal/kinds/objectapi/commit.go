@@ -1,4 +1,4 @@
-package operator
+package objectapi
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/kindspb"
 )
 
@@ -17,10 +18,10 @@ const (
 	maxBatchBytes = state.MaxCommandBytes - 8<<10
 )
 
-// commit writes the planned changes, unless the request is a dry run, and reports them.
-func (o *objectsServer) commit(ctx context.Context, batches []changeBatch, r *kindspb.ChangeRequest) (*kindspb.ChangeResponse, error) {
+// commit writes the planned changes, unless the request is a dry run.
+func (o *Service) commit(ctx context.Context, batches []changeBatch, r *kindspb.ChangeRequest) error {
 	var commands []state.Command
-	var changed []*objectChange
+	var changed []*Change
 	for _, b := range batches {
 		if len(b.commands) > 0 {
 			commands = append(commands, b.commands...)
@@ -28,21 +29,19 @@ func (o *objectsServer) commit(ctx context.Context, batches []changeBatch, r *ki
 		}
 	}
 	var supported int
-	o.server.Raft.Read(func(st *state.State) { supported = st.CommonProtocol() })
+	o.Store().Raft.Read(func(st *state.State) { supported = st.CommonProtocol() })
 	steps, whySeveral, err := stepsOf(commands, supported >= batchProtocol)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if whySeveral != "" {
 		last := changed[len(changed)-1]
-		last.warnings = append(last.warnings, "this is not one change, so clients can see a part of it for a moment: "+whySeveral)
+		last.Warnings = append(last.Warnings, "this is not one change, so clients can see a part of it for a moment: "+whySeveral)
 	}
-	if !r.GetDryRun() {
-		if err := o.write(ctx, batches, steps, changed, r); err != nil {
-			return nil, err
-		}
+	if r.GetDryRun() {
+		return nil
 	}
-	return reportOf(batches, r.GetDryRun()), nil
+	return o.write(ctx, batches, steps, changed, r)
 }
 
 // stepsOf divides the commands of a request into steps, each of which is one change. If the request is then more than one
@@ -72,7 +71,7 @@ func stepsOf(commands []state.Command, mayBatch bool) (steps [][]state.Command, 
 		}
 		n = max(n, 1)
 		if size := sizeOf(commands[:n]); size > maxBatchBytes {
-			return nil, "", invalid("nothing was changed: the changed objects have %d bytes, and the limit of one change is %d; "+
+			return nil, "", apierror.Invalid("nothing was changed: the changed objects have %d bytes, and the limit of one change is %d; "+
 				"divide them, and keep each route together with its policies", size, maxBatchBytes)
 		}
 		steps = append(steps, commands[:n])
@@ -86,7 +85,7 @@ func isCommand[T state.Command](cmd state.Command) bool {
 	return is
 }
 
-func sizeOf(commands []state.Command) int { return len(encodeSpec(state.Batch(commands...))) }
+func sizeOf(commands []state.Command) int { return len(EncodeSpec(state.Batch(commands...))) }
 
 // recordsOf names the objects and services that a command writes.
 func recordsOf(cmd state.Command) (names []string) {
@@ -109,16 +108,16 @@ func recordsOf(cmd state.Command) (names []string) {
 }
 
 // write proposes the steps, which write the changed objects, and then starts the rollouts.
-func (o *objectsServer) write(
-	ctx context.Context, batches []changeBatch, steps [][]state.Command, changed []*objectChange, r *kindspb.ChangeRequest,
+func (o *Service) write(
+	ctx context.Context, batches []changeBatch, steps [][]state.Command, changed []*Change, r *kindspb.ChangeRequest,
 ) error {
-	s := o.server
+	s := o.Store()
 	// The region first adopts the versions that the plan compared with. A write then supersedes them, and
 	// "unchanged" is as durable as a write.
 	for _, b := range batches {
 		for _, c := range b.changes {
-			if err := s.store().Adopt(ctx, c.key()); err != nil {
-				return reworded(err, "%s: %s", c.label())
+			if err := s.Adopt(ctx, c.Key()); err != nil {
+				return c.Labeled(err)
 			}
 		}
 	}
@@ -126,7 +125,7 @@ func (o *objectsServer) write(
 	for _, step := range steps {
 		if err := proposeStep(ctx, s, step); err != nil {
 			if len(changed) == 1 {
-				err = reworded(err, "%s: %s", changed[0].label())
+				err = changed[0].Labeled(err)
 			}
 			return partlyWritten(err, done)
 		}
@@ -135,11 +134,11 @@ func (o *objectsServer) write(
 		}
 	}
 	for _, b := range batches {
-		if !b.handler.startsWork || len(b.commands) > 0 { // a deletion starts nothing
+		if !b.handler.StartsWork || len(b.commands) > 0 { // a deletion starts nothing
 			continue
 		}
 		for _, c := range b.changed() {
-			if err := b.write(ctx, s, []*objectChange{c}, r); err != nil {
+			if err := b.write(ctx, s, []*Change{c}, r); err != nil {
 				return partlyWritten(err, done)
 			}
 			done = append(done, c.String())
@@ -148,19 +147,15 @@ func (o *objectsServer) write(
 	return nil
 }
 
-func proposeStep(ctx context.Context, s *Server, step []state.Command) error {
+func proposeStep(ctx context.Context, s *Store, step []state.Command) error {
 	cmd := step[0]
 	if len(step) > 1 {
 		cmd = state.Batch(step...)
 	}
-	if raise, ok := cmd.(*state.RaiseProtocol); ok {
-		var inForce int
-		s.Raft.Read(func(st *state.State) { inForce = st.About().Protocol })
-		if inForce >= raise.Protocol { // through an earlier step
-			return nil
-		}
+	if raise, ok := cmd.(*state.RaiseProtocol); ok && s.About().Protocol >= raise.Protocol { // through an earlier step
+		return nil
 	}
-	_, err := s.propose(ctx, cmd)
+	_, err := s.Propose(ctx, cmd)
 	if err != nil && len(step) > 1 {
 		return reworded(err, "%s\nThe objects are written as one change, so none of them has changed without the others")
 	}
@@ -180,7 +175,7 @@ func reportOf(batches []changeBatch, withSpecs bool) *kindspb.ChangeResponse {
 	out := &kindspb.ChangeResponse{}
 	for _, b := range batches {
 		for _, c := range b.changes {
-			change := &kindspb.Change{Kind: b.kind.Name, Name: c.Name, Cluster: c.Cluster, Action: c.action, Warnings: c.warnings}
+			change := &kindspb.Change{Kind: b.kind.Name, Name: c.Name, Cluster: c.Cluster, Action: c.action, Warnings: c.Warnings}
 			if withSpecs {
 				change.Before, change.After = c.before, c.after
 			}

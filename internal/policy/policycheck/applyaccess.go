@@ -1,4 +1,4 @@
-package operator
+package policycheck
 
 import (
 	"context"
@@ -6,28 +6,30 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/peering/pb"
 )
 
 // applyAccessPolicies writes access policies, and warns where they will not be enforced as written.
-func applyAccessPolicies(ctx context.Context, s *Server, changes []*objectChange, r *kindspb.ChangeRequest) error {
-	s.store().AwaitCatalog(ctx) // the same request may have written the services and their mTLS policies
-	cond, exported, xdsServers := s.Catalog.Conditions(), s.Catalog.Services(), feature.XDSServers(s.xdsClients(ctx))
-	return oneByOne(func(ctx context.Context, s *Server, c *objectChange, r *kindspb.ChangeRequest) error {
+func (o Objects) applyAccessPolicies(ctx context.Context, s *objectapi.Store, changes []*objectapi.Change, r *kindspb.ChangeRequest) error {
+	s.AwaitCatalog(ctx) // the same request may have written the services and their mTLS policies
+	cond, exported, xdsServers := s.Catalog.Conditions(), s.Catalog.Services(), feature.XDSServers(o.XDSClients(ctx))
+	return objectapi.OneByOne(func(ctx context.Context, s *objectapi.Store, c *objectapi.Change, r *kindspb.ChangeRequest) error {
 		namespace, name, _ := strings.Cut(c.Name, "/")
 		policy := access.Decode(traffic.Origin{Kind: access.AccessPolicy, Namespace: namespace, Name: name}, c.Spec)
-		services := sidecar.GovernableServices(s.Sidecars.Directory(), exported, namespace)
+		services := sidecar.GovernableServices(o.Directory(), exported, namespace)
 		if found := newlyBrokenPort(cond, policy, services); found != "" && !r.GetForce() {
-			return unmet("NEEDS_FORCE", "%s, or pass --force", found)
+			return apierror.Unmet("NEEDS_FORCE", "%s, or pass --force", found)
 		}
-		c.warnings = s.accessWarnings(cond.AccessStatus(policy, services, s.TrustDomain), xdsServers)
-		_, err := s.write(ctx, c.key(), c.Spec)
+		c.Warnings = accessWarnings(s, cond.AccessStatus(policy, services, s.TrustDomain), xdsServers)
+		_, err := s.Write(ctx, c.Key(), c.Spec)
 		return err
 	})(ctx, s, changes, r)
 }
@@ -59,7 +61,7 @@ func newlyBrokenPort(cond *catalog.Conditions, policy *access.Object, services [
 	return ""
 }
 
-func (s *Server) accessWarnings(status access.Status, xdsServers serverport.Running) (warnings []string) {
+func accessWarnings(s *objectapi.Store, status access.Status, xdsServers serverport.Running) (warnings []string) {
 	const maxWarnings = 10
 	if status.Acceptance.Reason != traffic.Accepted {
 		warnings = append(warnings, status.Acceptance.Message)
@@ -79,13 +81,5 @@ func (s *Server) accessWarnings(status access.Status, xdsServers serverport.Runn
 			}
 		}
 	}
-	return most(warnings, maxWarnings)
-}
-
-// xdsClients asks all replicas of the region for their clients.
-func (s *Server) xdsClients(ctx context.Context) []*pb.XDSServer {
-	if s.XDS == nil {
-		return nil
-	}
-	return s.XDS.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})
+	return brief.Most(warnings, maxWarnings)
 }

@@ -1,4 +1,4 @@
-package operator
+package corekinds
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/machine/hostnames"
 	"github.com/federator/federator/internal/machine/lookup"
 )
@@ -18,7 +19,7 @@ const firstLookupTimeout = 2 * time.Second
 // addHostAddresses gives the host names in desired the addresses that they already have. It resolves new names at
 // once, so that a name replaces an address in one step, and returns a warning for each that fails. Another cluster
 // may see other answers, so its names are left to its health owner.
-func (s *Server) addHostAddresses(ctx context.Context, cluster string, previous, desired []catalog.EndpointSet) (warnings []string) {
+func (s Services) addHostAddresses(ctx context.Context, cluster string, previous, desired []catalog.EndpointSet) (warnings []string) {
 	stored := map[catalog.ServiceName]*catalog.EndpointSet{}
 	for i := range previous {
 		stored[previous[i].Service] = &previous[i]
@@ -44,11 +45,12 @@ func (s *Server) addHostAddresses(ctx context.Context, cluster string, previous,
 			case len(status.Addresses) > 0:
 				desired[i] = hostnames.WithAddresses(desired[i], name, status.Addresses)
 			case status.Known:
-				warnings = append(warnings, fmt.Sprintf("service %s: the host name %s does not resolve yet: %v", desired[i].Service, name, status.Err))
+				warnings = append(warnings, fmt.Sprintf("service %s: the host name %s does not resolve yet: %v",
+					desired[i].Service, name, status.Err))
 			}
 		}
 	}
-	return most(warnings, maxListedExports)
+	return brief.Most(warnings, maxListedExports)
 }
 
 func resolveOnce(ctx context.Context, names []string) *lookup.Tracker {

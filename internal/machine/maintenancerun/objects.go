@@ -1,4 +1,4 @@
-package operator
+package maintenancerun
 
 import (
 	"context"
@@ -11,17 +11,26 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/machine/maintenance"
-	"github.com/federator/federator/internal/machine/maintenancerun"
 	"github.com/federator/federator/locality"
 )
 
+// maxSuggested is how many names a message lists.
+const maxSuggested = 5
+
+// Objects returns the handler of the kind Maintenance.
+func Objects() objectapi.Feature {
+	return objectapi.Feature{Handlers: map[string]objectapi.Handler{KindName: {Apply: applyMaintenance, Delete: deleteMaintenance}}}
+}
+
 // applyMaintenance judges the entries of a request together, because only together may they take out the last
 // healthy endpoint.
-func applyMaintenance(ctx context.Context, s *Server, changes []*objectChange, r *kindspb.ChangeRequest) error {
-	s.store().AwaitCatalog(ctx)
-	services := maintenancerun.WithVersions(s.Catalog.Services())
+func applyMaintenance(ctx context.Context, s *objectapi.Store, changes []*objectapi.Change, r *kindspb.ChangeRequest) error {
+	s.AwaitCatalog(ctx)
+	services := WithVersions(s.Catalog.Services())
 	ends := map[string]time.Time{}
 	for _, e := range s.Catalog.Maintenance() {
 		ends[e.Name] = e.Until
@@ -33,38 +42,38 @@ func applyMaintenance(ctx context.Context, s *Server, changes []*objectChange, r
 			return err
 		}
 		e.Endpoint = maintenance.Canonical(e.Endpoint)
-		c.warnings = nil
+		c.Warnings = nil
 		entries = append(entries, e)
 		if e.Expired(s.Now()) {
-			c.warnings = []string{"it has no effect, because it ended at " + e.Until.UTC().Format(time.RFC3339)}
+			c.Warnings = []string{"it has no effect, because it ended at " + e.Until.UTC().Format(time.RFC3339)}
 		} else {
 			active = append(active, e)
 		}
 		if until := ends[e.Name]; !until.IsZero() && e.Until.IsZero() {
-			c.warnings = append(c.warnings, "it no longer ends by itself at "+until.UTC().Format(time.RFC3339))
+			c.Warnings = append(c.Warnings, "it no longer ends by itself at "+until.UTC().Format(time.RFC3339))
 		}
 	}
 	clusters := clustersSelectedBy(entries, services)
 	for i, e := range entries {
 		if err := completeCluster(changes[i], e, clusters[e]); err != nil {
-			return reworded(err, "%s: %s", changes[i].label())
+			return changes[i].Labeled(err)
 		}
 	}
-	emptied, moved := s.effectOfMaintenance(maintenance.NewIndex(active...), services)
+	emptied, moved := effectOfMaintenance(s, maintenance.NewIndex(active...), services)
 	if len(emptied) > 0 && !r.GetForce() {
-		return unmet("LAST_ENDPOINT", "this takes out the last healthy endpoint of %s, whose requests would then fail; "+
+		return apierror.Unmet("LAST_ENDPOINT", "this takes out the last healthy endpoint of %s, whose requests would then fail; "+
 			"add or return another endpoint first, or pass --force", brief.List(emptied, maxSuggested))
 	}
 	last := changes[len(changes)-1]
 	if len(emptied) > 0 {
-		last.warnings = append(last.warnings, "no healthy endpoint is left of "+brief.List(emptied, maxSuggested))
+		last.Warnings = append(last.Warnings, "no healthy endpoint is left of "+brief.List(emptied, maxSuggested))
 	}
 	if len(moved) > 0 {
-		last.warnings = append(last.warnings, "clients move to another region for "+brief.List(moved, maxSuggested))
+		last.Warnings = append(last.Warnings, "clients move to another region for "+brief.List(moved, maxSuggested))
 	}
 	for i, e := range entries {
-		if _, err := s.write(ctx, changes[i].key(), e.Spec); err != nil {
-			return reworded(err, "%s: %s", changes[i].label())
+		if _, err := s.Write(ctx, changes[i].Key(), e.Spec); err != nil {
+			return changes[i].Labeled(err)
 		}
 	}
 	return nil
@@ -101,7 +110,7 @@ func clustersSelectedBy(entries []*maintenance.Entry, services []*catalog.Servic
 }
 
 // completeCluster fills in the cluster of an entry from those that have its endpoint.
-func completeCluster(c *objectChange, e *maintenance.Entry, having map[string]bool) error {
+func completeCluster(c *objectapi.Change, e *maintenance.Entry, having map[string]bool) error {
 	what, list := "no service has the endpoint "+e.Endpoint, "federator endpoints NAMESPACE/NAME"
 	if e.Service != "" {
 		what, list = fmt.Sprintf("service %s has no endpoint %s", e.Service, e.Endpoint), "federator endpoints "+e.Service
@@ -109,11 +118,11 @@ func completeCluster(c *objectChange, e *maintenance.Entry, having map[string]bo
 	switch clusters := slices.Sorted(maps.Keys(having)); {
 	case having[e.Cluster]:
 	case e.Cluster != "":
-		c.warnings = append(c.warnings, fmt.Sprintf("%s in cluster %s; it takes effect when one appears", what, e.Cluster))
+		c.Warnings = append(c.Warnings, fmt.Sprintf("%s in cluster %s; it takes effect when one appears", what, e.Cluster))
 	case len(clusters) == 0:
-		return invalid("%s; name its cluster if it is yet to appear, or look up its address or ID with: %s", what, list)
+		return apierror.Invalid("%s; name its cluster if it is yet to appear, or look up its address or ID with: %s", what, list)
 	case len(clusters) > 1:
-		return invalid("several clusters have an endpoint %s; name one of %s", e.Endpoint, brief.List(clusters, maxSuggested))
+		return apierror.Invalid("several clusters have an endpoint %s; name one of %s", e.Endpoint, brief.List(clusters, maxSuggested))
 	default:
 		e.Cluster = clusters[0]
 	}
@@ -122,7 +131,7 @@ func completeCluster(c *objectChange, e *maintenance.Entry, having map[string]bo
 
 // effectOfMaintenance returns the services that further entries leave with nothing that serves, and those that they
 // leave with one region less.
-func (s *Server) effectOfMaintenance(index maintenance.Index, services []*catalog.Service) (emptied, moved []string) {
+func effectOfMaintenance(s *objectapi.Store, index maintenance.Index, services []*catalog.Service) (emptied, moved []string) {
 	cond := s.Catalog.Conditions()
 	standing := func(service *catalog.Service, backends []catalog.Backend) locality.Standing {
 		alone := &catalog.Service{Name: service.Name, Headless: service.Headless, Ports: service.Ports, Backends: backends}
@@ -140,7 +149,7 @@ func (s *Server) effectOfMaintenance(index maintenance.Index, services []*catalo
 			moved = append(moved, service.Name.String())
 		}
 	}
-	return sortedOnce(emptied), sortedOnce(moved)
+	return slices.Compact(slices.Sorted(slices.Values(emptied))), slices.Compact(slices.Sorted(slices.Values(moved)))
 }
 
 // drained returns backends in which the selected endpoints are draining, and how many those are.
@@ -162,14 +171,14 @@ func drained(backends []catalog.Backend, index maintenance.Index) (out []catalog
 }
 
 // deleteMaintenance warns of the endpoints that stay out of service, or return while they are unhealthy.
-func deleteMaintenance(ctx context.Context, s *Server, changes []*objectChange, _ *kindspb.ChangeRequest) error {
-	s.store().AwaitCatalog(ctx)
-	deleted := map[string]*objectChange{}
+func deleteMaintenance(ctx context.Context, s *objectapi.Store, changes []*objectapi.Change, _ *kindspb.ChangeRequest) error {
+	s.AwaitCatalog(ctx)
+	deleted := map[string]*objectapi.Change{}
 	for _, c := range changes {
-		c.warnings = nil
+		c.Warnings = nil
 		deleted[c.Name] = c
 	}
-	for _, service := range maintenancerun.WithVersions(s.Catalog.Services()) {
+	for _, service := range WithVersions(s.Catalog.Services()) {
 		for _, b := range service.Backends {
 			for _, w := range b.Withheld {
 				warnOfReturn(b.Set.Service, w, deleted)
@@ -177,16 +186,16 @@ func deleteMaintenance(ctx context.Context, s *Server, changes []*objectChange, 
 		}
 	}
 	for _, c := range changes {
-		c.warnings = most(sortedOnce(c.warnings), maxSuggested)
-		if _, err := s.write(ctx, c.key(), nil); err != nil {
-			return reworded(err, "%s: %s", c.label())
+		c.Warnings = brief.Most(slices.Compact(slices.Sorted(slices.Values(c.Warnings))), maxSuggested)
+		if _, err := s.Write(ctx, c.Key(), nil); err != nil {
+			return c.Labeled(err)
 		}
 	}
 	return nil
 }
 
-func warnOfReturn(service catalog.ServiceName, w catalog.Withheld, deleted map[string]*objectChange) {
-	var c *objectChange
+func warnOfReturn(service catalog.ServiceName, w catalog.Withheld, deleted map[string]*objectapi.Change) {
+	var c *objectapi.Change
 	var others []string
 	for _, e := range w.Entries {
 		if deleted[e.Name] != nil {
@@ -198,13 +207,8 @@ func warnOfReturn(service catalog.ServiceName, w catalog.Withheld, deleted map[s
 	switch subject := fmt.Sprintf("%s of %s", w.Endpoint.Address, service); {
 	case c == nil:
 	case len(others) > 0:
-		c.warnings = append(c.warnings, fmt.Sprintf("%s stays out of service, because of %s", subject, strings.Join(others, " and ")))
+		c.Warnings = append(c.Warnings, fmt.Sprintf("%s stays out of service, because of %s", subject, strings.Join(others, " and ")))
 	case w.Health == catalog.Unhealthy:
-		c.warnings = append(c.warnings, subject+" is unhealthy")
+		c.Warnings = append(c.Warnings, subject+" is unhealthy")
 	}
-}
-
-func sortedOnce(texts []string) []string {
-	slices.Sort(texts)
-	return slices.Compact(texts)
 }

@@ -1,4 +1,4 @@
-package operator
+package corekinds
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -21,7 +22,7 @@ func (e export) String() string {
 }
 
 // exports returns the exports of all clusters, ordered by service and cluster.
-func (s *Server) exports() []export {
+func (s ExportRules) exports() []export {
 	var out []export
 	s.Catalog.Exports(func(region string, k catalog.SetKey) bool {
 		out = append(out, export{k, region})
@@ -111,7 +112,7 @@ func firstRefused(exports []export, rules exportRules) *export {
 }
 
 // refusedExports converts exports for the operator API, with the rules that cover each.
-func (s *Server) refusedExports(exports []export, rules *catalog.ExportRules) []*pb.RefusedExport {
+func (s ExportRules) refusedExports(exports []export, rules *catalog.ExportRules) []*pb.RefusedExport {
 	var out []*pb.RefusedExport
 	for _, x := range exports {
 		r := &pb.RefusedExport{
@@ -132,5 +133,5 @@ func exportsNamed(exports []export) string {
 	for i, x := range exports {
 		names[i] = x.String()
 	}
-	return fmt.Sprintf("%d export(s): %s", len(exports), strings.Join(most(names, maxListedExports), ", "))
+	return fmt.Sprintf("%d export(s): %s", len(exports), strings.Join(brief.Most(names, maxListedExports), ", "))
 }

@@ -1,4 +1,4 @@
-package operator
+package objectapi
 
 import (
 	"context"
@@ -8,17 +8,18 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
 // writeRecorder is a [Proposer] that keeps what a request would write.
 type writeRecorder struct {
-	real *Server
+	real *Store
 	// protocol is the newest one that all replicas of the region support.
 	protocol int
 
-	// storedObjects and commands are what the current kind has written; see [writeRecorder.server].
-	storedObjects
+	// written and commands are what the current kind has written; see [writeRecorder.store].
+	written  Stored
 	commands []state.Command
 
 	// preview is a copy of the catalog with the request's writes. It is nil until a check needs it.
@@ -27,33 +28,45 @@ type writeRecorder struct {
 	pending []catalog.Delta
 }
 
-func newWriteRecorder(s *Server) *writeRecorder {
+func newWriteRecorder(s *Store) *writeRecorder {
 	w := &writeRecorder{real: s}
 	s.Raft.Read(func(st *state.State) { w.protocol = st.CommonProtocol() })
 	return w
 }
 
-// server begins the next kind. It returns a copy of the server that only records its writes. With withPreview, that
-// server's catalog has all writes of the request so far.
-func (w *writeRecorder) server(withPreview bool) (*Server, error) {
-	w.storedObjects = storedObjects{}
+// recorder returns nil unless the store only records its writes.
+func (s *Store) recorder() *writeRecorder {
+	w, _ := s.Proposer.(*writeRecorder)
+	return w
+}
+
+// OnlyRecords reports whether the [Service] is planning a request with this store.
+func (s *Store) OnlyRecords() bool { return s.recorder() != nil }
+
+// WritesAtOnce reports whether the writes to this store become one change.
+func (s *Store) WritesAtOnce() bool { return s.OnlyRecords() && s.recorder().protocol >= batchProtocol }
+
+// store begins the next kind. It returns a copy of the store that only records its writes. With withPreview, that
+// store's catalog has all writes of the request so far.
+func (w *writeRecorder) store(withPreview bool) (*Store, error) {
+	w.written = Stored{}
 	w.commands = nil
-	config := w.real.Config
-	config.Proposer = w
+	recording := *w.real
+	recording.Proposer = w
 	if withPreview && w.preview == nil {
 		var err error
 		if w.preview, err = copyOfCatalog(w.real); err != nil {
-			return nil, refused(err)
+			return nil, apierror.Refused(err)
 		}
 	}
 	if withPreview {
-		config.Catalog = w.preview
+		recording.Catalog = w.preview
 	}
-	return New(config), refused(w.updatePreview())
+	return &recording, apierror.Refused(w.updatePreview())
 }
 
 // copyOfCatalog returns a catalog with the same records, without the health changes that only gossip has reported.
-func copyOfCatalog(s *Server) (*catalog.Catalog, error) {
+func copyOfCatalog(s *Store) (*catalog.Catalog, error) {
 	const headStart = 1 << 32 // so that no check waits for the copy to catch up with Raft
 	c := catalog.New(s.Self.Region, s.Catalog.Authority())
 	for _, region := range s.Catalog.Known() {
@@ -75,7 +88,7 @@ func copyOfCatalog(s *Server) (*catalog.Catalog, error) {
 }
 
 func (w *writeRecorder) updatePreview() error {
-	if w.preview == nil || len(w.pending) == 0 {
+	if w == nil || w.preview == nil || len(w.pending) == 0 {
 		return nil
 	}
 	all := catalog.Delta{Region: w.real.Self.Region, Version: w.preview.Version(w.real.Self.Region)}
@@ -88,7 +101,7 @@ func (w *writeRecorder) updatePreview() error {
 	return w.preview.Apply(all, w.real.Now())
 }
 
-// CatchUp implements [Proposer]. The real server catches up before it plans.
+// CatchUp implements [Proposer]. The real store catches up before it plans.
 func (*writeRecorder) CatchUp(context.Context) error { return nil }
 
 // Propose implements [Proposer]. It refuses what the region would refuse for its size or protocol.
@@ -99,7 +112,7 @@ func (w *writeRecorder) Propose(_ context.Context, _ state.Meta, cmd state.Comma
 		return accepted, nil
 	case *state.PutObject:
 		if limit := kindindex.MaxSpec(string(cmd.Kind)); len(cmd.Spec) > limit {
-			return state.Result{}, invalid("the spec has %d bytes as JSON, and the limit is %d", len(cmd.Spec), limit)
+			return state.Result{}, apierror.Invalid("the spec has %d bytes as JSON, and the limit is %d", len(cmd.Spec), limit)
 		}
 		w.recordObject(&catalog.Object{ObjectKey: cmd.ObjectKey, Spec: cmd.Spec, Deleted: cmd.Deleted})
 	case *state.PutRollout:
@@ -124,14 +137,14 @@ func (w *writeRecorder) recordObject(o *catalog.Object) {
 	if old := w.real.Catalog.Object(o.ObjectKey); old != nil {
 		o.Version.Generation += old.Version.Generation
 	}
-	w.objects = append(w.objects, o)
+	w.written.Objects = append(w.written.Objects, o)
 	w.pending = append(w.pending, catalog.Delta{Upserts: []catalog.Record{{Object: o}}})
 }
 
 func (w *writeRecorder) recordSets(cmd *state.PutSets) {
 	var d catalog.Delta
 	for i := range cmd.Upserts {
-		w.sets = append(w.sets, &cmd.Upserts[i])
+		w.written.Sets = append(w.written.Sets, &cmd.Upserts[i])
 		d.Upserts = append(d.Upserts, catalog.Record{Set: &cmd.Upserts[i]})
 	}
 	for _, name := range cmd.Deletes {

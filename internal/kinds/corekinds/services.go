@@ -1,17 +1,22 @@
-package operator
+package corekinds
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/kinds/objectapi"
+	"github.com/federator/federator/internal/region/limits"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/file"
@@ -28,9 +33,12 @@ const (
 	maxBytesAtOnce = 1 << 20
 )
 
-// ApplyServices writes the services of a document to a cluster of this region.
-func (s *Server) ApplyServices(ctx context.Context, r *pb.ApplyServicesRequest) (*pb.ApplyServicesResponse, error) {
-	cluster, err := s.cluster(r.GetCluster())
+// Services answers the calls for the services that operators apply.
+type Services struct{ *objectapi.Store }
+
+// Apply writes the services of a document to a cluster of this region.
+func (s Services) Apply(ctx context.Context, r *pb.ApplyServicesRequest) (*pb.ApplyServicesResponse, error) {
+	cluster, err := s.Cluster(r.GetCluster())
 	if err != nil {
 		return nil, err
 	}
@@ -57,15 +65,15 @@ func (s *Server) ApplyServices(ctx context.Context, r *pb.ApplyServicesRequest) 
 	return out, s.putSets(ctx, cluster, changes)
 }
 
-// DeleteService deletes a service that was applied.
-func (s *Server) DeleteService(ctx context.Context, r *pb.DeleteServiceRequest) (*pb.DeleteServiceResponse, error) {
-	cluster, err := s.cluster(r.GetCluster())
+// Remove deletes a service that was applied.
+func (s Services) Remove(ctx context.Context, r *pb.DeleteServiceRequest) (*pb.DeleteServiceResponse, error) {
+	cluster, err := s.Cluster(r.GetCluster())
 	if err != nil {
 		return nil, err
 	}
 	name, err := catalog.ParseServiceName(r.GetService())
 	if err != nil {
-		return nil, invalid("%v", err)
+		return nil, apierror.Invalid("%v", err)
 	}
 	key := catalog.SetKey{Cluster: cluster, Service: name}
 	var set *catalog.EndpointSet
@@ -77,7 +85,7 @@ func (s *Server) DeleteService(ctx context.Context, r *pb.DeleteServiceRequest) 
 				names = append(names, other.Service.String())
 			}
 		}
-		return nil, missing("in cluster "+cluster+", the applied service", name.String(), names)
+		return nil, apierror.Missing("in cluster "+cluster+", the applied service", name.String(), names)
 	}
 	if set.Source != sourceAPI {
 		return nil, taken(cluster, []string{name.String()}, set.Source)
@@ -86,39 +94,23 @@ func (s *Server) DeleteService(ctx context.Context, r *pb.DeleteServiceRequest) 
 	return &pb.DeleteServiceResponse{}, err
 }
 
-// cluster returns the named cluster, or the replica's own by default. It must belong to this region.
-func (s *Server) cluster(name string) (string, error) {
-	name = cmp.Or(name, s.Self.Cluster)
-	var known []string
-	s.Raft.Read(func(st *state.State) {
-		for _, c := range st.Clusters() {
-			known = append(known, c.Name)
-		}
-	})
-	if slices.Contains(known, name) {
-		return name, nil
-	}
-	if owner := s.Catalog.Conditions().ClusterRegion[name]; owner != "" {
-		return "", unmet("OTHER_REGION", "cluster %s belongs to region %s, but this replica is in region %s; run the command on a replica of %s", name, owner, s.Self.Region, owner)
-	}
-	return "", missing("cluster", name, known)
-}
-
 // parseServices parses a document in the format of the services file. Files that the document refers
 // to must be in the request: the agent never reads its own disk for a caller.
 func parseServices(document []byte, files map[string][]byte, cluster string) (file.Services, []string, error) {
 	if len(document) > maxDocument {
-		return file.Services{}, nil, invalid("the document is too large (limit %d bytes, found %d); apply it in parts without --prune, or use a services file", maxDocument, len(document))
+		return file.Services{}, nil, apierror.Invalid("the document is too large (limit %d bytes, found %d); "+
+			"apply it in parts without --prune, or use a services file", maxDocument, len(document))
 	}
 	services, err := file.ParseWith(document, cluster, func(path string) ([]byte, error) {
 		content, sent := files[path]
 		if !sent {
-			return nil, errors.New("the file was not sent with the document; make sure that it is readable where the command runs, and that the command is not older than the agent")
+			return nil, errors.New("the file was not sent with the document; make sure that it is readable where the command runs, and that " +
+				"the command is not older than the agent")
 		}
 		return content, nil
 	})
 	if err != nil {
-		return file.Services{}, nil, invalid("the document is not valid, and nothing was changed:\n%v", err)
+		return file.Services{}, nil, apierror.Invalid("the document is not valid, and nothing was changed:\n%v", err)
 	}
 	var warnings []string
 	if len(services.Prefixes) > 0 {
@@ -133,7 +125,7 @@ func parseServices(document []byte, files map[string][]byte, cluster string) (fi
 	return services, warnings, nil
 }
 
-func (s *Server) sets(cluster string) []*catalog.EndpointSet {
+func (s Services) sets(cluster string) []*catalog.EndpointSet {
 	var out []*catalog.EndpointSet
 	s.Raft.Read(func(st *state.State) {
 		for _, set := range st.Sets() {
@@ -146,7 +138,7 @@ func (s *Server) sets(cluster string) []*catalog.EndpointSet {
 }
 
 // storedSets returns the stored sets that have the keys of desired.
-func (s *Server) storedSets(desired []catalog.EndpointSet) (out []*catalog.EndpointSet) {
+func (s Services) storedSets(desired []catalog.EndpointSet) (out []*catalog.EndpointSet) {
 	s.Raft.Read(func(st *state.State) {
 		for i := range desired {
 			if set := st.Set(desired[i].SetKey); set != nil {
@@ -159,7 +151,7 @@ func (s *Server) storedSets(desired []catalog.EndpointSet) (out []*catalog.Endpo
 
 // applied returns what operators applied to the cluster before: all of it, or only the services
 // in desired. It refuses services that another source owns there.
-func (s *Server) applied(cluster string, desired []catalog.EndpointSet, all bool) ([]catalog.EndpointSet, error) {
+func (s Services) applied(cluster string, desired []catalog.EndpointSet, all bool) ([]catalog.EndpointSet, error) {
 	wanted := map[catalog.ServiceName]bool{}
 	for i := range desired {
 		wanted[desired[i].Service] = true
@@ -189,20 +181,21 @@ func (s *Server) applied(cluster string, desired []catalog.EndpointSet, all bool
 }
 
 func taken(cluster string, services []string, owner string) error {
-	return unmet("SOURCE_TAKEN", "in cluster %s source %q owns %s; change the service in that source, or remove it from there first",
-		cluster, owner, strings.Join(most(services, maxSuggested), ", "))
+	return apierror.Unmet("SOURCE_TAKEN", "in cluster %s source %q owns %s; change the service in that source, or remove it from there first",
+		cluster, owner, strings.Join(brief.Most(services, maxSuggested), ", "))
 }
 
 // refusalWarnings returns a warning for each service that the export rules refuse for the cluster.
-func (s *Server) refusalWarnings(cluster string, desired []catalog.EndpointSet) []string {
+func (s Services) refusalWarnings(cluster string, desired []catalog.EndpointSet) []string {
 	rules := s.Catalog.ExportRules()
 	var out []string
 	for i := range desired {
 		if v := rules.Verdict(s.Self.Region, cluster, desired[i].Service); v.Refused() {
-			out = append(out, fmt.Sprintf("service %s of cluster %s is refused by %s, so no clients are sent to it", desired[i].Service, cluster, apierror.RulesNamed(v.Naming)))
+			out = append(out, fmt.Sprintf("service %s of cluster %s is refused by %s, so no clients are sent to it",
+				desired[i].Service, cluster, apierror.RulesNamed(v.Naming)))
 		}
 	}
-	return most(out, maxListedExports)
+	return brief.Most(out, maxListedExports)
 }
 
 // serviceChanges returns the action taken for each service.
@@ -233,7 +226,7 @@ func serviceChanges(previous, desired []catalog.EndpointSet, c source.Changes) [
 }
 
 // putSets writes the changes, followed by an entry in the audit trail.
-func (s *Server) putSets(ctx context.Context, cluster string, c source.Changes) error {
+func (s Services) putSets(ctx context.Context, cluster string, c source.Changes) error {
 	var deletes []catalog.ServiceName
 	var names []string
 	for _, key := range c.Deletes {
@@ -244,16 +237,17 @@ func (s *Server) putSets(ctx context.Context, cluster string, c source.Changes) 
 		names = append(names, c.Upserts[i].Service.String())
 	}
 	for _, part := range batches(c.Upserts) {
-		if _, err := s.propose(ctx, &state.PutSets{Cluster: cluster, Source: sourceAPI, Upserts: part}); err != nil {
+		if _, err := s.Propose(ctx, &state.PutSets{Cluster: cluster, Source: sourceAPI, Upserts: part}); err != nil {
 			return err
 		}
 	}
 	if len(deletes) > 0 {
-		if _, err := s.propose(ctx, &state.PutSets{Cluster: cluster, Source: sourceAPI, Deletes: deletes}); err != nil {
+		if _, err := s.Propose(ctx, &state.PutSets{Cluster: cluster, Source: sourceAPI, Deletes: deletes}); err != nil {
 			return err
 		}
 	}
-	_, err := s.note(ctx, "apply-services", "cluster "+cluster, fmt.Sprintf("%d written, %d deleted: %s", len(c.Upserts), len(deletes), strings.Join(names, " ")))
+	_, err := s.Note(ctx, "apply-services", "cluster "+cluster,
+		fmt.Sprintf("%d written, %d deleted: %s", len(c.Upserts), len(deletes), strings.Join(names, " ")))
 	return err
 }
 
@@ -276,4 +270,64 @@ func batches(sets []catalog.EndpointSet) [][]catalog.EndpointSet {
 		out = append(out, sets[from:])
 	}
 	return out
+}
+
+// checkServiceLimits refuses changes that together grow the federation beyond a supported limit.
+func (s Services) checkServiceLimits(changes source.Changes) error {
+	for _, set := range changes.Upserts {
+		if len(set.Endpoints) > file.MaxServiceEndpoints {
+			return apierror.Invalid("no service was changed: service %s has %d endpoints; split it into services of at most %d",
+				set.Service, len(set.Endpoints), file.MaxServiceEndpoints)
+		}
+	}
+	var growth limits.Size
+	s.Raft.Read(func(st *state.State) {
+		for i := range changes.Upserts {
+			growth.Replace(st.Set(changes.Upserts[i].SetKey), &changes.Upserts[i])
+		}
+		for _, key := range changes.Deletes {
+			growth.Replace(st.Set(key), nil)
+		}
+	})
+	if err := limits.SizeOf(s.Catalog).Check(growth); err != nil {
+		return apierror.Refused(fmt.Errorf("no service was changed: %w", err))
+	}
+	return nil
+}
+
+// applyServiceObjects applies one services file for each cluster.
+func applyServiceObjects(ctx context.Context, s *objectapi.Store, changes []*objectapi.Change, _ *kindspb.ChangeRequest) error {
+	byCluster := map[string][]*objectapi.Change{}
+	objects := map[string][]kinds.Object{}
+	for _, c := range changes {
+		byCluster[c.Cluster] = append(byCluster[c.Cluster], c)
+		objects[c.Cluster] = append(objects[c.Cluster], c.Object)
+	}
+	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
+		document, files, err := kinds.ServicesFile(objects[cluster])
+		if err != nil {
+			return apierror.Invalid("%v", err)
+		}
+		response, err := Services{s}.Apply(ctx, &pb.ApplyServicesRequest{Cluster: cluster, Document: document, Files: files})
+		if err != nil {
+			return objectapi.LabeledTogether(err, byCluster[cluster])
+		}
+		byCluster[cluster][0].Warnings = response.GetWarnings() // each names its service
+	}
+	return nil
+}
+
+func deleteServiceObject(ctx context.Context, s *objectapi.Store, c *objectapi.Change, _ *kindspb.ChangeRequest) error {
+	_, err := Services{s}.Remove(ctx, &pb.DeleteServiceRequest{Cluster: c.Cluster, Service: c.Name})
+	return err
+}
+
+func listServiceObjects(_ *objectapi.Store, _ *kinds.Kind, from objectapi.Stored) (out []objectapi.Listed) {
+	for _, set := range from.Sets {
+		if set.Source == sourceAPI {
+			out = append(out, objectapi.Listed{ID: objectapi.ID{Cluster: set.Cluster, Name: set.Service.String()},
+				Spec: objectapi.EncodeSpec(kinds.ServiceOf(set))})
+		}
+	}
+	return objectapi.Sorted(out)
 }

@@ -1,4 +1,4 @@
-package operator
+package policycheck
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -20,26 +21,15 @@ type displacements struct {
 }
 
 // displacementWarnings returns the warnings for each route and policy of a request.
-func (s *Server) displacementWarnings(batches []changeBatch) map[traffic.Origin][]string {
+func displacementWarnings(c *catalog.Catalog, objects []*traffic.Object) map[traffic.Origin][]string {
 	const maxWarnings = 10
-	d := displacements{catalog: s.Catalog, applied: map[traffic.Name][]*traffic.Object{}, warnings: map[traffic.Origin][]string{}}
-	var objects []*traffic.Object
-	for _, b := range batches {
-		for _, c := range b.changes {
-			if o := traffic.Decode(traffic.Stored{Kind: string(b.kind.StoredAs), Name: c.Name, Spec: c.Spec}); o != nil {
-				objects = append(objects, o)
-			}
-		}
-	}
-	if len(objects) == 0 {
-		return nil
-	}
+	d := displacements{catalog: c, applied: map[traffic.Name][]*traffic.Object{}, warnings: map[traffic.Origin][]string{}}
 	d.index(objects)
 	for name := range d.applied {
 		d.examine(name)
 	}
 	for origin, warnings := range d.warnings {
-		d.warnings[origin] = most(sortedOnce(warnings), maxWarnings)
+		d.warnings[origin] = brief.Most(slices.Compact(slices.Sorted(slices.Values(warnings))), maxWarnings)
 	}
 	return d.warnings
 }

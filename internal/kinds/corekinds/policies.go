@@ -1,12 +1,10 @@
-package operator
+package corekinds
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -14,14 +12,12 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )
-
-// maxPolicy bounds the JSON of one policy, in bytes.
-const maxPolicy = catalog.MaxSpec
 
 // maxShown limits the JSON of one cluster policy in a list, and maxListed all of them together, in
 // bytes. Cluster users write these policies, and must not be able to make the response too large.
@@ -30,25 +26,34 @@ const (
 	maxListed = 4 << 20
 )
 
-// ListPolicies lists the policies by name.
-func (s *Server) ListPolicies(ctx context.Context, r *pb.ListPoliciesRequest) (*pb.ListPoliciesResponse, error) {
-	objects, err := s.store().AllAs(ctx, r.GetConsistent())
+// Policies answers the calls for resolution policies.
+type Policies struct{ *objectapi.Store }
+
+func applyPolicyObject(ctx context.Context, s *objectapi.Store, c *objectapi.Change, _ *kindspb.ChangeRequest) error {
+	response, err := Policies{s}.Apply(ctx, &pb.ApplyPolicyRequest{Name: c.Name, Spec: c.Spec})
+	c.Warnings = response.GetWarnings()
+	return err
+}
+
+// List lists the policies by name.
+func (s Policies) List(ctx context.Context, r *pb.ListPoliciesRequest) (*pb.ListPoliciesResponse, error) {
+	objects, err := s.AllAs(ctx, r.GetConsistent())
 	if err != nil {
 		return nil, err
 	}
-	policies, standings := living(objects, catalog.KindPolicy), s.Catalog.ClusterPolicies()
+	policies, standings := objectapi.Living(objects, catalog.KindPolicy), s.Catalog.ClusterPolicies()
 	if r.GetPage() != nil {
 		return policyPage(r.GetPage(), policies, standings)
 	}
 	out := &pb.ListPoliciesResponse{}
-	if out.Policies, _, err = list(nil, policies, objectName, policyInfo); err != nil {
+	if out.Policies, _, err = objectapi.Page(nil, policies, objectapi.NameOf, policyInfo); err != nil {
 		return nil, err
 	}
 	size := 0
 	for i := range standings {
 		info, err := clusterPolicyInfo(&standings[i])
 		if err != nil {
-			return nil, refused(err)
+			return nil, apierror.Refused(err)
 		}
 		if size += proto.Size(info); size > maxListed {
 			out.ClusterPoliciesLeftOut = uint32(len(standings) - i)
@@ -73,7 +78,7 @@ func policyPage(page *pb.Page, policies []*catalog.Object, standings []catalog.P
 		all = append(all, policy{standing: &standings[i]})
 	}
 	var failed error
-	part, next, err := list(page, all, func(p policy) string {
+	part, next, err := objectapi.Page(page, all, func(p policy) string {
 		if p.object != nil {
 			return p.object.Name
 		}
@@ -87,7 +92,7 @@ func policyPage(page *pb.Page, policies []*catalog.Object, standings []catalog.P
 		return info
 	})
 	if err == nil {
-		err = refused(failed)
+		err = apierror.Refused(failed)
 	}
 	if err != nil {
 		return nil, err
@@ -119,9 +124,9 @@ func clusterPolicyInfo(p *catalog.PolicyStanding) (*pb.ClusterPolicyInfo, error)
 	return info, err
 }
 
-// GetPolicy returns one policy.
-func (s *Server) GetPolicy(ctx context.Context, r *pb.GetPolicyRequest) (*pb.PolicyInfo, error) {
-	objects, err := s.store().AllAs(ctx, r.GetConsistent())
+// Describe returns one policy.
+func (s Policies) Describe(ctx context.Context, r *pb.GetPolicyRequest) (*pb.PolicyInfo, error) {
+	objects, err := s.AllAs(ctx, r.GetConsistent())
 	if err != nil {
 		return nil, err
 	}
@@ -133,40 +138,38 @@ func (s *Server) GetPolicy(ctx context.Context, r *pb.GetPolicyRequest) (*pb.Pol
 }
 
 func policyInfo(o *catalog.Object) *pb.PolicyInfo {
-	return &pb.PolicyInfo{Name: o.Name, Spec: o.Spec, Meta: metaOf(o)}
+	return &pb.PolicyInfo{Name: o.Name, Spec: o.Spec, Meta: objectapi.MetaOf(o)}
 }
 
-// ApplyPolicy writes a policy, unless it is unchanged.
-func (s *Server) ApplyPolicy(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb.ApplyPolicyResponse, error) {
+// Apply writes a policy, unless it is unchanged.
+func (s Policies) Apply(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb.ApplyPolicyResponse, error) {
 	policy, err := parsePolicy(r.GetName(), r.GetSpec())
 	if err != nil {
 		return nil, err
 	}
 	spec, err := json.Marshal(policy)
 	if err != nil {
-		return nil, refused(err)
+		return nil, apierror.Refused(err)
 	}
 	if policy.FixedOrder {
 		if err := s.Known.RequireProtocol(catalog.KindPolicy.ProtocolFor(spec)); err != nil {
-			return nil, unmet("OLD_REPLICAS", "fixedOrder: %v", err)
+			return nil, apierror.Unmet("OLD_REPLICAS", "fixedOrder: %v", err)
 		}
 	}
-	out := &pb.ApplyPolicyResponse{Action: "created", Warnings: s.policyWarnings(r.GetName(), policy)}
+	out := &pb.ApplyPolicyResponse{Warnings: s.policyWarnings(r.GetName(), policy)}
 	out.Policy = &pb.PolicyInfo{Name: r.GetName(), Spec: spec}
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: r.GetName()}
 	compare := func() {
-		out.Action, out.Policy.Meta = "created", nil
-		if old, err := s.object(catalog.KindPolicy, r.GetName()); err == nil {
-			out.Action, out.Policy.Meta = "changed", metaOf(old)
-			if samePolicy(old.Spec, spec) {
-				out.Action = "unchanged"
-			}
+		var old *catalog.Object
+		out.Policy.Meta = nil
+		if out.Action, old = objectapi.ActionOf(s.Store, key, policy); old != nil {
+			out.Policy.Meta = objectapi.MetaOf(old)
 		}
 	}
 	compare()
 	if out.Action == "unchanged" && !r.GetDryRun() {
 		// "Unchanged" acknowledges the write, so it must not rely on a replica that may lag.
-		if err := s.store().Settle(ctx, key); err != nil {
+		if err := s.Settle(ctx, key); err != nil {
 			return nil, err
 		}
 		compare()
@@ -174,7 +177,7 @@ func (s *Server) ApplyPolicy(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb
 	if r.GetDryRun() || out.Action == "unchanged" {
 		return out, nil
 	}
-	written, err := s.write(ctx, key, policy)
+	written, err := s.Write(ctx, key, policy)
 	if err != nil {
 		return nil, err
 	}
@@ -182,55 +185,36 @@ func (s *Server) ApplyPolicy(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb
 	return out, nil
 }
 
-// DeletePolicy deletes a policy. Its services then follow the default policy, or the built-in rules.
-func (s *Server) DeletePolicy(ctx context.Context, r *pb.DeletePolicyRequest) (*pb.DeletePolicyResponse, error) {
+// Remove deletes a policy. Its services then follow the default policy, or the built-in rules.
+func (s Policies) Remove(ctx context.Context, r *pb.DeletePolicyRequest) (*pb.DeletePolicyResponse, error) {
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: r.GetName()}
-	if _, err := s.object(catalog.KindPolicy, r.GetName()); err != nil {
-		if err := s.store().Settle(ctx, key); err != nil { // this replica may lag
+	if _, err := s.Get(catalog.KindPolicy, r.GetName()); err != nil {
+		if err := s.Settle(ctx, key); err != nil { // this replica may lag
 			return nil, err
 		}
-		if _, err := s.object(catalog.KindPolicy, r.GetName()); err != nil {
+		if _, err := s.Get(catalog.KindPolicy, r.GetName()); err != nil {
 			return nil, err
 		}
 	}
-	if _, err := s.write(ctx, key, nil); err != nil {
+	if _, err := s.Write(ctx, key, nil); err != nil {
 		return nil, err
 	}
 	return &pb.DeletePolicyResponse{}, nil
 }
 
-// parsePolicy parses and validates a policy, and reports all errors. Unknown fields are errors.
-func parsePolicy(name string, spec []byte) (catalog.Policy, error) {
-	var p catalog.Policy
-	if len(spec) == 0 || len(spec) > maxPolicy {
-		return p, invalid("policy %s: expected 1 to %d bytes of JSON, found %d", name, maxPolicy, len(spec))
-	}
-	d := json.NewDecoder(bytes.NewReader(spec))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&p); err != nil {
-		return p, invalid("policy %s: %v", name, err)
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return p, invalid("policy %s: expected one JSON value, found more data after it", name)
+// parsePolicy parses and validates a policy, and reports all errors.
+func parsePolicy(name string, spec []byte) (p catalog.Policy, err error) {
+	if err := objectapi.StrictJSON("policy "+name, spec, &p); err != nil {
+		return p, err
 	}
 	if errs := locality.ValidatePolicy(name, p); len(errs) > 0 {
-		return p, invalid("policy %s: %v", name, errors.Join(errs...))
+		return p, apierror.Invalid("policy %s: %v", name, errors.Join(errs...))
 	}
 	return p, nil
 }
 
-// samePolicy reports whether two policies are equal, ignoring their formatting.
-func samePolicy(a, b []byte) bool {
-	var old catalog.Policy
-	if json.Unmarshal(a, &old) != nil {
-		return false
-	}
-	canonical, err := json.Marshal(old)
-	return err == nil && bytes.Equal(canonical, b)
-}
-
 // policyWarnings warns about unknown regions and services in a policy.
-func (s *Server) policyWarnings(name string, p catalog.Policy) []string {
+func (s Policies) policyWarnings(name string, p catalog.Policy) []string {
 	var out []string
 	if strays := policycheck.UnknownRegions(p, s.Known.Regions()); len(strays) > 0 {
 		out = append(out, fmt.Sprintf("not a region of the federation: %s; the policy applies to it once it joins", strings.Join(strays, ", ")))
@@ -242,20 +226,23 @@ func (s *Server) policyWarnings(name string, p catalog.Policy) []string {
 		return out
 	}
 	if service, err := catalog.ParseServiceName(name); err == nil && s.Catalog.Service(service) == nil {
-		out = append(out, fmt.Sprintf("service %s is not exported by any cluster; %s", name, apierror.Suggestion("service", name, apierror.ServiceNames(s.Catalog))))
+		out = append(out, fmt.Sprintf("service %s is not exported by any cluster; %s",
+			name, apierror.Suggestion("service", name, apierror.ServiceNames(s.Catalog))))
 	}
 	return out
 }
 
 // safetyWarnings warns about safety rules that cannot currently be met.
-func (s *Server) safetyWarnings(rule catalog.Safety) []string {
+func (s Policies) safetyWarnings(rule catalog.Safety) []string {
 	var out []string
 	if n := len(s.Known.Regions()); int(rule.MinRegions) >= n {
-		out = append(out, fmt.Sprintf("safety.minRegions is %d and the federation has %d region(s): no region can be evacuated or drilled, unless forced", rule.MinRegions, n))
+		out = append(out, fmt.Sprintf("safety.minRegions is %d and the federation has %d region(s): no region can be evacuated or drilled, "+
+			"unless forced", rule.MinRegions, n))
 	}
 	for _, gate := range rule.Gates {
-		if _, err := s.object(catalog.KindGate, gate); err != nil {
-			out = append(out, fmt.Sprintf("gate %s does not exist; drills cannot affect the services of this policy until the gate is created and opened", gate))
+		if _, err := s.Get(catalog.KindGate, gate); err != nil {
+			out = append(out, fmt.Sprintf("gate %s does not exist; drills cannot affect the services of this policy until the gate is created "+
+				"and opened", gate))
 		}
 	}
 	return out
