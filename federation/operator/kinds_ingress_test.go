@@ -80,3 +80,29 @@ func TestGetAndResolveShowTheFaultsOfEnvoys(t *testing.T) {
 	expectText(t, "get", w.listed("Gateway"), "Accepted[no files]")
 	expectText(t, "resolve", w.explainURL("https://a.example.com"), "gateway/shop/public: no files")
 }
+
+func TestADryRunGivesTheWarningsOfGatewaysAndChangesNothing(t *testing.T) {
+	w := newWorld(t).withGateways()
+	start := cartVersions + publicGateway + routeNamed("api") + edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
+	expectText(t, "a dry run with the services and the Gateway", w.applyDocuments(start, true), "")
+	w.applyDocuments(start, false)
+	public := shopObject("HTTPRoute", "pages", `{parentRefs: [{name: public}],
+  rules: [{matches: [{path: {type: RegularExpression, value: "/[a-z]+"}}], backendRefs: [{name: cart}]}]}`)
+	dry := w.applyDocuments(public, true)
+	expectText(t, "the dry run", dry, "edgepolicy/shop/login does not protect it")
+	if listed := w.listed("HTTPRoute"); strings.Contains(listed, "pages") {
+		t.Errorf("the dry run has left %s", listed)
+	}
+	if written := w.applyDocuments(public, false); written != dry {
+		t.Errorf("the dry run warns %q, and the apply %q", dry, written)
+	}
+}
+
+func TestDeletingOneOfTwoTargetsNamesWhatLosesItsProtection(t *testing.T) {
+	w := newWorld(t).withGateways()
+	policy := shopObject("EdgePolicy", "login",
+		"{targetRefs: [{kind: HTTPRoute, name: api}, {kind: HTTPRoute, name: pages}], clientAddresses: {allow: [10.0.0.0/8]}}")
+	w.applyDocuments(cartVersions+publicGateway+routeNamed("api")+routeNamed("pages")+policy, false)
+	expectText(t, "the deletion", w.deleteDocuments(routeNamed("pages")),
+		"edgepolicy/shop/login no longer protects the requests of httproute/shop/pages;")
+}

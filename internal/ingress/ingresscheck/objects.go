@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -109,29 +110,58 @@ func (g *Gateways) warnOfLostTargets(all []*objectapi.Change) {
 		if o.Cluster != "" || spec == nil || !spec.Restricts() || deleted[keyOf(string(o.Kind), o.Namespace, o.Name)] != nil {
 			continue
 		}
-		warning := fmt.Sprintf("%s no longer protects anything here; if another object takes over these requests, "+
-			"they are public until the policy's targetRefs name it", o)
 		for _, ref := range spec.TargetRefs {
-			if c := deleted[keyOf(ref.Kind, o.Namespace, ref.Name)]; c != nil && !slices.Contains(c.Warnings, warning) {
+			target := keyOf(ref.Kind, o.Namespace, ref.Name)
+			warning := fmt.Sprintf("%s no longer protects the requests of %s; if another object takes them over, "+
+				"they are public until the policy's targetRefs name it", o, target)
+			if c := deleted[target]; c != nil && !slices.Contains(c.Warnings, warning) {
 				c.Warnings = append(c.Warnings, warning)
 			}
 		}
 	}
 }
 
+// storeAfter returns a store with the objects of a request. That of a dry run is compiled from a copy of the catalog, and
+// is nil if no Gateway can be concerned.
+func (g *Gateways) storeAfter(ctx context.Context, outcome objectapi.Outcome) *compile.Store {
+	if !outcome.DryRun {
+		outcome.Store.AwaitCatalog(ctx)
+		if slices.ContainsFunc(outcome.Changes, func(c *objectapi.Change) bool { return c.Kind.Name == kinds.KindStaticService }) {
+			g.Store.RefreshAllImports()
+		}
+		g.Sync()
+		return g.Store
+	}
+	forGateways := func(c *objectapi.Change) bool {
+		return c.Kind.Kubernetes.Component == kindindex.Ingress || traffic.ConcernsGateways(string(c.Kind.StoredAs), c.Spec)
+	}
+	if !slices.ContainsFunc(outcome.Changes, forGateways) && len(g.Store.Gateways()) == 0 {
+		return nil
+	}
+	preview, err := outcome.Preview()
+	if err != nil {
+		last := outcome.Changes[len(outcome.Changes)-1]
+		last.Warnings = append(last.Warnings, "the effect on Gateways could not be checked: "+err.Error())
+		return nil
+	}
+	follower := compile.NewFollower(preview, "")
+	follower.Sync()
+	follower.Store.Operator().SetReady()
+	return follower.Store
+}
+
 // addWarnings says which objects of a request do not take effect on Gateways.
 func (g *Gateways) addWarnings(ctx context.Context, outcome objectapi.Outcome) {
 	changes, keys := judgedChanges(outcome.Changes)
-	if len(keys) == 0 || outcome.DryRun {
+	if len(keys) == 0 {
 		return
 	}
-	outcome.Store.AwaitCatalog(ctx)
-	if slices.ContainsFunc(outcome.Changes, func(c *objectapi.Change) bool { return c.Kind.Name == kinds.KindStaticService }) {
-		g.Store.RefreshAllImports()
+	store := g.storeAfter(ctx, outcome)
+	if store == nil {
+		return
 	}
-	g.Sync()
-	orphans := compile.PoliciesWithoutTargets(g.Store.Reports(edgepolicy.Kind))
-	for _, report := range g.Store.Operator().Reports(keys...) {
+	orphans := compile.PoliciesWithoutTargets(store.Reports(edgepolicy.Kind))
+	for _, report := range store.Operator().Reports(keys...) {
 		o := report.Origin
 		c := changes[keyOf(string(o.Kind), o.Namespace, o.Name)]
 		c.Warnings = append(c.Warnings, report.Problems()...)
