@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -89,12 +90,8 @@ type Config struct {
 // withDefaults fills in what was left empty and reports all that is wrong.
 func (c Config) withDefaults() (Config, error) {
 	c.Zone = strings.ToLower(strings.TrimSuffix(c.Zone, "."))
-	if c.Zone == "" {
-		c.Zone = DefaultZone
-	}
-	if c.TTL == 0 {
-		c.TTL = DefaultTTL
-	}
+	c.Zone = cmp.Or(c.Zone, DefaultZone)
+	c.TTL = cmp.Or(c.TTL, DefaultTTL)
 	c.Listen = slices.Clone(c.Listen)
 	c.Announced = slices.Clone(c.Announced)
 	for i, a := range c.Announced {
@@ -105,15 +102,11 @@ func (c Config) withDefaults() (Config, error) {
 			c.Listen[i] = "[::]" + a
 		}
 	}
-	if c.Rate == 0 {
-		c.Rate = DefaultRate
-	}
+	c.Rate = cmp.Or(c.Rate, DefaultRate)
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Rand == nil {
 		c.Rand = mathrand.NewPCG(randomUint64(), randomUint64())
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	mdns "github.com/miekg/dns"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -92,7 +94,7 @@ func (l *tcpListener) Accept() (net.Conn, error) {
 		}
 		if err != nil {
 			l.s.log.Warn("DNS cannot accept a connection", "error", err)
-			pause(l.ctx, 100*time.Millisecond)
+			wait.For(l.ctx, 100*time.Millisecond)
 			continue
 		}
 		from := addrOf(c.RemoteAddr())
@@ -166,15 +168,6 @@ func (r tcpReader) ReadTCP(c net.Conn, timeout time.Duration) ([]byte, error) {
 
 func tcpPeer(remote, local net.Addr) peer {
 	return peer{from: addrOf(remote), local: addrOf(local), tcp: true}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 func addrOf(a net.Addr) netip.Addr {

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // openUDP opens sockets that share a port. The port must not be in use by
@@ -56,7 +58,7 @@ func (u *udpSocket) serve(ctx context.Context, w *worker) error {
 			return err
 		case err != nil:
 			w.s.log.Debug("DNS cannot read a packet", "error", err)
-			pause(ctx, time.Millisecond)
+			wait.For(ctx, time.Millisecond)
 		}
 	}
 }

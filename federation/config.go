@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -229,32 +230,25 @@ func ParseConfig(path string, b []byte) (Config, error) {
 
 // WithDefaults returns the configuration with defaults in the unset fields.
 func (c Config) WithDefaults() Config {
-	setDefault(&c.Zone, "clusterset.local")
+	c.Zone = cmp.Or(c.Zone, "clusterset.local")
 	c.Zone = strings.ToLower(strings.TrimSuffix(c.Zone, "."))
-	setDefault(&c.Listen.HTTP, "127.0.0.1:7480")
-	setDefault(&c.Listen.Socket, filepath.Join(c.DataDir, "federator.sock"))
+	c.Listen.HTTP = cmp.Or(c.Listen.HTTP, "127.0.0.1:7480")
+	c.Listen.Socket = cmp.Or(c.Listen.Socket, filepath.Join(c.DataDir, "federator.sock"))
 	if c.DNS.TTL == nil {
 		ttl := catalog.Duration(5 * time.Second)
 		c.DNS.TTL = &ttl
 	}
-	setDefault(&c.Raft.SnapshotThreshold, 8192)
-	setDefault(&c.Raft.DeadServerAfter, catalog.Duration(10*time.Minute))
-	setDefault(&c.LeafLifetime, catalog.Duration(24*time.Hour))
+	c.Raft.SnapshotThreshold = cmp.Or(c.Raft.SnapshotThreshold, 8192)
+	c.Raft.DeadServerAfter = cmp.Or(c.Raft.DeadServerAfter, catalog.Duration(10*time.Minute))
+	c.LeafLifetime = cmp.Or(c.LeafLifetime, catalog.Duration(24*time.Hour))
 	if c.Kubernetes.Enabled {
-		setDefault(&c.Kubernetes.SVIDLifetime, catalog.Duration(identity.WorkloadTTL))
+		c.Kubernetes.SVIDLifetime = cmp.Or(c.Kubernetes.SVIDLifetime, catalog.Duration(identity.WorkloadTTL))
 	}
 	c.Kubernetes.Sidecars = c.Kubernetes.Sidecars.WithDefaults()
 	c.PublicDNS = c.PublicDNS.WithDefaults()
-	setDefault(&c.Log.Level, "info")
-	setDefault(&c.Log.Format, "text")
+	c.Log.Level = cmp.Or(c.Log.Level, "info")
+	c.Log.Format = cmp.Or(c.Log.Format, "text")
 	return c
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // Validate reports every invalid field. Call [Config.WithDefaults] first.

@@ -69,10 +69,7 @@ func (f *follower) followMembers(known []catalog.Replica) []catalog.Replica {
 	f.region.NoteAddresses()
 	all := f.members.All()
 	if !slices.EqualFunc(all, known, membership.SameAddress) {
-		select {
-		case f.changed <- struct{}{}:
-		default:
-		}
+		wait.Wake(f.changed)
 	}
 	return all
 }

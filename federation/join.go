@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"errors"
@@ -51,9 +52,7 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if done, ok := o.joinedAlready(); ok {
 		return done, nil
 	}

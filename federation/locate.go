@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -31,8 +32,8 @@ func (p *Place) locate(look func() (interfaces.Machine, error)) {
 		choice := m.Choose(netip.Addr{})
 		host, why = choice.String(), choice.Why
 	}
-	setDefault(&p.PeerAddress, net.JoinHostPort(host, peerPort))
-	setDefault(&p.GossipAddress, net.JoinHostPort(host, gossipPort))
+	p.PeerAddress = cmp.Or(p.PeerAddress, net.JoinHostPort(host, peerPort))
+	p.GossipAddress = cmp.Or(p.GossipAddress, net.JoinHostPort(host, gossipPort))
 	p.why = why
 }
 

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
@@ -64,9 +65,7 @@ func leafTemplate(id ID, dnsNames []string, ips []net.IP, now time.Time, ttl tim
 // sign makes the certificate; a nil parent signs itself. The serial number is
 // random (RFC 5280 4.1.2.2), chosen by crypto/x509.
 func sign(template, parent *x509.Certificate, pub crypto.PublicKey, signer crypto.Signer) (*x509.Certificate, error) {
-	if parent == nil {
-		parent = template
-	}
+	parent = cmp.Or(parent, template)
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, pub, signer)
 	if err != nil {
 		return nil, fmt.Errorf("sign certificate %q: %w", template.Subject.CommonName, err)

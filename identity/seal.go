@@ -117,8 +117,7 @@ func Unseal(blob []byte, key *SealKey) ([]byte, error) {
 		return nil, fmt.Errorf("unseal: %d bytes: expected at most %d", len(blob), maxSealed)
 	}
 	r, err := age.Decrypt(bytes.NewReader(blob), key.identity)
-	var none *age.NoIdentityMatchError
-	if errors.As(err, &none) {
+	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		return nil, fmt.Errorf("unseal: %w %s: ask a voter to seal it again", ErrNotRecipient, key.Recipient())
 	}
 	if err != nil {

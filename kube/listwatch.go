@@ -14,10 +14,11 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
+	apiwait "k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
@@ -76,7 +77,9 @@ type trackedInformer struct {
 type informerContextKey struct{}
 
 // Run implements [cache.SharedInformer].
-func (i *trackedInformer) Run(stop <-chan struct{}) { i.RunWithContext(wait.ContextForChannel(stop)) }
+func (i *trackedInformer) Run(stop <-chan struct{}) {
+	i.RunWithContext(apiwait.ContextForChannel(stop))
+}
 
 // RunWithContext implements [cache.SharedInformer]. An informer that has stopped must not hold up a later relist.
 func (i *trackedInformer) RunWithContext(ctx context.Context) {
@@ -223,14 +226,7 @@ func (p *retryingListWatch) setFault(key resourceKey, f *fault) {
 	}
 	p.mu.Unlock()
 	if news {
-		p.notify()
-	}
-}
-
-func (p *retryingListWatch) notify() {
-	select {
-	case p.changed <- struct{}{}:
-	default:
+		wait.Wake(p.changed)
 	}
 }
 
@@ -269,7 +265,7 @@ func (p *retryingListWatch) admit(a informerRequest) (round uint64, ok bool) {
 	}
 	if a.watch && l.taken != p.round { // it watches on from a list that it holds now
 		l.taken = p.round
-		p.notify()
+		wait.Wake(p.changed)
 	}
 	return p.round, true
 }
@@ -381,8 +377,7 @@ func (t *retryingTransport) classify(a informerRequest, resp *http.Response, err
 // unreachableError describes a connection error without the parts that change between attempts, such
 // as the local port.
 func unreachableError(err error) error {
-	var wire *net.OpError
-	if errors.As(err, &wire) && wire.Addr != nil {
+	if wire, ok := errors.AsType[*net.OpError](err); ok && wire.Addr != nil {
 		return fmt.Errorf("kubernetes: the API server at %s does not answer (%s): %w", wire.Addr, wire.Op, wire.Err)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 )
 
 // StepKind is what a [Step] is about.
@@ -173,7 +174,7 @@ func (e *explainer) policyTerms() string {
 		add("ramp %s", time.Duration(*p.Ramp))
 	}
 	if s := p.Safety; s != nil && s.MinRegions > 0 {
-		add("at least %s serving", counted(int(s.MinRegions), "region"))
+		add("at least %s serving", brief.Count(int(s.MinRegions), "region"))
 	}
 	if s := p.Safety; s != nil && s.MinEndpointsPercent > 0 {
 		add("at least %d %% of all endpoints serving", s.MinEndpointsPercent)

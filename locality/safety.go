@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 )
 
 // Standing counts the regions and endpoints of a service that can serve.
@@ -23,18 +24,11 @@ func (s Standing) Breaks(rule catalog.Safety) string {
 	percent := int(min(rule.MinEndpointsPercent, 100))
 	switch {
 	case uint64(s.Regions) < uint64(rule.MinRegions):
-		return fmt.Sprintf("%s serving, the policy asks for %d", counted(s.Regions, "region"), rule.MinRegions)
+		return fmt.Sprintf("%s serving, the policy asks for %d", brief.Count(s.Regions, "region"), rule.MinRegions)
 	case 100*s.Serving < percent*s.Total:
-		return fmt.Sprintf("%d of %s serving, the policy asks for %d %%", s.Serving, counted(s.Total, "endpoint"), percent)
+		return fmt.Sprintf("%d of %s serving, the policy asks for %d %%", s.Serving, brief.Count(s.Total, "endpoint"), percent)
 	}
 	return ""
-}
-
-func counted(n int, of string) string {
-	if n == 1 {
-		return "1 " + of
-	}
-	return fmt.Sprintf("%d %ss", n, of)
 }
 
 // Judgement is the state of one service under all evacuations and drills. A drill is assumed to

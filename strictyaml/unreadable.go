@@ -2,6 +2,7 @@ package strictyaml
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 )
 
@@ -9,12 +10,7 @@ import (
 // returns advice. Otherwise it returns "".
 func Unreadable(data []byte) string {
 	begins := func(with ...string) bool {
-		for _, s := range with {
-			if bytes.HasPrefix(data, []byte(s)) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(with, func(s string) bool { return bytes.HasPrefix(data, []byte(s)) })
 	}
 	const longest = 256 // of what a web page begins with
 	head := strings.ToLower(string(bytes.TrimSpace(data[:min(len(data), longest)])))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -45,9 +46,7 @@ func hideSuperseded(root *cobra.Command) {
 		}
 		cmd.Annotations[supersededBy] = s.replacement
 		cmd.Hidden = !cmd.Parent().Hidden // the help of a hidden group still lists its commands
-		if cmd.Long == "" {
-			cmd.Long = cmd.Short + "."
-		}
+		cmd.Long = cmp.Or(cmd.Long, cmd.Short+".")
 		cmd.Long += "\n\nThis command keeps working. For new scripts, use \"federator " + s.replacement + "\"."
 	}
 }

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -33,12 +34,7 @@ func ParseStatuses(s string) (Statuses, error) {
 
 // Has reports whether a status is one of them.
 func (s Statuses) Has(status int) bool {
-	for _, r := range s {
-		if r[0] <= status && status <= r[1] {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s, func(r [2]int) bool { return r[0] <= status && status <= r[1] })
 }
 
 // String writes them as people do.

@@ -3,6 +3,8 @@ package catalog
 import (
 	"maps"
 	"sync"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -85,8 +87,5 @@ func (w *Watch) note(d *dirty, limit int) {
 		w.forgetServices()
 	}
 	w.mu.Unlock()
-	select {
-	case w.ready <- struct{}{}:
-	default:
-	}
+	wait.Wake(w.ready)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/locality"
 )
 
@@ -233,7 +234,7 @@ func (j *evaluator) closedGates() []Finding {
 	for _, name := range names {
 		gate, exists := j.w.Gates[name]
 		f := Finding{GateClosed, Blocks, "gate " + name, 0, "", ""}
-		of := fmt.Sprintf("; it must be open for %s", plural(wanted[name], "service"))
+		of := fmt.Sprintf("; it must be open for %s", brief.Count(wanted[name], "service"))
 		switch {
 		case !exists:
 			f.Found, f.Do = "it does not exist, so it is closed"+of, "ask an admin to write a DrillGate named "+name+", and to run: federator apply -f FILE"
@@ -355,11 +356,4 @@ func some(names []string) []string {
 		return names
 	}
 	return append(slices.Clone(names[:few]), "...")
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 )
 
 // Traffic holds measured requests per second, by service and by the region of the clients.
@@ -90,7 +91,7 @@ func (p *Plan) trafficAssumption() string {
 	if p.Measured == 0 {
 		return "clients in every region send the same amount of traffic to every service"
 	}
-	text := fmt.Sprintf("all traffic is distributed like the %.1f requests per second that xDS clients report for %s", p.RequestsPerSecond, plural(p.Measured, "service"))
+	text := fmt.Sprintf("all traffic is distributed like the %.1f requests per second that xDS clients report for %s", p.RequestsPerSecond, brief.Count(p.Measured, "service"))
 	if p.Measured < p.Concerned {
 		text += ", and each other service gets their average, equally from every region"
 	}

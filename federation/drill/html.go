@@ -1,15 +1,16 @@
 package drill
 
 import (
-	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/ui/reportpage"
-
-	_ "embed" // for the page
+	"cmp"
+	_ "embed"
 	"html/template"
 	"io"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/ui/reportpage"
 )
 
 // page is the template of the HTML report.
@@ -76,7 +77,7 @@ func (r *Report) view() *pageView {
 	sampled := false
 	for i := range r.Regions {
 		g := &r.Regions[i]
-		v.Rows = append(v.Rows, regionRow{g, or(r.shift(g), "–"), latency(g.P50), latency(g.P99), strings.Join(g.Why, "; "), g.Reason})
+		v.Rows = append(v.Rows, regionRow{g, cmp.Or(r.shift(g), "–"), latency(g.P50), latency(g.P99), strings.Join(g.Why, "; "), g.Reason})
 		if g.Samples != nil && len(g.Samples.Buckets) > 0 {
 			sampled = true
 			v.Answers = append(v.Answers, r.answers(g, a, classes))

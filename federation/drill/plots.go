@@ -235,7 +235,7 @@ func nameCounts(s *catalog.DrillSamples, from, to int, names []string) (string, 
 			named[name] += n
 		}
 	}
-	parts := []string{plural(int(lookups), "lookup"), fmt.Sprintf("%d failed", failed)}
+	parts := []string{brief.Count(int(lookups), "lookup"), fmt.Sprintf("%d failed", failed)}
 	for _, name := range names {
 		parts = append(parts, fmt.Sprintf("%s %d", name, named[name]))
 	}

@@ -1,13 +1,13 @@
 package drill
 
 import (
-	"github.com/federator/federator/internal/brief"
-
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 )
 
 // Verdict says whether a drill met its objective.
@@ -189,11 +189,11 @@ func (s *Story) evaluate(r *RegionReport, t times, latest time.Time) (Verdict, [
 	}
 	var why []string
 	if r.Tally.Failed > 0 {
-		why = append(why, plural(int(r.Tally.Failed), "lookup")+" failed")
+		why = append(why, brief.Count(int(r.Tally.Failed), "lookup")+" failed")
 	}
 	if s.timed() && r.Tally.Late > 0 {
 		why = append(why, fmt.Sprintf("%s still pointed to %s after the objective of %s; the last one came %s after the ramp",
-			plural(int(r.Tally.Late), "answer"), s.Drill.Scope, time.Duration(s.Drill.Objective), brief.About(latest.Sub(t.shifted))))
+			brief.Count(int(r.Tally.Late), "answer"), s.Drill.Scope, time.Duration(s.Drill.Objective), brief.About(latest.Sub(t.shifted))))
 	}
 	if s.timed() && r.Tally.tooManyLateRequests() {
 		why = append(why, fmt.Sprintf("%d of %d xDS requests still went to %s after the objective of %s",
@@ -228,7 +228,7 @@ func (s *Story) verdict(r *Report) (Verdict, []string) {
 	}
 	switch {
 	case r.Begun.IsZero() && r.Outcome != "":
-		return Open, []string{fmt.Sprintf("it did not run: %s", or(r.Detail, string(r.Outcome)))}
+		return Open, []string{fmt.Sprintf("it did not run: %s", cmp.Or(r.Detail, string(r.Outcome)))}
 	case len(count[Failed]) > 0:
 		var why []string
 		for _, region := range r.Regions {
@@ -252,7 +252,7 @@ func (s *Story) verdict(r *Report) (Verdict, []string) {
 	if i := slices.IndexFunc(r.Regions, func(g RegionReport) bool { return g.Region == r.Region }); i >= 0 && r.Kind == catalog.DrillFault {
 		return Passed, r.Regions[i].Why
 	}
-	return Passed, []string{r.Regions[0].Why[0] + ", in " + plural(len(r.Regions), "region")}
+	return Passed, []string{r.Regions[0].Why[0] + ", in " + brief.Count(len(r.Regions), "region")}
 }
 
 func indexOf(regions []RegionReport, v Verdict) int {
@@ -262,11 +262,4 @@ func indexOf(regions []RegionReport, v Verdict) int {
 		}
 	}
 	return 0
-}
-
-func or(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
 }

@@ -1,8 +1,7 @@
 package drill
 
 import (
-	"github.com/federator/federator/internal/brief"
-
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 )
 
 // Text writes the report for a terminal. It removes control characters from text that operators
@@ -47,7 +47,7 @@ func (r *Report) Text(to io.Writer) error {
 	line("REGION\tVOTE\tSHIFTED AFTER\tLOOKUPS\tFAILED\tTO SCOPE\tLATE\tP50\tP99\tVERDICT\tWHY")
 	for i := range r.Regions {
 		g := &r.Regions[i]
-		line("%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s", g.Region, g.Vote, or(r.shift(g), "-"), g.Tally.Lookups, g.Tally.Failed,
+		line("%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s", g.Region, g.Vote, cmp.Or(r.shift(g), "-"), g.Tally.Lookups, g.Tally.Failed,
 			g.Tally.Scope, g.Tally.Late, latency(g.P50), latency(g.P99), g.Verdict, strings.Join(append(reasonOf(g), g.Why...), "; "))
 	}
 	line("")
@@ -125,7 +125,7 @@ func (r *Report) ran() string {
 }
 
 func (r *Report) outcome() string {
-	out := or(string(r.Outcome), string(r.State))
+	out := cmp.Or(string(r.Outcome), string(r.State))
 	if r.Detail != "" {
 		out += ": " + r.Detail
 	}

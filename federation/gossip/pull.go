@@ -71,10 +71,7 @@ func (p *puller) want(from NodeName, cluster string) {
 		return // push/pull brings the difference up again
 	}
 	p.wanted[cluster] = from
-	select {
-	case p.pending <- struct{}{}:
-	default:
-	}
+	wait.Wake(p.pending)
 }
 
 // take returns and clears the wanted clusters, grouped by peer.

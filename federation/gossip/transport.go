@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // The first byte of every packet and stream.
@@ -252,10 +254,7 @@ func (t *transport) Shutdown() error {
 // pause keeps a failing socket from spinning.
 func (t *transport) pause(err error) {
 	t.log.Debug("gossip socket", "error", err)
-	select {
-	case <-t.ctx.Done():
-	case <-time.After(10 * time.Millisecond):
-	}
+	wait.For(t.ctx, 10*time.Millisecond)
 }
 
 func addrPort(a net.Addr) (netip.AddrPort, error) {

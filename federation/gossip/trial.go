@@ -112,10 +112,7 @@ func (t *trials) answered(r heartbeatReply, overUDP bool) bool {
 	defer t.mu.Unlock()
 	one, ok := t.waiting[r.Nonce]
 	if ok && overUDP && one.who == r.From {
-		select {
-		case one.answered <- struct{}{}:
-		default:
-		}
+		wait.Wake(one.answered)
 	}
 	return ok
 }

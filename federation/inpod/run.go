@@ -1,6 +1,7 @@
 package inpod
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -222,9 +223,7 @@ func (r *runner) hosts(ctx context.Context, member bool) error {
 }
 
 func fill(field *string, value string) {
-	if *field == "" {
-		*field = value
-	}
+	*field = cmp.Or(*field, value)
 }
 
 // ensureMember joins the replica if it is not a member. It then deletes the join credentials, even if an earlier

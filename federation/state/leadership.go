@@ -1,6 +1,10 @@
 package state
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/federator/federator/internal/wait"
+)
 
 // leadership notifies subscribers when this replica gains or loses the leadership.
 type leadership struct {
@@ -38,9 +42,6 @@ func (l *leadership) signal() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for ch := range l.wake {
-		select {
-		case ch <- struct{}{}:
-		default:
-		}
+		wait.Wake(ch)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // machine adapts a [State] to raft.FSM. It locks the state, notifies subscribers, and halts
@@ -132,10 +134,7 @@ func (m *machine) advance() {
 // signal wakes every subscriber.
 func (m *machine) signal() {
 	for ch := range m.wake {
-		select {
-		case ch <- struct{}{}:
-		default:
-		}
+		wait.Wake(ch)
 	}
 }
 

@@ -1,15 +1,17 @@
 package state
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/wait"
-	"github.com/hashicorp/raft"
 )
 
 // VoterHooks give the leader information that Raft does not have. They are called from one
@@ -108,12 +110,8 @@ func newVoterLoop(n *Node, hooks VoterHooks) *voterLoop {
 	if hooks.Warn == nil {
 		hooks.Warn = func([]string) {}
 	}
-	if hooks.ProveTimeout == 0 {
-		hooks.ProveTimeout = 10 * time.Second
-	}
-	if hooks.ProveAgain == 0 {
-		hooks.ProveAgain = 30 * time.Second
-	}
+	hooks.ProveTimeout = cmp.Or(hooks.ProveTimeout, 10*time.Second)
+	hooks.ProveAgain = cmp.Or(hooks.ProveAgain, 30*time.Second)
 	return &voterLoop{node: n, hooks: hooks, dead: map[string]time.Time{}, unfit: map[string]time.Time{}}
 }
 

@@ -72,9 +72,7 @@ func (o *Options) setDefaults() {
 	o.SnapshotInterval = cmp.Or(o.SnapshotInterval, 2*time.Minute)
 	o.TrailingLogs = cmp.Or(o.TrailingLogs, 10240)
 	o.protocol = cmp.Or(o.protocol, Protocol)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}

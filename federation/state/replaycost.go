@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // The cost of replaying the log is counted in bytes. A count of entries alone says little,
@@ -43,14 +45,7 @@ func (c *replayCost) add(bytes int) {
 	defer c.mu.Unlock()
 	c.total += entryCost + int64(bytes)
 	if snapshotDue(c.total-c.covered, c.snapshotBytes) {
-		c.signal()
-	}
-}
-
-func (c *replayCost) signal() {
-	select {
-	case c.due <- struct{}{}:
-	default:
+		wait.Wake(c.due)
 	}
 }
 
@@ -91,7 +86,7 @@ func (n *Node) limitReplay() {
 		// Raft logs a failure, and a full disk is reported by [Node.Health].
 		if cost.isDue() && n.Snapshot() != nil && n.machine.haltedErr() == nil {
 			delay = n.opts.SnapshotInterval
-			cost.signal()
+			wait.Wake(cost.due)
 		}
 	}
 }

@@ -2,6 +2,7 @@
 package brief
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -49,4 +50,20 @@ func Most(names []string, n int) []string {
 		return names
 	}
 	return append(names[:n:n], "and more")
+}
+
+// Count writes a number with its noun, such as "1 region" or "2 regions".
+func Count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// OneLine joins the messages of errors with semicolons. It returns "" if all are nil.
+func OneLine(errs ...error) string {
+	if err := errors.Join(errs...); err != nil {
+		return strings.ReplaceAll(err.Error(), "\n", "; ")
+	}
+	return ""
 }

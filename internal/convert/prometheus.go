@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"strconv"
@@ -33,9 +34,7 @@ func (c *conversion) targetGroup(group *value) error {
 			given = labels.text(key)
 		}
 	}
-	if given == "" {
-		given = c.Name
-	}
+	given = cmp.Or(given, c.Name)
 	if given == "" {
 		return errorAt(group, "the group has no label job, service or app: pass the name of its service with --name")
 	}

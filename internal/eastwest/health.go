@@ -1,6 +1,7 @@
 package eastwest
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -89,9 +90,7 @@ func pathInterval(paths int) time.Duration {
 func timeoutFor(rtts ...time.Duration) time.Duration {
 	var travel time.Duration
 	for _, rtt := range rtts {
-		if rtt == 0 {
-			rtt = unknownRTT
-		}
+		rtt = cmp.Or(rtt, unknownRTT)
 		travel += 2 * rtt
 	}
 	return probeTimeout + min(travel, maxTravelTime)

@@ -112,9 +112,9 @@ func (e *explanation) pathAt(b traffic.Backend) string {
 	if e.rule == nil {
 		return e.request.Path
 	}
-	rewrite := e.applied(b.Filters).Rewrite
+	rewrite := traffic.SupportedFilters(e.client, b.Filters).Rewrite
 	if rewrite == nil || rewrite.FullPath == nil && rewrite.Prefix == nil {
-		rewrite = e.applied(e.rule.Filters).Rewrite
+		rewrite = traffic.SupportedFilters(e.client, e.rule.Filters).Rewrite
 	}
 	return rewrite.Apply(&e.rule.Match, e.request.Path)
 }

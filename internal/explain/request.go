@@ -236,23 +236,9 @@ func outcomeOf(filters traffic.Filters, backends []traffic.Backend) string {
 func isUsable(b traffic.Backend) bool { return b.Weight > 0 && b.Problem == "" }
 
 func (e *explanation) addFilters(backend string, filters traffic.Filters) {
-	for _, effect := range e.applied(filters).Effects(&e.rule.Match, e.request.Path) {
+	for _, effect := range traffic.SupportedFilters(e.client, filters).Effects(&e.rule.Match, e.request.Path) {
 		e.out.Filters = append(e.out.Filters, &routespb.Filter{Backend: backend, Effect: effect})
 	}
-}
-
-// applied returns the filters that the client does not ignore.
-func (e *explanation) applied(f traffic.Filters) traffic.Filters {
-	if !traffic.Supports(e.client, traffic.FeatureHeaderChanges) {
-		f.RequestHeaders, f.ResponseHeaders = nil, nil
-	}
-	if !traffic.Supports(e.client, traffic.FeatureRewrite) {
-		f.Rewrite = nil
-	}
-	if !traffic.Supports(e.client, traffic.FeatureMirror) || len(f.Mirrors) == 0 {
-		f.Mirrors = nil
-	}
-	return f
 }
 
 // policy returns the policy that the request meets. The fault of a drill replaces that of a policy.

@@ -8,6 +8,7 @@ import (
 	"encoding/asn1"
 	"encoding/base64"
 	"encoding/binary"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"regexp"
@@ -109,4 +110,23 @@ func Request(file []byte) (*x509.CertificateRequest, error) {
 		return nil, fmt.Errorf("expected a certificate request: %w", err)
 	}
 	return request, request.CheckSignature()
+}
+
+// Plain returns only the certificates of a PEM text of at most limit bytes, because Envoy rejects other text.
+// It repairs no damage. An empty text is valid.
+func Plain(text string, limit int) (string, error) {
+	if len(text) > limit {
+		return "", fmt.Errorf("expected at most %d bytes, found %d", limit, len(text))
+	}
+	var plain strings.Builder
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
+			return "", errors.New("expected only certificates in PEM, found a block that is not one")
+		}
+		plain.Write(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
+	}
+	if text != "" && plain.Len() == 0 {
+		return "", errors.New("expected certificates in PEM, found none")
+	}
+	return plain.String(), nil
 }

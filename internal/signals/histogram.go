@@ -108,9 +108,6 @@ func (h *Histogram) MergeWeighted(o Histogram, weight uint64) {
 	}
 }
 
-// Clone returns a copy that shares no memory with h.
-func (h Histogram) Clone() Histogram { return Histogram{h.first, slices.Clone(h.counts)} }
-
 // Equal reports whether two histograms have the same counts.
 func (h Histogram) Equal(o Histogram) bool {
 	return slices.Equal(h.counts, o.counts) && (len(h.counts) == 0 || h.first == o.first)

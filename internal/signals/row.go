@@ -91,9 +91,6 @@ func (c Counts) Requests() uint64 {
 	return c.Status2xx + c.Status3xx + c.Status4xx + c.Status5xx + c.NoResponse
 }
 
-// ErrorRate returns the share of the requests that failed, from 0 to 1. It is 0 without requests.
-func (c Counts) ErrorRate() float64 { return float64(c.Errors) / float64(max(1, c.Requests())) }
-
 // IsZero reports whether there was no traffic.
 func (c Counts) IsZero() bool {
 	for _, n := range c.numbers() {

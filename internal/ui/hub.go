@@ -102,10 +102,7 @@ func (h *hub) publish(f *feed, s *state) {
 	}
 	f.latest = s
 	for wake := range f.subscribers {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
+		wait.Wake(wake)
 	}
 }
 

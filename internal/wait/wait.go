@@ -1,4 +1,4 @@
-// Package wait provides a sleep that a context can cancel, and the pauses between retries.
+// Package wait provides a sleep that a context can cancel, the pauses between retries, and a way to wake a loop.
 package wait
 
 import (
@@ -25,4 +25,21 @@ func For(ctx context.Context, d time.Duration) bool {
 // randomness or changing limit.
 func Backoff(previous, first, limit time.Duration) time.Duration {
 	return min(max(2*previous, first), limit)
+}
+
+// Wake signals a channel with a buffer of one, and never blocks. Signals that the reader has not yet
+// received merge into one.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Earliest returns the earlier of two deadlines. The zero time stands for never.
+func Earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -189,10 +190,7 @@ func (in *inbox) forget(k translate.Kind, name string) {
 }
 
 func (in *inbox) wake() {
-	select {
-	case in.ready <- struct{}{}:
-	default:
-	}
+	wait.Wake(in.ready)
 }
 
 func (in *inbox) take(k translate.Kind) map[string]bool {

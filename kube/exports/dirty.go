@@ -9,6 +9,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 // dirty is the set of services that must be derived again. The order of events does not matter,
@@ -29,21 +30,14 @@ func (d *dirty) service(name catalog.ServiceName) {
 	d.mu.Lock()
 	d.services[name] = struct{}{}
 	d.mu.Unlock()
-	d.signal()
+	wait.Wake(d.wake)
 }
 
 func (d *dirty) node() {
 	d.mu.Lock()
 	d.nodes = true
 	d.mu.Unlock()
-	d.signal()
-}
-
-func (d *dirty) signal() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(d.wake)
 }
 
 // take returns and clears the dirty set.

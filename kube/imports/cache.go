@@ -19,6 +19,7 @@ import (
 	mcslisters "sigs.k8s.io/mcs-api/pkg/client/listers/apis/v1beta1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
 )
 
@@ -300,7 +301,7 @@ func (v *objectCache) pendingExpiry(name catalog.ServiceName) (due time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, e := range v.pending[name] {
-		due = sooner(due, e.until.Add(time.Millisecond))
+		due = wait.Earliest(due, e.until.Add(time.Millisecond))
 	}
 	return due
 }

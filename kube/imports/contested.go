@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 )
 
@@ -169,7 +170,7 @@ func (k *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 	if c.pauses >= reportAfterPauses {
 		p.Contested = c.objects
 		if !c.idle.IsZero() {
-			due = sooner(due, c.idle.Add(quietPeriod))
+			due = wait.Earliest(due, c.idle.Add(quietPeriod))
 		}
 	}
 	return due
@@ -201,7 +202,7 @@ func (c *writeHistory) exhausted(name catalog.ServiceName, p *Plan, soon, now ti
 		return time.Time{}
 	}
 	p.Writes, p.Again = nil, false
-	return sooner(due, soon)
+	return wait.Earliest(due, soon)
 }
 
 // pause returns the length of the current pause for writes that do not affect traffic. It is

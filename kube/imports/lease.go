@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // apiStatus tracks whether the API server responds. It works on every replica, not only the
@@ -50,10 +52,7 @@ func (c *apiStatus) observe(err error, begun time.Time) {
 		c.lost = begun
 	case !gone && !c.lost.IsZero():
 		c.lost = time.Time{}
-		select {
-		case c.channel() <- struct{}{}:
-		default:
-		}
+		wait.Wake(c.channel())
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -133,7 +134,7 @@ func (q *queue) move(it *item, u Urgency, due time.Time) {
 	}
 	heap.Push(it.in, it)
 	q.count(it, 1)
-	q.signal()
+	wait.Wake(q.wake)
 }
 
 // count adds n to the counter for a ready item.
@@ -161,13 +162,6 @@ func (q *queue) hasMoreUrgent(u Urgency) bool {
 		}
 	}
 	return false
-}
-
-func (q *queue) signal() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
 }
 
 // next waits for a service and hands it out, until the context ends.
@@ -208,7 +202,7 @@ func (q *queue) take() (name catalog.ServiceName, u Urgency, pause time.Duration
 	q.count(it, -1)
 	it.in, it.changed = nil, false
 	if len(q.ready) > 0 {
-		q.signal() // for the next worker
+		wait.Wake(q.wake) // for the next worker
 	}
 	return it.name, it.urgency, 0, true
 }

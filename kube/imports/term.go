@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/follow"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 )
 
@@ -140,9 +141,9 @@ func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, 
 		}
 	}
 	if p.Again || len(p.Writes) > 0 {
-		due = sooner(due, time.Now().Add(rampPause))
+		due = wait.Earliest(due, time.Now().Add(rampPause))
 	}
-	t.queue.finish(name, sooner(due, w.objects.pendingExpiry(name)))
+	t.queue.finish(name, wait.Earliest(due, w.objects.pendingExpiry(name)))
 }
 
 // execute executes the writes of a plan. It returns false if it requeued the service, because
@@ -271,18 +272,11 @@ func (w *Writer) plan(t *term, name catalog.ServiceName) (Plan, time.Time) {
 		p = Make(in)
 	}
 	if p.Behind != "" {
-		due = sooner(due, in.Now.Add(behindPause))
+		due = wait.Earliest(due, in.Now.Add(behindPause))
 	}
-	due = sooner(due, t.throttle.hold(name, &p, time.Now()))
+	due = wait.Earliest(due, t.throttle.hold(name, &p, time.Now()))
 	w.recordPlan(name, &p)
 	return p, due
-}
-
-func sooner(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }
 
 // input collects the inputs of a plan. It takes the Knowledge first, which must not be newer

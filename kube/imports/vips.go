@@ -11,6 +11,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
 )
 
@@ -113,8 +114,5 @@ func (v *VIPs) set(name catalog.ServiceName, ips []netip.Addr) {
 		delete(v.ips, name)
 	}
 	v.pending[name] = struct{}{}
-	select {
-	case v.ready <- struct{}{}:
-	default:
-	}
+	wait.Wake(v.ready)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kube/writelimit"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
@@ -141,10 +142,7 @@ func New(cfg Config) (*Registrar, error) {
 
 // Look triggers a reconciliation.
 func (r *Registrar) Look() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(r.wake)
 }
 
 // Run works until ctx ends.
@@ -178,10 +176,8 @@ func (r *Registrar) Run(ctx context.Context) error {
 			case <-tick.C:
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, debounce) {
 			return nil
-		case <-time.After(debounce):
 		}
 	}
 }

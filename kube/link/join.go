@@ -2,6 +2,7 @@ package link
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,9 +110,7 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 // problems, but waits for them to be fixed.
 func (j *Join) Run(ctx context.Context) (Result, error) {
 	within := j.Within
-	if within == 0 {
-		within = 10 * time.Minute
-	}
+	within = cmp.Or(within, 10*time.Minute)
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	var joining, to Facts

@@ -1,6 +1,7 @@
 package pod
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -56,9 +57,7 @@ type Pod struct {
 // pause waits for one polling interval. It fails when ctx ends.
 func (p *Pod) pause(ctx context.Context) error {
 	every := p.Every
-	if every == 0 {
-		every = 2 * time.Second
-	}
+	every = cmp.Or(every, 2*time.Second)
 	t := time.NewTimer(every)
 	defer t.Stop()
 	select {

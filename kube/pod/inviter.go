@@ -57,9 +57,7 @@ const defaultPatience = time.Minute
 // Run reconciles the cluster's members with the pods of its StatefulSet until ctx ends.
 func (i *Inviter) Run(ctx context.Context) error {
 	pod := Pod{Every: i.Every}
-	if pod.Every == 0 {
-		pod.Every = 5 * time.Second
-	}
+	pod.Every = cmp.Or(pod.Every, 5*time.Second)
 	last := ""
 	for pod.pause(ctx) == nil {
 		err := i.reconcile(ctx)

@@ -95,8 +95,7 @@ func once(conn *tls.Conn) rpc.Connect {
 
 // dialError classifies a failure to connect; each adds the address.
 func dialError(err error) error {
-	var dial *port.DialError
-	if errors.As(err, &dial) {
+	if dial, ok := errors.AsType[*port.DialError](err); ok {
 		err = dial.Err
 	}
 	switch {

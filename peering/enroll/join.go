@@ -1,6 +1,7 @@
 package enroll
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"errors"
@@ -147,9 +148,7 @@ func (j *Joiner) each(ctx context.Context, addresses []string, try func(context.
 
 func (j *Joiner) attempt(ctx context.Context, address string, try func(context.Context, string) error) error {
 	timeout := j.Timeout
-	if timeout == 0 {
-		timeout = 20 * time.Second
-	}
+	timeout = cmp.Or(timeout, 20*time.Second)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return try(ctx, address)

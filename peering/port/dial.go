@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -57,9 +58,7 @@ func (d *Dialer) Dial(ctx context.Context, protocol, address string, authorise i
 // certificate. The configuration must verify the server and name one protocol, as those of
 // package identity do. Errors have type [*DialError].
 func DialTLS(ctx context.Context, address string, config *tls.Config, timeout time.Duration) (*tls.Conn, error) {
-	if timeout == 0 {
-		timeout = 5 * time.Second
-	}
+	timeout = cmp.Or(timeout, 5*time.Second)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	t, err := dialTLS(ctx, address, config)

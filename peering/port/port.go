@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -21,6 +22,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/throttle"
 )
 
@@ -61,20 +63,14 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	def := func(n *int, d int) {
-		if *n == 0 {
-			*n = d
-		}
+		*n = cmp.Or(*n, d)
 	}
 	def(&o.MaxConnections, 4096)
 	def(&o.MaxHandshakes, 256)
 	def(&o.MaxEnroll, 16)
 	def(&o.EnrollBurst, 30)
-	if o.EnrollRate == 0 {
-		o.EnrollRate = 5
-	}
-	if o.HandshakeTimeout == 0 {
-		o.HandshakeTimeout = 5 * time.Second
-	}
+	o.EnrollRate = cmp.Or(o.EnrollRate, 5)
+	o.HandshakeTimeout = cmp.Or(o.HandshakeTimeout, 5*time.Second)
 	return o
 }
 
@@ -174,15 +170,8 @@ func (p *Port) Run(ctx context.Context) error {
 			return nil
 		default: // out of file descriptors, say: others may close some
 			p.opt.Log.Error("cannot accept a connection", "error", err)
-			pause(ctx, 100*time.Millisecond)
+			wait.For(ctx, 100*time.Millisecond)
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 

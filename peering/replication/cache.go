@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 // Cache is the checkpoint of the imported regions on disk. Changes are gathered
@@ -58,13 +60,11 @@ type change struct {
 // created later. OpenCache fails if another process has locked the file or permission is
 // denied.
 func OpenCache(path string, cfg CacheConfig) (*Cache, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	orDefault(&cfg.Interval, 500*time.Millisecond)
+	cfg.Interval = cmp.Or(cfg.Interval, 500*time.Millisecond)
 	c := &Cache{
 		path:     path,
 		log:      cfg.Logger,
@@ -146,10 +146,7 @@ func (c *Cache) add(region string, ch *change) {
 		delete(c.partial, region)
 	}
 	c.pending[region] = c.pending[region].then(ch)
-	select {
-	case c.dirty <- struct{}{}:
-	default:
-	}
+	wait.Wake(c.dirty)
 }
 
 // then returns both changes as one.
@@ -173,10 +170,7 @@ func (c *Cache) Run(ctx context.Context) error {
 		case <-c.dirty:
 			_ = c.Flush() // what failed is kept, logged and tried again
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(c.interval):
-		}
+		wait.For(ctx, c.interval)
 	}
 }
 
@@ -213,10 +207,7 @@ func (c *Cache) keep(batch map[string]*change) {
 		}
 		c.pending[region] = ch
 	}
-	select {
-	case c.dirty <- struct{}{}:
-	default:
-	}
+	wait.Wake(c.dirty)
 }
 
 // Err is why the last write failed, nil if it did not.

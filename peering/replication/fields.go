@@ -49,8 +49,7 @@ func (e *FieldError) Unwrap() error { return e.Err }
 
 // within prefixes the path of a field error with the field that contains it.
 func within(field string, err error) error {
-	var fe *FieldError
-	if errors.As(err, &fe) {
+	if fe, ok := errors.AsType[*FieldError](err); ok {
 		return &FieldError{Field: field + "." + fe.Field, Err: fe.Err}
 	}
 	return &FieldError{Field: field, Err: err}

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -123,9 +124,7 @@ func (s LinkStatus) Lag() uint64 {
 
 // NewImporter returns an importer. It fails only if its metrics cannot be registered.
 func NewImporter(cfg ImporterConfig) (*Importer, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Removed == nil {
 		cfg.Removed = func(string, uint64) bool { return false }
 	}
@@ -135,9 +134,9 @@ func NewImporter(cfg ImporterConfig) (*Importer, error) {
 	if cfg.Random == nil {
 		cfg.Random = rand.Float64
 	}
-	orDefault(&cfg.Stall, 3*time.Second)
-	orDefault(&cfg.RetryBase, 250*time.Millisecond)
-	orDefault(&cfg.RetryLimit, 4*time.Second)
+	cfg.Stall = cmp.Or(cfg.Stall, 3*time.Second)
+	cfg.RetryBase = cmp.Or(cfg.RetryBase, 250*time.Millisecond)
+	cfg.RetryLimit = cmp.Or(cfg.RetryLimit, 4*time.Second)
 	im := &Importer{cfg: cfg, links: map[string]*link{}}
 	var err error
 	im.metrics, err = newImportMetrics(cfg.Registerer, newLinkCollector(im.Status, cfg.Now))

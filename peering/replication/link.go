@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -51,10 +52,7 @@ func newLink(im *Importer, region string) *link {
 
 // nudge tells the link that the directory changed.
 func (l *link) nudge() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(l.wake)
 }
 
 func (l *link) run(ctx context.Context) {
@@ -278,8 +276,7 @@ func (l *link) failed(up upstream, err error) {
 		l.stalls++
 	}
 	l.unheard = l.unheard || errors.Is(err, errUnheard)
-	var removed *RemovedError
-	if errors.As(err, &removed) {
+	if removed, ok := errors.AsType[*RemovedError](err); ok {
 		l.removed = removed.Epoch
 	}
 	level := slog.LevelDebug

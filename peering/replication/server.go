@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -61,9 +62,7 @@ type Server struct {
 
 // NewServer returns a server. It fails only if its metrics cannot be registered.
 func NewServer(cfg ServerConfig) (*Server, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Removed == nil {
 		cfg.Removed = func(string, uint64) bool { return false }
 	}
@@ -76,20 +75,13 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	orDefault(&cfg.Heartbeat, 500*time.Millisecond)
-	orDefault(&cfg.SendTimeout, 30*time.Second)
-	orDefault(&cfg.MaxStreams, 1024)
+	cfg.Heartbeat = cmp.Or(cfg.Heartbeat, 500*time.Millisecond)
+	cfg.SendTimeout = cmp.Or(cfg.SendTimeout, 30*time.Second)
+	cfg.MaxStreams = cmp.Or(cfg.MaxStreams, 1024)
 	s := &Server{cfg: cfg}
 	var err error
 	s.metrics, err = newServerMetrics(cfg.Registerer, func() float64 { return float64(s.streams.Load()) })
 	return s, err
-}
-
-func orDefault[T comparable](v *T, def T) {
-	var zero T
-	if *v == zero {
-		*v = def
-	}
 }
 
 // Watch implements pb.ReplicationServer.

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"errors"
 	"hash/maphash"
 	"slices"
@@ -124,9 +125,7 @@ func (c *serviceCache) parseItems(f *splitFile, cluster string, read ReadFile) [
 // the service is not cached, or if its CA file has changed.
 func (c *serviceCache) lookup(key fingerprint, r *reader) *parsedService {
 	service := c.latest[key]
-	if service == nil {
-		service = c.finished[key]
-	}
+	service = cmp.Or(service, c.finished[key])
 	if service == nil {
 		return nil
 	}

@@ -70,10 +70,7 @@ var _ source.Source = (*Source)(nil)
 // Reread has the file read again, even if it seems to be as it was: a copy may keep its
 // size and time.
 func (s *Source) Reread() {
-	select {
-	case s.again <- struct{}{}:
-	default: // it is to be already
-	}
+	wait.Wake(s.again)
 }
 
 // Run implements [source.Source]. It watches the file's folder rather than the

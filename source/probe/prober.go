@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"container/heap"
 	"context"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 // Flip is a change of one endpoint's health.
@@ -69,9 +71,7 @@ type result struct {
 
 // New returns a Prober without targets; see [Prober.Replace].
 func New(opt Options) *Prober {
-	if opt.Concurrency == 0 {
-		opt.Concurrency = 256
-	}
+	opt.Concurrency = cmp.Or(opt.Concurrency, 256)
 	return &Prober{
 		opt:     opt,
 		metrics: newMetrics(opt.Metrics),
@@ -112,7 +112,7 @@ func (p *Prober) Replace(targets []Target, known func(Key) catalog.Health) {
 	heap.Init(&q)
 	p.targets, p.queue = next, q
 	p.metrics.targets.Set(float64(len(next)))
-	p.wakeUp()
+	wait.Wake(p.wake)
 }
 
 // Update is like [Prober.Replace] for some of the targets, and its cost does not depend on the
@@ -135,7 +135,7 @@ func (p *Prober) Update(stale []Key, targets []Target, known func(Key) catalog.H
 		}
 	}
 	p.metrics.targets.Set(float64(len(p.targets)))
-	p.wakeUp()
+	wait.Wake(p.wake)
 }
 
 // start schedules the first probe of a target at a random time within its interval.
@@ -165,13 +165,6 @@ func initialState(key Key, known func(Key) catalog.Health) State {
 		return State{Health: h}
 	}
 	return State{}
-}
-
-func (p *Prober) wakeUp() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
 }
 
 // Health returns what the Prober knows of an endpoint, and whether it probes it.

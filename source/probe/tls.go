@@ -102,8 +102,7 @@ func handshake(ctx context.Context, conn net.Conn, config *tls.Config) error {
 
 // explainTLSError adds the most common cause to the error of a handshake that fails at once.
 func explainTLSError(err error) error {
-	var other tls.RecordHeaderError
-	if errors.As(err, &other) {
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return fmt.Errorf("expected TLS, found a response that is not TLS (the port may use plaintext): %w", err)
 	}
 	return err

@@ -23,6 +23,7 @@
 package schedulefile
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/federator/federator/federation/catalog"
@@ -47,9 +48,7 @@ func Parse(data []byte) ([]Named, error) {
 
 func validate(name string, s catalog.Schedule) []error {
 	s = s.Canonical()
-	if s.Region == "" {
-		s.Region = "here" // the agent fills in its own
-	}
+	s.Region = cmp.Or(s.Region, "here") // the agent fills in its own
 	var all interface{ Unwrap() []error }
 	if errors.As(catalog.ValidateSchedule(name, s), &all) {
 		return all.Unwrap()

@@ -253,10 +253,7 @@ func (p *Publisher) take(f *Feed, u source.Update) {
 }
 
 func (p *Publisher) reconcileSoon() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(p.wake)
 }
 
 // healthChangesIn returns a source's health changes in these sets. The caller must hold the lock until they have

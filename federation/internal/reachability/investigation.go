@@ -247,10 +247,7 @@ func (q *investigation) anyAnswers(ctx context.Context, via *route, targets []pr
 	answered := make(chan struct{}, 1)
 	q.ask(ctx, via, targets, func(_ probe.Target, ok bool) {
 		if ok {
-			select {
-			case answered <- struct{}{}:
-			default:
-			}
+			wait.Wake(answered)
 			cancel()
 		}
 	})

@@ -2,7 +2,6 @@ package eastwestxds
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -61,11 +61,7 @@ func (g *Gateway) Validate() error {
 // ParseNode parses and validates the metadata of a gateway.
 func ParseNode(metadata *structpb.Value) (*Node, error) {
 	g := new(Node)
-	text, err := metadata.MarshalJSON()
-	if err == nil {
-		err = json.Unmarshal(text, g)
-	}
-	if err != nil {
+	if err := translate.DecodeMetadata(metadata, g); err != nil {
 		return nil, err
 	}
 	return g, cmp.Or(g.Validate(), (&envoy.Proxy{Secrets: g.Secrets}).Validate())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/machine/lookup"
+	"github.com/federator/federator/internal/wait"
 )
 
 // Directory has the external services of every namespace. It is safe for concurrent use, and its results are never
@@ -203,8 +204,5 @@ func (d *Directory) attachAddresses() {
 
 func (d *Directory) note(namespace string) {
 	d.changed[namespace] = true
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(d.wake)
 }

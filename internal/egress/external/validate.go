@@ -1,8 +1,6 @@
 package external
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"math"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/machine/hostnames"
+	"github.com/federator/federator/internal/pemfile"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -141,20 +140,7 @@ func (p Port) validate(at string) error {
 
 // Authorities returns only the certificates of CACertificates, because Envoy rejects other text.
 func (o *Origination) Authorities() (string, error) {
-	if len(o.CACertificates) > maxAuthorityBytes {
-		return "", fmt.Errorf("expected at most %d bytes, found %d", maxAuthorityBytes, len(o.CACertificates))
-	}
-	var plain strings.Builder
-	for block, rest := pem.Decode([]byte(o.CACertificates)); block != nil; block, rest = pem.Decode(rest) {
-		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
-			return "", errors.New("expected only certificates in PEM, found a block that is not one")
-		}
-		plain.Write(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
-	}
-	if o.CACertificates != "" && plain.Len() == 0 {
-		return "", errors.New("expected certificates in PEM, found none")
-	}
-	return plain.String(), nil
+	return pemfile.Plain(o.CACertificates, maxAuthorityBytes)
 }
 
 func (t *Timeouts) validate() (errs []error) {

@@ -81,3 +81,17 @@ func WriteIfChanged(path string, content []byte, mode fs.FileMode) error {
 	}
 	return identity.WriteFile(path, content, mode)
 }
+
+// DebianRoots is the file of root certificates in Debian.
+const DebianRoots = "/etc/ssl/certs/ca-certificates.crt"
+
+// SystemRoots returns the file of this machine's root certificates, or otherwise if it finds none. It knows
+// the files of Debian, Red Hat, SUSE and Alpine.
+func SystemRoots(otherwise string) string {
+	for _, path := range []string{DebianRoots, "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"} {
+		if _, err := os.Stat(path); err == nil {
+			return path
+		}
+	}
+	return otherwise
+}

@@ -7,6 +7,7 @@ import (
 
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -27,7 +28,7 @@ type resolvedTLS struct {
 func (r reader) resolveBackendTLS(policy *object) (resolved resolvedTLS) {
 	v := &valueOf[gateway.BackendTLSPolicySpec](policy).Validation
 	if errs := gatewayapi.ValidateBackendTLS(v); len(errs) > 0 {
-		resolved.refusal = problemf(gateway.PolicyReasonInvalid, "%s", oneLine(errs))
+		resolved.refusal = problemf(gateway.PolicyReasonInvalid, "%s", brief.OneLine(errs...))
 	} else {
 		var refs []gateway.ObjectReference
 		for _, ref := range v.CACertificateRefs {

@@ -1,9 +1,7 @@
 package compile
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -42,10 +40,6 @@ func (p *problem) or(later problem) {
 	if p.ok() {
 		*p = later
 	}
-}
-
-func oneLine(errs []error) string {
-	return strings.ReplaceAll(errors.Join(errs...).Error(), "\n", "; ")
 }
 
 // conditions builds those of one version of an object.

@@ -5,6 +5,7 @@ import (
 
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -76,7 +77,7 @@ func (r reader) newListener(owner Key, spec *gateway.Listener) *listener {
 	}
 	l.allow(valueOr(spec.AllowedRoutes, gateway.AllowedRoutes{}))
 	if errs := gatewayapi.ValidateListener(spec); len(errs) > 0 {
-		l.refuse(problemf(gateway.ListenerReasonUnsupportedValue, "%s", oneLine(errs)))
+		l.refuse(problemf(gateway.ListenerReasonUnsupportedValue, "%s", brief.OneLine(errs...)))
 		return l
 	}
 	if l.port == ingress.StatusPort {

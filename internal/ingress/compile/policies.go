@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -139,12 +140,7 @@ func (r reader) judgeEdgeTarget(target Key, rule string) traffic.Condition {
 }
 
 func (p *plan) hasRule(name string) bool {
-	for _, rule := range p.converted.Rules {
-		if rule.Name == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.converted.Rules, func(rule gatewayapi.GatewayRule) bool { return rule.Name == name })
 }
 
 // trafficTargets returns the verdicts on the references of a TrafficPolicy to the routes of Gateways.

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -299,7 +300,7 @@ func (r reporter) reportRoute(report *Report, state *route, parents []gateway.Ro
 	}
 	for i, rule := range p.converted.Rules {
 		if len(rule.Errors) > 0 {
-			report.add(RequestsFail, "rule %d is invalid, so %s: %s", i+1, fateOfInvalid(rule), oneLine(rule.Errors))
+			report.add(RequestsFail, "rule %d is invalid, so %s: %s", i+1, fateOfInvalid(rule), brief.OneLine(rule.Errors...))
 		} else if why := whyBackendsFail(p.actions[i]); why != "" {
 			report.add(BackendFails, "requests that match rule %d fail: %s", i+1, why)
 		}

@@ -6,6 +6,7 @@ import (
 
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/gatewayapi"
@@ -227,9 +228,9 @@ func (p *plan) judgeRules() {
 	switch {
 	case len(errs) == 0:
 	case slices.ContainsFunc(p.converted.Rules, func(rule gatewayapi.GatewayRule) bool { return len(rule.Errors) == 0 }):
-		p.dropped = problemf(traffic.UnsupportedValue, "Dropped Rule: %s", oneLine(errs))
+		p.dropped = problemf(traffic.UnsupportedValue, "Dropped Rule: %s", brief.OneLine(errs...))
 	default:
-		p.invalid = problemf(traffic.UnsupportedValue, "%s", oneLine(errs))
+		p.invalid = problemf(traffic.UnsupportedValue, "%s", brief.OneLine(errs...))
 		if p.isStream() || len(p.converted.Rules) == 0 {
 			p.placements = nil
 		}
@@ -290,7 +291,7 @@ func (r reader) buildRules(p *plan, rules []traffic.RouteRule, old map[traffic.N
 				Edge:   protection,
 			}
 			if errs := p.converted.Rules[i].Errors; len(errs) > 0 {
-				rule.Failure = problemf(traffic.UnsupportedValue, "the rule is invalid: %s", oneLine(errs)).message
+				rule.Failure = problemf(traffic.UnsupportedValue, "the rule is invalid: %s", brief.OneLine(errs...)).message
 			} else if protection != nil {
 				rule.Failure = protection.Failure
 			}

@@ -6,21 +6,12 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wait"
 )
-
-// signal wakes one reader, and never blocks.
-type signal chan struct{}
-
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
 
 type watcher struct {
 	store              *Store
-	wake               signal
+	wake               chan struct{}
 	gateways, keyPairs set[traffic.Name]
 }
 
@@ -28,7 +19,7 @@ type watcher struct {
 func (s *Store) Watch() ingress.Watcher {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w := &watcher{store: s, wake: make(signal, 1)}
+	w := &watcher{store: s, wake: make(chan struct{}, 1)}
 	s.watchers.add(w)
 	if s.isReady() {
 		w.start()
@@ -42,7 +33,7 @@ func (w *watcher) start() {
 			w.gateways.add(name)
 		}
 	}
-	w.wake.raise()
+	wait.Wake(w.wake)
 }
 
 func (s *Store) notify(note func(*watcher)) {
@@ -51,7 +42,7 @@ func (s *Store) notify(note func(*watcher)) {
 	}
 	for w := range s.watchers {
 		note(w)
-		w.wake.raise()
+		wait.Wake(w.wake)
 	}
 }
 
@@ -72,7 +63,7 @@ func (w *watcher) Close() {
 // StatusWatcher collects the changes of a [Source] for one reader.
 type StatusWatcher struct {
 	source  *Source
-	wake    signal
+	wake    chan struct{}
 	objects set[Key]
 	secrets bool
 }
@@ -81,7 +72,7 @@ type StatusWatcher struct {
 func (s *Source) Watch() *StatusWatcher {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
-	w := &StatusWatcher{source: s, wake: make(signal, 1)}
+	w := &StatusWatcher{source: s, wake: make(chan struct{}, 1)}
 	s.watchers.add(w)
 	if s.store.isReady() {
 		w.start()
@@ -94,7 +85,7 @@ func (w *StatusWatcher) start() {
 		w.addObject(key)
 	}
 	w.secrets = true
-	w.wake.raise()
+	wait.Wake(w.wake)
 }
 
 func (w *StatusWatcher) addObject(key Key) {
@@ -109,7 +100,7 @@ func (s *Source) notify(note func(*StatusWatcher)) {
 	}
 	for w := range s.watchers {
 		note(w)
-		w.wake.raise()
+		wait.Wake(w.wake)
 	}
 }
 

@@ -6,9 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rsa"
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"regexp"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/federator/federator/internal/pemfile"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -70,20 +69,7 @@ func (j JWKS) Age() time.Duration {
 
 // Authorities returns the CA certificates in plain PEM, or "" if there are none.
 func (j JWKS) Authorities() (string, error) {
-	if len(j.CACertificates) > maxAuthorityBytes {
-		return "", fmt.Errorf("expected at most %d bytes, found %d", maxAuthorityBytes, len(j.CACertificates))
-	}
-	var plain strings.Builder
-	for block, rest := pem.Decode([]byte(j.CACertificates)); block != nil; block, rest = pem.Decode(rest) {
-		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
-			return "", errors.New("expected only certificates in PEM, found a block that is not one")
-		}
-		plain.Write(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
-	}
-	if j.CACertificates != "" && plain.Len() == 0 {
-		return "", errors.New("expected certificates in PEM, found none")
-	}
-	return plain.String(), nil
+	return pemfile.Plain(j.CACertificates, maxAuthorityBytes)
 }
 
 // PublicKeys returns the inline key set with only the fields that Envoy needs. Envoy rejects the configuration of

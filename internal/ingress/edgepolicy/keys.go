@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/brief"
 )
 
 const (
@@ -144,9 +146,5 @@ func withoutAmbiguous(all []Key) (keys []Key, consumers []string) {
 // some lists the first few names.
 func some(names []string) string {
 	slices.Sort(names)
-	names = slices.Compact(names)
-	if len(names) > 3 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), len(names)-3)
-	}
-	return strings.Join(names, ", ")
+	return brief.List(slices.Compact(names), 3)
 }

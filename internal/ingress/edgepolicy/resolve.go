@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -52,7 +52,7 @@ func Resolve(o *traffic.Object, secrets SecretLookup) *Resolved {
 		}
 	}
 	if err != nil {
-		r.Invalid = fmt.Sprintf("%.1000s", strings.ReplaceAll(err.Error(), "\n", "; "))
+		r.Invalid = fmt.Sprintf("%.1000s", brief.OneLine(err))
 		sections := r.Spec.Sections()
 		r.harmless = len(sections) > 0 && !slices.ContainsFunc(sections, func(s Section) bool { return !s.optional() })
 		return r

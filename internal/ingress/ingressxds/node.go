@@ -1,7 +1,6 @@
 package ingressxds
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -13,16 +12,13 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/xds/translate"
 )
 
 // ParseNode reads the value of [ingress.MetadataKey] in a node. It ignores the fields of later releases.
 func ParseNode(metadata *structpb.Value) (*ingress.Node, error) {
 	node := &ingress.Node{}
-	text, err := metadata.MarshalJSON()
-	if err == nil {
-		err = json.Unmarshal(text, node)
-	}
-	if err != nil {
+	if err := translate.DecodeMetadata(metadata, node); err != nil {
 		return nil, err
 	}
 	return node, ValidateNode(node)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -38,7 +39,7 @@ func join(parts []*part) *part {
 		all.incomplete = all.incomplete || p.incomplete
 		all.restricted = all.restricted || p.restricted
 		all.needs, all.backends = appendNew(all.needs, p.needs, needed), appendNew(all.backends, p.backends, used)
-		all.expires = earliest(all.expires, p.expires)
+		all.expires = wait.Earliest(all.expires, p.expires)
 	}
 	return all
 }
@@ -60,7 +61,7 @@ func (b *build) isCurrent(p *part) bool {
 // addNeeds adds to the plan what a part leads to.
 func (b *build) addNeeds(p *part) {
 	b.add(p.needs...)
-	b.Expires = earliest(b.Expires, p.expires)
+	b.Expires = wait.Earliest(b.Expires, p.expires)
 	for _, to := range p.backends {
 		if b.backends[to.key] == nil && to.needsHop() {
 			for _, collector := range envoy.SidecarCollector(b.view, b.memo, to.service, b.zone, b.node.Secrets) {

@@ -121,11 +121,3 @@ func (b *build) addGateway() {
 		b.add(item{translate.CDS, r})
 	}
 }
-
-// earliest returns the earlier of two times. The zero time stands for never.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}

@@ -77,22 +77,12 @@ type Controller struct {
 	secrets        *secretReader
 	provisioner    *provisioner
 
-	wakeSecrets, wakeGateways signal
-}
-
-// signal has a capacity of one.
-type signal chan struct{}
-
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
+	wakeSecrets, wakeGateways chan struct{}
 }
 
 // New returns a controller. It does not contact the API server.
 func New(config Config) (*Controller, error) {
-	c := &Controller{Config: config, wakeSecrets: make(signal, 1), wakeGateways: make(signal, 1)}
+	c := &Controller{Config: config, wakeSecrets: make(chan struct{}, 1), wakeGateways: make(chan struct{}, 1)}
 	c.store = compile.New(compile.Config{Cluster: c.Cluster})
 	c.source = c.store.Cluster()
 	c.all = informers.NewSharedInformerFactoryWithOptions(c.Watches, 0, informers.WithTransform(shrink))
@@ -109,7 +99,7 @@ func New(config Config) (*Controller, error) {
 	c.feed, err = kubefeed.New(kubefeed.Config{
 		API: c.API, Kinds: kubefeed.GatewayKinds(), Cluster: c.Cluster, Source: c.source, Log: c.Log,
 		Namespaces: c.all.Core().V1().Namespaces().Informer(), ConfigMaps: configMaps,
-		Changed: func(compile.Key) { c.wakeGateways.raise() },
+		Changed: func(compile.Key) { wait.Wake(c.wakeGateways) },
 	})
 	if err != nil {
 		return nil, err
@@ -123,8 +113,8 @@ func New(config Config) (*Controller, error) {
 		wakeOn[appsv1.Deployment](c.feed, "deployments", p.deployments.informer, c.wakeGateways))
 }
 
-func wakeOn[T any](feed *kubefeed.Feed, resource string, informer cache.SharedIndexInformer, wake signal) error {
-	return kubefeed.Follow(feed, resource, informer, func(traffic.Name, *T) { wake.raise() })
+func wakeOn[T any](feed *kubefeed.Feed, resource string, informer cache.SharedIndexInformer, wake chan struct{}) error {
+	return kubefeed.Follow(feed, resource, informer, func(traffic.Name, *T) { wait.Wake(wake) })
 }
 
 // shrink keeps out of memory what the controller does not read. The annotations of a Secret may hold its content.
@@ -173,16 +163,16 @@ func (c *Controller) Run(ctx context.Context) error {
 			return nil
 		case <-objects.Changed():
 			objects.Take()
-			c.wakeSecrets.raise()
+			wait.Wake(c.wakeSecrets)
 		case <-gateways.Changed():
 			gateways.Take()
-			c.wakeGateways.raise()
+			wait.Wake(c.wakeGateways)
 		}
 	}
 }
 
 // repeat makes a pass after each change, and at least every [retryAfter].
-func (c *Controller) repeat(ctx context.Context, wake signal, pass func(context.Context) error) {
+func (c *Controller) repeat(ctx context.Context, wake chan struct{}, pass func(context.Context) error) {
 	var logged time.Time
 	for {
 		start := time.Now()

@@ -1,6 +1,7 @@
 package publiczone
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -51,12 +52,8 @@ func (c Config) WithDefaults() Config {
 	for i, name := range c.NameServers {
 		c.NameServers[i] = canonical(name)
 	}
-	if c.TTL == 0 {
-		c.TTL = catalog.Duration(5 * time.Second)
-	}
-	if c.Rate == 0 {
-		c.Rate = DefaultRate
-	}
+	c.TTL = cmp.Or(c.TTL, catalog.Duration(5*time.Second))
+	c.Rate = cmp.Or(c.Rate, DefaultRate)
 	return c
 }
 

@@ -9,13 +9,13 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -146,7 +146,7 @@ func encode[T any](created time.Time, spec T) []byte {
 }
 
 func invalid(errs ...error) *problem {
-	return &problem{traffic.UnsupportedValue, strings.ReplaceAll(errors.Join(errs...).Error(), "\n", "; ")}
+	return &problem{traffic.UnsupportedValue, brief.OneLine(errs...)}
 }
 
 // verbatim stores the spec of a declared kind as it is.

@@ -112,10 +112,7 @@ func New(c Config) (*Syncer, error) {
 func (s *Syncer) ExportHandler() cache.ResourceEventHandler { return onChange(s.wakeUp) }
 
 func (s *Syncer) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(s.wake)
 }
 
 // Run works until ctx ends. The catalog must hold the replica's own region.

@@ -19,10 +19,7 @@ const writing = "write the ClusterTrustBundle " + BundleName
 func (s *Signer) keepBundle(ctx context.Context, api API) error {
 	due := make(chan struct{}, 1)
 	again := func() {
-		select {
-		case due <- struct{}{}:
-		default:
-		}
+		wait.Wake(due)
 	}
 	defer s.Trust.OnChange(again)()
 	ctx, end := context.WithCancel(ctx)

@@ -2,6 +2,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -67,9 +68,7 @@ func (e Environment) New(c definition.Check, endpoint netip.Addr) Check {
 		out.Once = func(ctx context.Context) error { return e.runCommand(ctx, c) }
 	case c.TTL > 0:
 		t := &ttl{path: c.File, ttl: c.TTL, since: e.Since}
-		if t.path == "" {
-			t.path = e.TTLFile
-		}
+		t.path = cmp.Or(t.path, e.TTLFile)
 		out.Once = func(context.Context) error { return t.check(time.Now()) }
 	default:
 		switch {

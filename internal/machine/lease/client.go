@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/spiffe/machinetoken"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/enroll"
 )
 
@@ -127,10 +128,7 @@ func (c *Client) Set(registrations []Registration) error {
 	c.status.Published = false
 	c.status.Refused = nil
 	c.notify()
-	select {
-	case c.dirty <- struct{}{}:
-	default:
-	}
+	wait.Wake(c.dirty)
 	return nil
 }
 

@@ -146,10 +146,7 @@ func (k *Keeper) change(do func(now time.Time)) {
 // changeAndWake is like change, for other goroutines than that of Run.
 func (k *Keeper) changeAndWake(do func(now time.Time)) {
 	k.change(do)
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(k.wake)
 }
 
 // open starts a term with the endpoints that are published.

@@ -50,10 +50,7 @@ func (k *Keeper) serveWatcher(s *session) {
 	w.sessions[s] = true
 	s.send(lease.Report{Watching: true, Replicas: w.replicas})
 	w.mu.Unlock()
-	select {
-	case w.arrived <- struct{}{}:
-	default:
-	}
+	wait.Wake(w.arrived)
 	_ = s.conn.SetReadDeadline(time.Now().Add(maxWatch)) // the read fails too
 	_, _ = s.tls.Read(make([]byte, 1))                   // a watcher sends nothing
 	w.mu.Lock()

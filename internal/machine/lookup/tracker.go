@@ -62,13 +62,6 @@ func NewTracker(resolve Func, log *slog.Logger) *Tracker {
 	}
 }
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // Changed is readable after the addresses of a name have changed, or it has begun or ceased to fail. It has one reader.
 func (t *Tracker) Changed() <-chan struct{} { return t.changed }
 
@@ -92,7 +85,7 @@ func (t *Tracker) Set(names []string) {
 	for _, name := range names {
 		if t.names[name] == nil && len(t.names) < MaxNames {
 			t.names[name] = &tracked{answered: make(chan struct{})}
-			signal(t.added)
+			wait.Wake(t.added)
 		}
 	}
 }
@@ -191,6 +184,6 @@ func (t *Tracker) record(name string, n *tracked, a Answer) {
 		close(n.answered)
 	}
 	if !before.Known || before.IsComplete() != n.IsComplete() || !slices.Equal(before.Addresses, a.Addresses) {
-		signal(t.changed)
+		wait.Wake(t.changed)
 	}
 }

@@ -55,14 +55,3 @@ func (l layout) writeBootstrap(config *bootstrap.Config, document bootstrap.Docu
 	}
 	return errors.Join(errs...)
 }
-
-// systemRoots knows the files of Debian, Red Hat, SUSE and Alpine.
-func systemRoots() string {
-	known := []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}
-	for _, path := range known {
-		if _, err := os.Stat(path); err == nil {
-			return path
-		}
-	}
-	return sidecar.NoSystemRoots
-}

@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"errors"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/meshpb"
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/machine/mesh/resolver"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/version"
@@ -190,10 +192,8 @@ func (s *Sidecar) node(at layout) sidecar.Node {
 		machine.InboundPort = s.slot.inboundPort()
 	}
 	host, _ := os.Hostname() // it is only displayed
-	if host == "" {
-		host = "machine"
-	}
-	node := sidecar.Node{Pod: host, Secrets: string(at), Release: version.Build(), SystemRoots: systemRoots(), Machine: machine}
+	host = cmp.Or(host, "machine")
+	node := sidecar.Node{Pod: host, Secrets: string(at), Release: version.Build(), SystemRoots: files.SystemRoots(sidecar.NoSystemRoots), Machine: machine}
 	if o.Address.IsValid() {
 		node.Addresses = []netip.Addr{o.Address}
 	}

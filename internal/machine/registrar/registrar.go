@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/machine/definition"
 	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
+	"github.com/federator/federator/internal/wait"
 )
 
 // addressInterval is how often the machine's addresses are read. It has none while it boots, and DHCP may change them.
@@ -101,14 +102,7 @@ func (r *Registrar) Define(services []definition.Service) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.services = services
-	r.notify()
-}
-
-func (r *Registrar) notify() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(r.wake)
 }
 
 // Run runs the checks until ctx ends. It does not withdraw the endpoints then. It reports whether it has ever registered one.
@@ -254,7 +248,7 @@ func (r *Registrar) noteResult(e *endpoint, name catalog.ServiceName, result che
 		r.config.Log.Info("waiting for a check to pass", "service", name, "reason", result.Reason)
 	}
 	e.result = result
-	r.notify()
+	wait.Wake(r.wake)
 }
 
 // send gives the lease client the endpoints whose checks have passed at some time, if they have changed.

@@ -243,3 +243,18 @@ func (l Limitations) features() (features []string) {
 	}
 	return features
 }
+
+// SupportedFilters returns the filters that a client applies. A redirect is kept in any case, because
+// the request must not be forwarded.
+func SupportedFilters(client Client, f Filters) Filters {
+	if !Supports(client, FeatureHeaderChanges) {
+		f.RequestHeaders, f.ResponseHeaders = nil, nil
+	}
+	if !Supports(client, FeatureRewrite) {
+		f.Rewrite = nil
+	}
+	if !Supports(client, FeatureMirror) || len(f.Mirrors) == 0 {
+		f.Mirrors = nil
+	}
+	return f
+}

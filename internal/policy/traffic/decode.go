@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/internal/brief"
 )
 
 // Stored is a replicated object as the catalog holds it.
@@ -36,7 +38,7 @@ func Decode(s Stored) *Object {
 	}
 	kind.Decoder().decode(o, s.Spec, fromCluster, &errs)
 	if err := errors.Join(errs...); err != nil {
-		o.Invalid = fmt.Sprintf("%.1000s", strings.ReplaceAll(err.Error(), "\n", "; "))
+		o.Invalid = fmt.Sprintf("%.1000s", brief.OneLine(err))
 	}
 	return o
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/region/limits"
 	"github.com/federator/federator/internal/region/membership"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -47,8 +48,7 @@ func (r *Region) Propose(ctx context.Context, meta state.Meta, cmd state.Command
 	var open error // of the last try that may have put the command into the log
 	for {
 		result, err := r.ProposeEncoded(ctx, encoded)
-		var elsewhere *state.NotLeaderError
-		if errors.As(err, &elsewhere) && elsewhere.Leader != "" {
+		if elsewhere, ok := errors.AsType[*state.NotLeaderError](err); ok && elsewhere.Leader != "" {
 			result, err = r.forward(ctx, elsewhere.Leader, encoded)
 		}
 		if errors.Is(err, state.ErrUncertain) {
@@ -57,11 +57,9 @@ func (r *Region) Propose(ctx context.Context, meta state.Meta, cmd state.Command
 		if err == nil || !IsTransient(err) {
 			return result, outcome(open, err)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, proposeRetry) {
 			err = fmt.Errorf("the region did not take the command in time: %w; a majority of its voters has to run, see federator status", err)
 			return state.Result{}, outcome(open, err)
-		case <-time.After(proposeRetry):
 		}
 	}
 }
@@ -127,8 +125,7 @@ func (r *Region) ProposeWithoutLeader(ctx context.Context, meta state.Meta, cmd 
 	var errs []error
 	for _, s := range r.members.Siblings() {
 		result, err := r.forward(ctx, s.RaftID(), encoded)
-		var elsewhere *state.NotLeaderError
-		if errors.As(err, &elsewhere) && elsewhere.Leader != "" {
+		if elsewhere, ok := errors.AsType[*state.NotLeaderError](err); ok && elsewhere.Leader != "" {
 			result, err = r.forward(ctx, elsewhere.Leader, encoded)
 		}
 		if err == nil || !IsTransient(err) {

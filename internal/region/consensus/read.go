@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -27,10 +27,8 @@ func (r *Region) CatchUp(ctx context.Context) error {
 		if ctx.Err() == nil && !IsTransient(err) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, proposeRetry) {
 			return fmt.Errorf("%w: the region did not confirm its latest change in time: %w; a majority of its voters has to run, see federator status. Without a consistent read, a replica answers from its local state", errUnconfirmed, err)
-		case <-time.After(proposeRetry):
 		}
 	}
 }
@@ -43,8 +41,7 @@ func (r *Region) catchUp(ctx context.Context) error {
 		return err // without the cost of a barrier
 	}
 	index, err := r.Barrier(ctx)
-	var elsewhere *state.NotLeaderError
-	if errors.As(err, &elsewhere) && elsewhere.Leader != "" {
+	if elsewhere, ok := errors.AsType[*state.NotLeaderError](err); ok && elsewhere.Leader != "" {
 		index, err = r.readIndex(ctx, elsewhere.Leader)
 	}
 	if err != nil {

@@ -35,15 +35,6 @@ func install(c Config, kernel features) error {
 	})
 }
 
-// Remove ends the capture of a network namespace, if there is one. An empty path means the caller's namespace.
-func Remove(namespace string) error {
-	err := transact(namespace, func(conn *nftables.Conn) error {
-		deleteTable(conn, tableName)
-		return nil
-	})
-	return explain("removing", err)
-}
-
 // Present reports whether a network namespace is captured. It requires the same privileges as [Install].
 func Present(namespace string) (present bool, err error) {
 	err = transact(namespace, func(conn *nftables.Conn) error {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/internal/sidecar"
@@ -199,4 +200,13 @@ func TestInvalidPacketsGetNoReset(t *testing.T) {
 func dropPrivileges() error {
 	var none [2]unix.CapUserData
 	return unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0])
+}
+
+// Remove ends the capture of a network namespace, if there is one. An empty path means the caller's namespace.
+func Remove(namespace string) error {
+	err := transact(namespace, func(conn *nftables.Conn) error {
+		deleteTable(conn, tableName)
+		return nil
+	})
+	return explain("removing", err)
 }

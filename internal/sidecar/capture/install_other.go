@@ -9,8 +9,5 @@ var errNotLinux = errors.New("traffic capture requires Linux")
 // Install fails, because only Linux has nftables.
 func Install(Config) error { return errNotLinux }
 
-// Remove fails, because only Linux has nftables.
-func Remove(namespace string) error { return errNotLinux }
-
 // Present fails, because only Linux has nftables.
 func Present(namespace string) (bool, error) { return false, errNotLinux }

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // beacon is a loopback address that the table redirects to 127.0.0.1. That is how a process without privileges
@@ -25,10 +27,8 @@ func Wait(ctx context.Context) error {
 		if conn, err := dialer.DialContext(ctx, "tcp4", target.String()); err == nil {
 			return conn.Close()
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("traffic capture is not in place: %w", context.Cause(ctx))
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

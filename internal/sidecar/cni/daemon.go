@@ -18,6 +18,7 @@ import (
 
 	"github.com/federator/federator/internal/sidecar/capture"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -44,10 +45,7 @@ func (d Daemon) Run(ctx context.Context) error {
 	})
 	changed := make(chan struct{}, 1)
 	notify := func(any) {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
+		wait.Wake(changed)
 	}
 	handler := cache.ResourceEventHandlerFuncs{AddFunc: notify, UpdateFunc: func(_, pod any) { notify(pod) }}
 	if _, err := pods.AddEventHandler(handler); err != nil {

@@ -1,6 +1,7 @@
 package inject
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -43,12 +44,8 @@ func (o Options) WithDefaults() Options {
 	if !o.Enabled {
 		return o
 	}
-	if o.EnvoyImage == "" {
-		o.EnvoyImage = DefaultEnvoyImage
-	}
-	if o.Capture == "" {
-		o.Capture = CaptureInit
-	}
+	o.EnvoyImage = cmp.Or(o.EnvoyImage, DefaultEnvoyImage)
+	o.Capture = cmp.Or(o.Capture, CaptureInit)
 	o.CertificateLifetime = catalog.Duration(o.Lifetime())
 	return o
 }

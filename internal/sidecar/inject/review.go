@@ -6,11 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/internal/brief"
 )
 
 const (
@@ -50,7 +51,7 @@ func (r Reviewer) review(path string, request *admissionv1.AdmissionRequest) *ad
 	}
 	response.Allowed = err == nil
 	if err != nil {
-		response.Result = &metav1.Status{Code: http.StatusForbidden, Message: strings.ReplaceAll(err.Error(), "\n", "; ")}
+		response.Result = &metav1.Status{Code: http.StatusForbidden, Message: brief.OneLine(err)}
 	}
 	return response
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/wait"
 )
 
 // Config holds the dependencies of a [Catalog].
@@ -156,10 +157,7 @@ func (c *Catalog) update(change func()) {
 		c.changes = newChanges(true)
 	}
 	if c.changes.all || c.changes.count() > 0 {
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
+		wait.Wake(c.wake)
 	}
 }
 

@@ -1,7 +1,6 @@
 package sidecarxds
 
 import (
-	"encoding/json"
 	"net/netip"
 	"slices"
 	"strings"
@@ -17,11 +16,7 @@ import (
 // ParseNode reads the value of [sidecar.MetadataKey] in a node. It ignores the fields of later releases.
 func ParseNode(metadata *structpb.Value) (*sidecar.Node, error) {
 	node := &sidecar.Node{}
-	text, err := metadata.MarshalJSON()
-	if err == nil {
-		err = json.Unmarshal(text, node)
-	}
-	if err != nil {
+	if err := translate.DecodeMetadata(metadata, node); err != nil {
 		return nil, err
 	}
 	return node, node.Validate()

@@ -25,6 +25,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -122,10 +123,7 @@ func (w *Server) sizing(namespace string) inject.Sizing {
 func (w *Server) Follow(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
 	defer w.TLS.Verifier.OnChange(func() {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
+		wait.Wake(changed)
 	})()
 	for failures := 0; ; {
 		attempt, cancel := context.WithTimeout(ctx, requestTimeout)

@@ -89,13 +89,6 @@ func plausible(c *signals.Counts) bool {
 	return most <= maxReportedCount && max(c.BytesSent, c.BytesReceived) <= maxReportedBytes
 }
 
-// AddGolden counts golden signals that were reported at a time. It may change the report's rows.
-// A replica calls [Exchange.ReceiveGolden], which also passes them on.
-func (s *Store) AddGolden(at time.Time, report signals.Report) {
-	_, entries := prepare(report)
-	s.admitGolden(at, entries)
-}
-
 func (s *Store) admitGolden(at time.Time, entries []entry[goldenKey, packed]) {
 	if len(entries) == 0 {
 		return

@@ -106,11 +106,6 @@ type Usage struct {
 	From, To time.Time
 }
 
-// PerSecond converts a count of the period to a rate.
-func (u Usage) PerSecond(count uint64) float64 {
-	return float64(count) / max(1, u.To.Sub(u.From).Seconds())
-}
-
 // Read returns the counts of the whole region. Those that other replicas received arrive up to a
 // second late.
 func (s *Store) Read(q Query) Usage { return s.readSorted(s.loads, q) }

@@ -3,20 +3,18 @@ package loadreport
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/signals"
-	"github.com/federator/federator/peering/rpc"
 )
 
 const maxTopRows = 5_000
@@ -33,10 +31,6 @@ var keyFields = map[string]func(to, from *Key){
 	"cluster":       func(to, from *Key) { to.Cluster = from.Cluster },
 }
 
-func invalid(format string, args ...any) error {
-	return rpc.Error(codes.InvalidArgument, "INVALID", fmt.Sprintf(format, args...))
-}
-
 // selectionOf returns the traffic that a filter selects.
 func (x *Exchange) selectionOf(f *loadpb.Key) (selection, error) {
 	namespace, wholeNamespace := strings.CutSuffix(f.GetService(), "/*")
@@ -49,14 +43,14 @@ func (x *Exchange) selectionOf(f *loadpb.Key) (selection, error) {
 		version, err = catalog.ParseServiceName(f.GetVersion())
 	}
 	if err != nil {
-		return selection{}, invalid("%.300s", err)
+		return selection{}, apierror.Invalid("%.300s", err)
 	}
 	if kind := ClientKind(f.GetClientKind()); kind != "" && !kind.countsRequests() {
-		return selection{}, invalid("client kind %.80q: expected grpc, envoy, mirror, local or external", kind)
+		return selection{}, apierror.Invalid("client kind %.80q: expected grpc, envoy, mirror, local or external", kind)
 	}
 	destination := signals.Kind(f.GetDestinationKind())
 	if destination != "" && clientKindOf(destination) == "" {
-		return selection{}, invalid("kind of destination %.80q: expected federated, local or external", destination)
+		return selection{}, apierror.Invalid("kind of destination %.80q: expected federated, local or external", destination)
 	}
 	caller, _ := catalog.SPIFFEID(x.TrustDomain, f.GetCaller())
 	accept := func(k Key) bool {
@@ -91,7 +85,7 @@ func (x *Exchange) Top(_ context.Context, r *loadpb.TopRequest) (*loadpb.TopResp
 	}
 	window := cmp.Or(r.GetWindow().AsDuration(), SummaryWindow)
 	if window < RecentWindow || window > Retention {
-		return nil, invalid("window %s: expected 2s to 1h", window)
+		return nil, apierror.Invalid("window %s: expected 2s to 1h", window)
 	}
 	selected.loadOnly = selected.loadOnly || slices.Contains(r.GetBy(), "zone")
 	groups := groupRates(x.Store, selected, window, groupOf)
@@ -121,7 +115,7 @@ func groupingOf(by []string) (func(Key) group, error) {
 	by = slices.Compact(slices.Sorted(slices.Values(by)))
 	for _, field := range by {
 		if keyFields[field] == nil {
-			return nil, invalid("cannot group by %.80q: expected one of %s", field, strings.Join(slices.Sorted(maps.Keys(keyFields)), ", "))
+			return nil, apierror.Invalid("cannot group by %.80q: expected one of %s", field, strings.Join(slices.Sorted(maps.Keys(keyFields)), ", "))
 		}
 	}
 	named := slices.Contains(by, "service") || slices.Contains(by, "version")
@@ -171,7 +165,7 @@ func (x *Exchange) History(_ context.Context, r *loadpb.HistoryRequest) (*loadpb
 	}
 	length := cmp.Or(r.GetLength().AsDuration(), HistoryLength)
 	if length < HistoryStep || length > HistoryLength {
-		return nil, invalid("length %s: expected 10s to 15m", length)
+		return nil, apierror.Invalid("length %s: expected 10s to 15m", length)
 	}
 	out := &loadpb.HistoryResponse{Step: durationpb.New(HistoryStep)}
 	points := x.Store.History(selected.service, length, selected.accept)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/brief"
 )
 
 // Wanted is what to ask a company's CA for.
@@ -36,15 +37,10 @@ type Checked struct {
 }
 
 // Check takes the certificate of a key and its parents in any order, and returns the root that is made of it.
-func Check(trustDomain string, key crypto.Signer, given [][]byte, ttl time.Duration, now time.Time) (*identity.Root, *identity.Upstream, error) {
-	checked, err := CheckRenewal(trustDomain, key, given, nil, ttl, now)
-	return checked.Root, checked.Upstream, err
-}
-
-// CheckRenewal is like [Check] for a federation whose active root has the chain inUse, which may be
-// nil. Earlier releases imported name constraints that Check refuses. Refusing them at a renewal
-// would let the chain expire for the verifiers that do accept it.
-func CheckRenewal(trustDomain string, key crypto.Signer, given [][]byte, inUse *identity.Upstream, ttl time.Duration, now time.Time) (Checked, error) {
+//
+// inUse is the chain of the active root, or nil. Earlier releases imported name constraints that are now
+// refused. Refusing those of inUse at a renewal would let the chain expire for the verifiers that do accept it.
+func Check(trustDomain string, key crypto.Signer, given [][]byte, inUse *identity.Upstream, ttl time.Duration, now time.Time) (Checked, error) {
 	chain, err := order(identity.PublicKeyID(key.Public()), given)
 	if err != nil {
 		return Checked{}, err
@@ -75,7 +71,7 @@ func CheckRenewal(trustDomain string, key crypto.Signer, given [][]byte, inUse *
 	if err != nil {
 		return Checked{}, fmt.Errorf("a test certificate of a workload does not verify beneath it: %w; ask for %s", err, Wanted)
 	}
-	return Checked{root, up, oneLine(tolerated)}, nil
+	return Checked{root, up, brief.OneLine(tolerated...)}, nil
 }
 
 // order returns the certificate of a key, and its parents up to a self-signed one.

@@ -71,7 +71,7 @@ func TestAnswersThatCannotWorkAreRefusedByName(t *testing.T) {
 		"another key's":          {answer(must(identity.NewKey()), -1, nil), "found only other keys"},
 		"too many":               {slices.Repeat(good, 6), "at most 16"},
 	} {
-		if _, _, err := Check("acme.example", key, c.chain, time.Hour, time.Now()); !strings.Contains(fmt.Sprint(err), c.want) {
+		if _, _, err := checkFirst("acme.example", key, c.chain, time.Hour, time.Now()); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: expected %q, found %v", name, c.want, err)
 		}
 	}
@@ -80,8 +80,14 @@ func TestAnswersThatCannotWorkAreRefusedByName(t *testing.T) {
 func TestTheChainEndsWithItsFirstCertificateToEnd(t *testing.T) {
 	key, end := must(identity.NewKey()), time.Now().Add(30*brief.Day).Truncate(time.Second)
 	given := answer(key, 0, func(c *x509.Certificate) { c.NotAfter = end })
-	root, second, err := Check("acme.example", key, given, time.Hour, time.Now())
+	root, second, err := checkFirst("acme.example", key, given, time.Hour, time.Now())
 	if err != nil || !second.NotAfter.Equal(end) || len(second.Chain) != 2 || root.Certificate.Subject.CommonName != "Company 2" || root.Certificate.SubjectKeyId[0] != 3 {
 		t.Fatalf("expected the company's subject and key id, and two certificates until %s; found %v, %v", end, second, err)
 	}
+}
+
+// checkFirst checks the first chain of a federation.
+func checkFirst(trustDomain string, key crypto.Signer, given [][]byte, ttl time.Duration, now time.Time) (*identity.Root, *identity.Upstream, error) {
+	checked, err := Check(trustDomain, key, given, nil, ttl, now)
+	return checked.Root, checked.Upstream, err
 }

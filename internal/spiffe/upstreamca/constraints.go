@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/brief"
 )
 
 // Verifiers disagree about name constraints. Go ignores subjects, and lets a URI constraint cover
@@ -70,14 +71,7 @@ func Warning(trustDomain string, up *identity.Upstream) string {
 	for i := range chain {
 		errs = append(errs, checkConstraints(trustDomain, chain, i))
 	}
-	return oneLine(errs)
-}
-
-func oneLine(errs []error) string {
-	if err := errors.Join(errs...); err != nil {
-		return strings.ReplaceAll(err.Error(), "\n", "; ")
-	}
-	return ""
+	return brief.OneLine(errs...)
 }
 
 // alreadyImported reports whether the chain in use already suffers from the constraints of chain[i].

@@ -175,7 +175,7 @@ func eachConstrainedChain(key crypto.Signer, verifyTestChain func(name string, c
 func TestNameConstraintsThatAVerifierRejectsAreRefused(t *testing.T) {
 	key := must(identity.NewKey())
 	eachConstrainedChain(key, func(name string, c constraintCase, chain [][]byte) {
-		if _, _, err := Check(c.trustDomain, key, chain, time.Hour, time.Now()); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+		if _, _, err := checkFirst(c.trustDomain, key, chain, time.Hour, time.Now()); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: expected %q, found %v", name, c.want, err)
 		}
 	})
@@ -190,14 +190,14 @@ func TestAnImportedChainKeepsRenewingWithAWarning(t *testing.T) {
 		if warning := Warning(prod, inUse); at != top && !strings.Contains(warning, "company.example") {
 			t.Errorf("depth %d: expected a warning about the stored chain, found %q", at, warning)
 		}
-		renewed, err := CheckRenewal(prod, key, acme.certify(key, constraints), inUse, time.Hour, time.Now())
+		renewed, err := Check(prod, key, acme.certify(key, constraints), inUse, time.Hour, time.Now())
 		if err != nil || !strings.Contains(renewed.Warning, "company.example") {
 			t.Errorf("depth %d: expected a renewal with a warning, found %q, %v", at, renewed.Warning, err)
 		}
-		if _, err := CheckRenewal(prod, key, newCompany().certify(key, map[int]string{at: "+DNS:other.example"}), inUse, time.Hour, time.Now()); err == nil {
+		if _, err := Check(prod, key, newCompany().certify(key, map[int]string{at: "+DNS:other.example"}), inUse, time.Hour, time.Now()); err == nil {
 			t.Errorf("depth %d: the constraints of another chain were accepted", at)
 		}
-		if fixed, err := CheckRenewal(prod, key, acme.certify(key, nil), inUse, time.Hour, time.Now()); err != nil || fixed.Warning != "" {
+		if fixed, err := Check(prod, key, acme.certify(key, nil), inUse, time.Hour, time.Now()); err != nil || fixed.Warning != "" {
 			t.Errorf("depth %d: expected no warning without constraints, found %q, %v", at, fixed.Warning, err)
 		}
 	}

@@ -53,7 +53,7 @@ func TestAnUnsupportedSignatureIsNotCalledAMissingParent(t *testing.T) {
 		for _, name := range []string{"root", tt.by} {
 			chain = append(chain, must(pemfile.Certificates(must(os.ReadFile(filepath.Join(dir, name+".pem")))))...)
 		}
-		if _, _, err := Check(prod, key, identity.DER(chain), time.Hour, time.Now()); !strings.Contains(fmt.Sprint(err), tt.want) {
+		if _, _, err := checkFirst(prod, key, identity.DER(chain), time.Hour, time.Now()); !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s: expected %q, found %v", tt.options, tt.want, err)
 		}
 	}

@@ -41,7 +41,7 @@ func TestTheImportAgreesWithGoOpenSSLAndJava(t *testing.T) {
 			if verdict := must(os.ReadFile(filepath.Join(dir, "java.txt"))); len(verdict) > 0 {
 				rejected = errors.Join(rejected, errors.New(string(verdict)))
 			}
-			if _, _, refused := Check(c.trustDomain, key, chain, time.Hour, time.Now()); (refused == nil) != (rejected == nil) && !(c.cautious && rejected == nil) {
+			if _, _, refused := checkFirst(c.trustDomain, key, chain, time.Hour, time.Now()); (refused == nil) != (rejected == nil) && !(c.cautious && rejected == nil) {
 				t.Errorf("%s:\nthe import says %v\nthe verifiers say %v", name, refused, rejected)
 			}
 		})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 )
 
@@ -67,7 +68,7 @@ func (l *LocalView) compile(name catalog.ServiceName, consumer string, now time.
 		l.services[name] = map[string]*Service{}
 	}
 	l.services[name][consumer] = s
-	Put(l.expiring, name, earliest(l.expiring[name], s.expires))
+	Put(l.expiring, name, wait.Earliest(l.expiring[name], s.expires))
 	return s
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wait"
 )
 
 // Rule is a [traffic.Rule] as one kind of client can obey it. Backends with the same filters are one
@@ -113,7 +114,7 @@ func (s *Service) CompileRules(config *traffic.Config, now time.Time) {
 // active returns a policy as it applies now. It omits most of the sources, which change with every write.
 func (c *ruleCompiler) active(policy traffic.Effective) traffic.Effective {
 	policy, until := activePolicy(policy, c.Input.Conditions.Faults[c.Name], c.now)
-	c.expires = earliest(c.expires, until)
+	c.expires = wait.Earliest(c.expires, until)
 	return traffic.Effective{Settings: policy.Settings, Sources: translatedSources(policy)}
 }
 
@@ -124,7 +125,7 @@ func (c *ruleCompiler) compile(from *traffic.Rule) Rule {
 	}
 	c.port, _ = c.first(func(p catalog.Port) bool { return p.Number == from.Port })
 	c.settings, c.identity = clusterSettings(r.Policy), AsJSON([]any{from.Cluster, from.Match})
-	filters := c.supported(from.Filters)
+	filters := traffic.SupportedFilters(c.client, from.Filters)
 	r.Rewrite, r.Redirect = filters.Rewrite, filters.Redirect
 	whole := Branch{RequestHeaders: filters.RequestHeaders, ResponseHeaders: filters.ResponseHeaders}
 	switch {
@@ -147,21 +148,6 @@ func (c *ruleCompiler) compile(from *traffic.Rule) Rule {
 	return r
 }
 
-// supported returns the filters that the client applies. A redirect is kept in any case, because
-// the request must not be forwarded.
-func (c *ruleCompiler) supported(f traffic.Filters) traffic.Filters {
-	if !traffic.Supports(c.client, traffic.FeatureHeaderChanges) {
-		f.RequestHeaders, f.ResponseHeaders = nil, nil
-	}
-	if !traffic.Supports(c.client, traffic.FeatureRewrite) {
-		f.Rewrite = nil
-	}
-	if !traffic.Supports(c.client, traffic.FeatureMirror) {
-		f.Mirrors = nil
-	}
-	return f
-}
-
 // branches returns one branch for all backends with the same filters, and one for all backends
 // that cannot be used. whole has the header changes of the rule.
 func (c *ruleCompiler) branches(whole Branch, backends []traffic.Backend) (out []Branch) {
@@ -174,7 +160,7 @@ func (c *ruleCompiler) branches(whole Branch, backends []traffic.Backend) (out [
 			}
 			continue
 		}
-		b.Filters = c.supported(b.Filters)
+		b.Filters = traffic.SupportedFilters(c.client, b.Filters)
 		if i := slices.IndexFunc(groups, func(g []traffic.Backend) bool { return reflect.DeepEqual(g[0].Filters, b.Filters) }); i >= 0 {
 			groups[i] = append(groups[i], b)
 		} else {

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 )
 
@@ -120,7 +121,7 @@ func (s *Service) keepFormerServers(previous *Service, trustDomain string, now t
 	}
 	maps.DeleteFunc(former, func(id string, until time.Time) bool { return !now.Before(until) || slices.Contains(s.Servers, id) })
 	for id, until := range former {
-		s.Servers, s.expires = append(s.Servers, id), earliest(s.expires, until)
+		s.Servers, s.expires = append(s.Servers, id), wait.Earliest(s.expires, until)
 	}
 	slices.Sort(s.Servers)
 	s.formerServers = former

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wait"
 )
 
 // The rule that matches all requests leads to the cluster of its port, whose endpoints follow the split. If one change
@@ -27,7 +28,7 @@ func (s *Service) followSplitChange(previous *Service, now time.Time) {
 	if !now.Before(s.soleSharesUntil) {
 		return
 	}
-	s.expires = earliest(s.expires, s.soleSharesUntil)
+	s.expires = wait.Earliest(s.expires, s.soleSharesUntil)
 	keys := slices.Collect(maps.Keys(s.shares))
 	for name := range s.Clusters {
 		keys = append(keys, sharesKey{cluster: name})

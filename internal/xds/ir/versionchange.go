@@ -6,6 +6,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 )
 
@@ -25,7 +26,7 @@ func nextService(in locality.Input, previous *Service, scope, trustDomain string
 	}
 	s := newService(in, scope, trustDomain, now)
 	if now.Before(until) {
-		s.joining, s.expires = joining, earliest(s.expires, until)
+		s.joining, s.expires = joining, wait.Earliest(s.expires, until)
 		s.Servers = serverport.SortedOrDenyAll(append(s.Servers, serverIdentities(latest, trustDomain)...), trustDomain)
 	}
 	s.followSplitChange(previous, now)

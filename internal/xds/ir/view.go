@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/follow"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 )
 
@@ -113,8 +114,8 @@ func (v *View) update(names []catalog.ServiceName, now time.Time) map[Topic]bool
 	changed := map[Topic]bool{}
 	for _, name := range names {
 		in, again := v.Follower.Input(name, now)
-		again = earliest(again, v.updateService(name, in, now, changed))
-		Put(v.rebuildAt, name, earliest(again, v.updateInbound(name, in, now, changed)))
+		again = wait.Earliest(again, v.updateService(name, in, now, changed))
+		Put(v.rebuildAt, name, wait.Earliest(again, v.updateInbound(name, in, now, changed)))
 	}
 	return changed
 }
@@ -150,14 +151,6 @@ func (v *View) updateService(name catalog.ServiceName, in locality.Input, now ti
 	}
 	Put(v.services, name, next)
 	return expires
-}
-
-// earliest returns the earlier of two times. The zero time stands for never.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }
 
 // Put sets an entry of a map, or deletes it if the value is zero.

@@ -1,10 +1,12 @@
 package translate
 
 import (
+	"encoding/json"
 	"net/netip"
 	"strings"
 
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/xds/ir"
@@ -73,4 +75,13 @@ func MayLackService(k Kind, name string, latest *Resource) bool {
 		return true
 	}
 	return k == EDS && latest.Version == Encode(name, &endpointv3.ClusterLoadAssignment{ClusterName: name}).Version
+}
+
+// DecodeMetadata reads a value of a node's metadata into a struct. It ignores the fields of later releases.
+func DecodeMetadata(metadata *structpb.Value, into any) error {
+	text, err := metadata.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, into)
 }

@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -107,10 +109,7 @@ func (w *logQueue) drain() {
 		line := w.pop()
 		w.mu.Unlock()
 		_, err := w.out.Write(line)
-		select {
-		case w.progress <- struct{}{}:
-		default:
-		}
+		wait.Wake(w.progress)
 		w.mu.Lock()
 		switch {
 		case err != nil:

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,14 +23,11 @@ import (
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
-	"github.com/federator/federator/peering/svid"
 )
 
 const (
 	// The certificate's directory and Envoy's admin socket, in the volume that the pod's containers share.
 	ingressSVID, ingressAdmin = provisioner.Directory + "/svid", provisioner.Directory + "/admin.sock"
-	// drainAttempts limits how long a terminating pod tries to reach its Envoy, which may never have started.
-	drainAttempts = 5 * time.Second
 )
 
 // ingressPodCmd runs next to Envoy in the pods that the ingress controller creates.
@@ -48,7 +44,8 @@ func (a *app) ingressPodCmd() *cobra.Command {
 			if initialize {
 				return a.initializeIngressPod(cmd.Context(), log, &pod)
 			}
-			return a.runIngressPod(cmd.Context(), log, &pod)
+			drain := func(ctx context.Context) error { return ingress.DrainEnvoy(ctx, ingressAdmin) }
+			return pod.Run(cmd.Context(), a.App, log, ingressSVID, drain)
 		},
 	}
 	pod.Flags(cmd.Flags(), a.Env)
@@ -113,27 +110,4 @@ func ingressNode(env func(string) string) (ingress.Node, error) {
 		}
 	}
 	return node, nil
-}
-
-// runIngressPod renews the certificate until ctx ends, and then starts the drain. It waits instead of failing,
-// because a container that exits takes a working Envoy out of its load balancer.
-func (a *app) runIngressPod(ctx context.Context, log *slog.Logger, pod *identity.GatewayPod) error {
-	var keeper *svid.Keeper
-	err := wait.Retry(ctx, log, "read the pod's token", wait.AnyError, func() (err error) {
-		keeper, err = pod.Keeper(a.App, log, ingressSVID)
-		return err
-	})
-	if err == nil {
-		keeper.Retryable = wait.AnyError
-		if err := keeper.Run(ctx); err != nil {
-			return err
-		}
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainAttempts)
-	defer cancel()
-	err = wait.Retry(ctx, log, "start draining", wait.AnyError, func() error { return ingress.DrainEnvoy(ctx, ingressAdmin) })
-	if err == nil {
-		log.Info("the gateway is draining")
-	}
-	return err
 }

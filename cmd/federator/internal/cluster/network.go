@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 
@@ -37,9 +38,7 @@ func withInstalledNetwork(v deploy.Values, f *link.Facts, given func(flag string
 	if !given("expose") && v.Network != "" && f.Network == "" && v.Expose == "pod" {
 		v.Expose = "shared-loadbalancer" // other networks cannot reach pod addresses
 	}
-	if v.Network == "" {
-		v.Network = f.Network
-	}
+	v.Network = cmp.Or(v.Network, f.Network)
 	if !given("gateway-replicas") {
 		v.GatewayReplicas, v.NoGateway = f.GatewayReplicas, f.NoGateway
 	}

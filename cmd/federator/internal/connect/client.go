@@ -170,8 +170,7 @@ func (r *Flags) Explain(err error) error {
 // a usage error.
 func (r *Flags) ExplainFileError(err error) error {
 	err = r.Explain(err)
-	var mistake usage.Error
-	if errors.As(err, &mistake) {
+	if mistake, ok := errors.AsType[usage.Error](err); ok {
 		return mistake.Unwrap()
 	}
 	return err

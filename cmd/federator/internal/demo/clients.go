@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // clientPause is how long a demo client waits before it asks again.
@@ -20,10 +22,8 @@ func (l *Lab) clients(ctx context.Context) {
 					if l.serves(r.Name) {
 						_, _ = ask(ctx, r.DNS, name(service, l)) // the replica counts what it answers
 					}
-					select {
-					case <-ctx.Done():
+					if !wait.For(ctx, clientPause) {
 						return
-					case <-time.After(clientPause):
 					}
 				}
 			})

@@ -127,8 +127,7 @@ func (s *Story) attempt(ctx context.Context, socket string) (*drillReport, error
 // unsafe.
 func refusedAs(err error) error {
 	const unsafeToPlan, unsafeToStart = 3, "the plan of this drill is unsafe"
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && (exit.ExitCode() == unsafeToPlan || strings.Contains(err.Error(), unsafeToStart)) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && (exit.ExitCode() == unsafeToPlan || strings.Contains(err.Error(), unsafeToStart)) {
 		return refusal(err.Error())
 	}
 	return err

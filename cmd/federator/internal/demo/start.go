@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -247,10 +248,8 @@ func (l *Lab) await(ctx context.Context, what string, try func() error) error {
 		if err == nil || errors.Is(err, errEnded) {
 			return wrap(what, err)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, 20*time.Millisecond) {
 			return fmt.Errorf("waiting for %s: %w; last: %w", what, context.Cause(ctx), err)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -59,7 +60,7 @@ func showDrill(p *output.Printer, d *pb.DrillInfo) {
 	if d.GetReason() != "" {
 		p.Line("reason\t%s", d.GetReason())
 	}
-	p.Line("shape\tramp %s, hold %s, return %s, objective %s", output.Rounded(d.GetRamp()), output.Rounded(d.GetHold()), output.Rounded(d.GetReturn()), output.Or(output.Rounded(d.GetObjective()), "none"))
+	p.Line("shape\tramp %s, hold %s, return %s, objective %s", output.Rounded(d.GetRamp()), output.Rounded(d.GetHold()), output.Rounded(d.GetReturn()), cmp.Or(output.Rounded(d.GetObjective()), "none"))
 	if d.GetOutcome() != "" {
 		p.Line("ended\t%s", outcomeText(d))
 	} else {
@@ -80,7 +81,7 @@ func showDrill(p *output.Printer, d *pb.DrillInfo) {
 		if acks := b.GetAcks(); len(acks) > 0 {
 			phase, since = acks[len(acks)-1].GetPhase(), output.Time(acks[len(acks)-1].GetAt())
 		}
-		p.Row(b.GetRegion(), b.GetVote(), phase, since, output.Rounded(b.GetExtended()), output.Remark(output.Or(b.GetEnd(), b.GetReason())))
+		p.Row(b.GetRegion(), b.GetVote(), phase, since, output.Rounded(b.GetExtended()), output.Remark(cmp.Or(b.GetEnd(), b.GetReason())))
 	}
 }
 

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -33,8 +35,8 @@ func (a *app) follow(ctx context.Context, d *pb.DrillInfo) error {
 	t.printf("drill %s: %s of %s; Ctrl-C leaves it running, \"federator drill stop %s\" ends it", d.GetId(), kindNoun(d.GetKind()), d.GetScope(), d.GetId())
 	answered := time.Now()
 	for t.update(d); d.GetOutcome() == ""; t.update(d) {
-		if err := pause(ctx, pollInterval); err != nil {
-			return err
+		if !wait.For(ctx, pollInterval) {
+			return ctx.Err()
 		}
 		next, err := a.getDrill(ctx, d.GetId())
 		if err == nil {
@@ -80,8 +82,8 @@ func (a *app) awaitObjective(ctx context.Context, id string, t *progressPrinter)
 		if err == nil {
 			t.once("waiting for the samples of %s", strings.Join(missing, ", "))
 		}
-		if err := pause(ctx, pollInterval); err != nil {
-			return err
+		if !wait.For(ctx, pollInterval) {
+			return ctx.Err()
 		}
 	}
 }
@@ -132,7 +134,7 @@ func (t *progressPrinter) update(d *pb.DrillInfo) {
 	}
 	if d.GetState() == "running" && d.GetPhase() != t.phase {
 		t.phase = d.GetPhase()
-		t.printf("%s: phase %s, %s remaining", output.Rounded(d.GetElapsed()), t.phase, output.Or(output.Rounded(d.GetRemaining()), "0s"))
+		t.printf("%s: phase %s, %s remaining", output.Rounded(d.GetElapsed()), t.phase, cmp.Or(output.Rounded(d.GetRemaining()), "0s"))
 	}
 	for _, b := range d.GetBallots() {
 		for _, ack := range b.GetAcks() {
@@ -159,13 +161,4 @@ func outcomeText(d *pb.DrillInfo) string {
 		return d.GetOutcome()
 	}
 	return d.GetOutcome() + ", " + d.GetDetail()
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

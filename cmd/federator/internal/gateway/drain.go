@@ -9,11 +9,12 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/wait"
 )
 
 func (a *app) drainCmd() *cobra.Command {
 	var admin string
-	var wait time.Duration
+	var pause time.Duration
 	cmd := &cobra.Command{
 		Use: "drain", Short: "Move the traffic off a gateway before it is stopped", Args: usage.Args(cobra.NoArgs),
 		Long: `Run this on the machine of a gateway before you stop or restart its Envoy. The gateway
@@ -30,17 +31,15 @@ gateways. The command returns after --wait. The gateway drains until Envoy is re
 			if err := tunnel.Drain(ctx, at); err != nil {
 				return fmt.Errorf("%w; run this command on the gateway's machine, with the --admin of its bootstrap", err)
 			}
-			a.Progress(fmt.Sprintf("The gateway is draining. Waiting %s for its clients to move.", wait))
-			select {
-			case <-cmd.Context().Done():
+			a.Progress(fmt.Sprintf("The gateway is draining. Waiting %s for its clients to move.", pause))
+			if !wait.For(cmd.Context(), pause) {
 				return fmt.Errorf("stopped waiting, and the gateway keeps draining: %w", cmd.Context().Err())
-			case <-time.After(wait):
 			}
 			return a.PrintResult(map[string]bool{"draining": true}, "You can stop Envoy now. If federator status shows no other ready gateway, that cuts off this network.")
 		},
 	}
 	cmd.Flags().StringVar(&admin, "admin", tunnel.DefaultAdmin, "the loopback [IP:]PORT of Envoy's admin interface")
-	cmd.Flags().DurationVar(&wait, "wait", tunnel.DrainTime, "how long to wait for the clients to move")
-	usage.Within(cmd, "wait", &wait, 0, time.Hour)
+	cmd.Flags().DurationVar(&pause, "wait", tunnel.DrainTime, "how long to wait for the clients to move")
+	usage.Within(cmd, "wait", &pause, 0, time.Hour)
 	return usage.RunsLocally(cmd)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -106,7 +105,7 @@ func (flags *ingressFlags) node(gateway string) (node ingress.Node, err error) {
 		node.Listen = []netip.Addr{node.Address}
 	}
 	node.Secrets, node.Files = cmp.Or(flags.secrets, flags.svid), flags.certificates
-	node.SystemRoots = cmp.Or(flags.systemRoots, findSystemRoots())
+	node.SystemRoots = cmp.Or(flags.systemRoots, files.SystemRoots(files.DebianRoots))
 	for _, path := range []*string{&node.Secrets, &node.Files, &node.SystemRoots} {
 		if *path, err = filepath.Abs(*path); err != nil {
 			return node, err
@@ -120,17 +119,6 @@ func (flags *ingressFlags) node(gateway string) (node ingress.Node, err error) {
 			socket, maxSocketPath)
 	}
 	return node, nil
-}
-
-// findSystemRoots knows the files of Debian, Red Hat, SUSE and Alpine.
-func findSystemRoots() string {
-	known := []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}
-	for _, path := range known {
-		if _, err := os.Stat(path); err == nil {
-			return path
-		}
-	}
-	return known[0]
 }
 
 func (a *app) printIngressBootstrap(ctx context.Context, written string, flags *ingressFlags) error {

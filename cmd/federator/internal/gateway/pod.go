@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,14 +22,11 @@ import (
 	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
-	"github.com/federator/federator/peering/svid"
 )
 
 const (
 	// The bootstrap and the certificate's directory, in the volume that the pod's containers share.
 	podBootstrap, podSVID = "envoy.json", "svid"
-	// drainAttempts limits how long a terminating pod tries to reach its Envoy, which may never have started.
-	drainAttempts = 5 * time.Second
 )
 
 // podCmd runs next to Envoy in the pods of deploy/clusters/components/gateway.
@@ -50,7 +46,10 @@ If HOST_IP is set, it advertises that address instead of its load balancer's.`,
 			if initialize {
 				return a.initializePod(cmd.Context(), log, &pod, dir)
 			}
-			return a.runPod(cmd.Context(), log, &pod, dir)
+			drain := func(ctx context.Context) error {
+				return tunnel.Drain(ctx, netip.MustParseAddrPort(tunnel.DefaultAdmin))
+			}
+			return pod.Run(cmd.Context(), a.App, log, filepath.Join(dir, podSVID), drain)
 		},
 	}
 	pod.Flags(cmd.Flags(), a.Env)
@@ -109,27 +108,4 @@ func podGateway(env func(string) string) (g eastwestxds.Gateway, err error) {
 		g.Advertise = []string{netip.AddrPortFrom(node, catalog.GatewayTunnelPort).String()}
 	}
 	return g, g.Validate()
-}
-
-// runPod renews the certificate until ctx ends, and then starts draining. It waits instead of
-// failing, because a container that exits takes a working Envoy out of its load balancer.
-func (a *app) runPod(ctx context.Context, log *slog.Logger, pod *identity.GatewayPod, dir string) error {
-	var keeper *svid.Keeper
-	err := wait.Retry(ctx, log, "read the pod's token", wait.AnyError, func() (err error) {
-		keeper, err = pod.Keeper(a.App, log, filepath.Join(dir, podSVID))
-		return err
-	})
-	if err == nil {
-		keeper.Retryable = wait.AnyError
-		if err := keeper.Run(ctx); err != nil {
-			return err
-		}
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainAttempts)
-	defer cancel()
-	err = wait.Retry(ctx, log, "start draining", wait.AnyError, func() error { return tunnel.Drain(ctx, netip.MustParseAddrPort(tunnel.DefaultAdmin)) })
-	if err == nil {
-		log.Info("the gateway is draining")
-	}
-	return err
 }

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -69,7 +70,7 @@ func issued(issuer, k *pb.CAKey) bool {
 }
 
 func showTree(p *output.Printer, all []*pb.CAKey, k *pb.CAKey, branch, indent string, now time.Time) {
-	name, phase, next := output.Or(map[string]string{"spare": "spare root", "intermediate": "CA of ", "leaf": "replica ", "jwt": "JWT key of "}[k.GetLevel()], k.GetLevel())+k.GetOf(), k.GetPhase(), ""
+	name, phase, next := cmp.Or(map[string]string{"spare": "spare root", "intermediate": "CA of ", "leaf": "replica ", "jwt": "JWT key of "}[k.GetLevel()], k.GetLevel())+k.GetOf(), k.GetPhase(), ""
 	if k.GetLevel() == "spare" && phase == "active" {
 		phase = "ready"
 	}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/kube/podtoken"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/svid"
 )
@@ -74,4 +76,30 @@ func (f *fetcher) reloadPins(path string) {
 		f.pins = pins
 		f.learned.Store(&pins)
 	}
+}
+
+// drainAttempts limits how long a terminating pod tries to reach its Envoy, which may never have started.
+const drainAttempts = 5 * time.Second
+
+// Run renews the certificate in dir until ctx ends, and then starts draining. It waits instead of
+// failing, because a container that exits takes a working Envoy out of its load balancer.
+func (g *GatewayPod) Run(ctx context.Context, a *cli.App, log *slog.Logger, dir string, drain func(context.Context) error) error {
+	var keeper *svid.Keeper
+	err := wait.Retry(ctx, log, "read the pod's token", wait.AnyError, func() (err error) {
+		keeper, err = g.Keeper(a, log, dir)
+		return err
+	})
+	if err == nil {
+		keeper.Retryable = wait.AnyError
+		if err := keeper.Run(ctx); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainAttempts)
+	defer cancel()
+	err = wait.Retry(ctx, log, "start draining", wait.AnyError, func() error { return drain(ctx) })
+	if err == nil {
+		log.Info("the gateway is draining")
+	}
+	return err
 }

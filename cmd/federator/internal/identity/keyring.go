@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -40,5 +41,5 @@ func showKeyring(p *output.Printer, r *pb.KeyringStatusResponse) {
 		p.Row(k.GetFingerprint(), output.Yes(k.GetPrimary()))
 	}
 	p.Gap()
-	p.Line("version %d; waiting for: %s", r.GetVersion(), output.Or(strings.Join(r.GetWaitingFor(), ", "), "nobody"))
+	p.Line("version %d; waiting for: %s", r.GetVersion(), cmp.Or(strings.Join(r.GetWaitingFor(), ", "), "nobody"))
 }

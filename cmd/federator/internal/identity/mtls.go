@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -90,7 +91,7 @@ func mtlsTable(p *output.Printer, policies ...*pb.MTLSInfo) {
 		for _, from := range slices.Sorted(maps.Keys(m.GetRedirect())) {
 			redirects = append(redirects, output.Count(from)+"="+output.Count(m.GetRedirect()[from]))
 		}
-		p.Row(m.GetService(), output.Or(strings.Join(ports, ","), "all"), strings.Join(redirects, ","), output.Or(strings.Join(m.GetCallers(), ","), "every workload"), strings.Join(m.GetLacking(), ","), mtlsSources(m))
+		p.Row(m.GetService(), cmp.Or(strings.Join(ports, ","), "all"), strings.Join(redirects, ","), cmp.Or(strings.Join(m.GetCallers(), ","), "every workload"), strings.Join(m.GetLacking(), ","), mtlsSources(m))
 	}
 }
 

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -44,7 +45,7 @@ func (a *app) operatorCreateCmd() *cobra.Command {
 			}
 			return r, func(p *output.Printer) {
 				p.Line("%s may act as %s until %s; its certificate is in %s", r.GetId(), role, output.Time(r.GetNotAfter()), dir)
-				p.Line("use it with: federator status --identity %s --address %s", dir, output.Or(strings.Join(r.GetAddresses()[:min(1, len(r.GetAddresses()))], ""), "HOST:PORT"))
+				p.Line("use it with: federator status --identity %s --address %s", dir, cmp.Or(strings.Join(r.GetAddresses()[:min(1, len(r.GetAddresses()))], ""), "HOST:PORT"))
 			}, nil
 		})
 	cmd.Example = "  federator operator create ann --role operator --ttl 12h"

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"errors"
@@ -51,7 +52,7 @@ func (p *podTrust) flags(f *pflag.FlagSet, env func(string) string) {
 	f.StringVar(&p.region, "region", env("FEDERATOR_REGION"), "the region of the pod's cluster (env FEDERATOR_REGION)")
 	f.StringVar(&p.cluster, "cluster", env("FEDERATOR_CLUSTER"), "the pod's cluster (env FEDERATOR_CLUSTER)")
 	f.StringSliceVar(&p.pins, "pin", listOf(env("FEDERATOR_PINS")), "the SHA-256 hash of a root's public key, in hex, repeatable (env FEDERATOR_PINS, comma-separated)")
-	f.StringSliceVar(&p.agents, "agent", listOf(output.Or(env("FEDERATOR_AGENTS"), "federator-peers.federator-system.svc:7443")), "HOST:PORT of replicas of the pod's cluster, repeatable (env FEDERATOR_AGENTS, comma-separated)")
+	f.StringSliceVar(&p.agents, "agent", listOf(cmp.Or(env("FEDERATOR_AGENTS"), "federator-peers.federator-system.svc:7443")), "HOST:PORT of replicas of the pod's cluster, repeatable (env FEDERATOR_AGENTS, comma-separated)")
 	f.StringVar(&p.token, "token-file", "/var/run/secrets/federator/token", "the pod's projected token; it is read again for each request")
 }
 
@@ -86,7 +87,7 @@ func (p *podTrust) check() (pins []identity.KeyID, err error) {
 // readToken reads the pod's token, checks that its claims make it safe to send, and returns it
 // with the pod's identity.
 func (p *podTrust) readToken(now time.Time) (string, identity.ID, error) {
-	audience := output.Or(p.audience, podtoken.Audience(p.trustDomain))
+	audience := cmp.Or(p.audience, podtoken.Audience(p.trustDomain))
 	b, err := files.Read(p.token, podtoken.MaxToken+2)
 	if err != nil {
 		return "", identity.ID{}, fmt.Errorf("the pod's token: %w; mount a projected volume with a serviceAccountToken of audience %s, and pass its path with --token-file", err, audience)

@@ -1,13 +1,13 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/spiffe/jwtsvid"
@@ -56,7 +56,7 @@ func (a *app) svidJWTCmd() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&audience, "audience", nil, "the token's audience, repeatable")
-	f.StringVar(&socket, "workload-api", output.Or(a.Env("SPIFFE_ENDPOINT_SOCKET"), workloadSocket), `the socket of "svid serve" (env SPIFFE_ENDPOINT_SOCKET)`)
+	f.StringVar(&socket, "workload-api", cmp.Or(a.Env("SPIFFE_ENDPOINT_SOCKET"), workloadSocket), `the socket of "svid serve" (env SPIFFE_ENDPOINT_SOCKET)`)
 	f.StringVar(&id, "id", "", "the SPIFFE ID to use, if the process has several (default: the first)")
 	f.StringVar(&out, "out", "", "write the token to this file, with mode 0600")
 	f.BoolVar(&renew, "renew", false, "keep running, and write each renewed token")

@@ -184,10 +184,7 @@ func (s svidSource) serve(ctx context.Context, path string, log *slog.Logger) er
 	if s.watch != nil {
 		s.watch(ctx, func() {
 			for _, outdated := range keepers {
-				select {
-				case outdated <- struct{}{}:
-				default: // it is due already
-				}
+				wait.Wake(outdated)
 			}
 		})
 	}

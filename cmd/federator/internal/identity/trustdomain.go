@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -75,7 +76,7 @@ Running the command again replaces all settings of the trust domain, and keeps o
 func trustDomainTable(p *output.Printer, all ...*pb.TrustDomainInfo) {
 	p.Heading("TRUST DOMAIN", "PROFILE", "URL", "ROOTS", "JWT KEYS", "FOR", "FAILING SINCE")
 	for _, d := range all {
-		p.Row(d.GetName(), d.GetProfile(), d.GetUrl(), output.Count(d.GetRoots()), output.Count(d.GetJwtKeys()), output.Or(strings.Join(d.GetWorkloads(), ","), "every workload"), output.Time(d.GetFailingSince()))
+		p.Row(d.GetName(), d.GetProfile(), d.GetUrl(), output.Count(d.GetRoots()), output.Count(d.GetJwtKeys()), cmp.Or(strings.Join(d.GetWorkloads(), ","), "every workload"), output.Time(d.GetFailingSince()))
 	}
 }
 

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -120,7 +121,7 @@ func (a *app) showServices(services []definition.Service, dir string) error {
 	p := output.NewPrinter(a.Out)
 	p.Heading("SERVICE", "ADDRESS", "ZONE", "WEIGHT", "PORTS", "CHECKS")
 	for _, l := range all {
-		p.Row(l.Service, output.Or(l.Address, "automatic"), l.Zone, l.Weight, strings.Join(l.Ports, ","), strings.Join(l.Checks, ", "))
+		p.Row(l.Service, cmp.Or(l.Address, "automatic"), l.Zone, l.Weight, strings.Join(l.Ports, ","), strings.Join(l.Checks, ", "))
 	}
 	return p.End()
 }

@@ -1,15 +1,11 @@
 package output
 
 import (
-	"cmp"
 	"strconv"
 	"strings"
 
 	"github.com/federator/federator/peering/pb"
 )
-
-// Or returns s, or otherwise if s is empty.
-func Or(s, otherwise string) string { return cmp.Or(s, otherwise) }
 
 // Count formats a number.
 func Count[T uint32 | uint64](n T) string { return strconv.FormatUint(uint64(n), 10) }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -147,12 +148,7 @@ func (e *ListEncoder) print(s string) {
 }
 
 func hasEntries(fields []jsonField) bool {
-	for _, f := range fields {
-		if len(f.entries) > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(fields, func(f jsonField) bool { return len(f.entries) > 0 })
 }
 
 // jsonFields returns the fields of a page in order, without the token of the next page.

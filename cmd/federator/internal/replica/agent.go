@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 
@@ -71,9 +72,7 @@ func effectiveConfig(config, flags federation.Config, given *pflag.FlagSet) (fed
 	if flags.Kubernetes.Ingress.Enabled || given.Changed("ingress") {
 		config.Kubernetes.Ingress = flags.Kubernetes.Ingress
 	}
-	if config.DataDir == "" {
-		config.DataDir = flags.DataDir
-	}
+	config.DataDir = cmp.Or(config.DataDir, flags.DataDir)
 	config = config.WithDefaults()
 	if err := config.Validate(); err != nil {
 		return config, usage.Errorf("the config is not valid:\n  %s", strings.ReplaceAll(err.Error(), "\n", "\n  "))

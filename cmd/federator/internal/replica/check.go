@@ -147,7 +147,7 @@ func showProblems(p *output.Printer, found *pb.CheckResponse, verbose bool) {
 		}
 	}
 	well := showHealth(p, found)
-	p.Line("%s", output.Or(strings.Join(sum, ", "), well))
+	p.Line("%s", cmp.Or(strings.Join(sum, ", "), well))
 }
 
 // showHealth prints the health, with the reasons that are not among the problems above. It returns what to say
@@ -205,7 +205,7 @@ func markOf(check string, problems []*pb.Problem) string {
 			if p.GetSeverity() == "info" && slices.Contains([]string{"replica-unchecked", "dns-off"}, p.GetCode()) {
 				return output.MarkNever // it says that something was not checked
 			}
-			return output.Or(marks[p.GetSeverity()], output.MarkGood)
+			return cmp.Or(marks[p.GetSeverity()], output.MarkGood)
 		}
 		// A 0.1 agent does not say which check a problem belongs to. The checks of a cluster are
 		// skipped if its API server is unreachable or federator is not installed.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -35,7 +36,7 @@ func trusted(t *pb.RegionTrustInfo) string {
 	case t.GetAll():
 		return "all regions"
 	}
-	return output.Or(strings.Join(t.GetTrusted(), ", "), "no other region")
+	return cmp.Or(strings.Join(t.GetTrusted(), ", "), "no other region")
 }
 
 func (a *app) regionTrustSetCmd() *cobra.Command {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,7 +46,7 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 		p.Line("isolated\tYES: every other region is unreachable, so the fault is probably in this region")
 	}
 	raft := s.GetRaft()
-	p.Line("raft\t%s, leader %s, term %d, applied %d of %d", raft.GetState(), output.Or(raft.GetLeader(), "none"), raft.GetTerm(), raft.GetAppliedIndex(), raft.GetCommitIndex())
+	p.Line("raft\t%s, leader %s, term %d, applied %d of %d", raft.GetState(), cmp.Or(raft.GetLeader(), "none"), raft.GetTerm(), raft.GetAppliedIndex(), raft.GetCommitIndex())
 	if raft.GetHalted() != "" {
 		p.Line("halted\t%s", raft.GetHalted())
 	}
@@ -76,7 +77,7 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 
 // importsNote summarizes the state of the cluster's ServiceImports.
 func importsNote(i *pb.ImportsStatus) string {
-	writer := "written by " + output.Or(i.GetHolder(), "nobody")
+	writer := "written by " + cmp.Or(i.GetHolder(), "nobody")
 	if i.GetWriter() {
 		writer = fmt.Sprintf("%d, written by this replica", i.GetImports())
 	}

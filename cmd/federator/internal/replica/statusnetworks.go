@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -37,7 +38,7 @@ func showGateways(p *output.Printer, gateways []*pb.GatewayStatus) {
 	p.Gap()
 	p.Row("GATEWAY", "REGION", "NETWORK", "STATE", "ADDRESS", "ADVERTISED", "NOTE")
 	for _, g := range gateways {
-		advertised := output.Or(strings.Join(g.GetAdvertised(), ", "), "pending")
+		advertised := cmp.Or(strings.Join(g.GetAdvertised(), ", "), "pending")
 		p.Row(g.GetName(), g.GetRegion(), g.GetNetwork(), g.GetState(), g.GetAddress(), output.Remark(advertised), output.Remark(g.GetError()))
 	}
 }

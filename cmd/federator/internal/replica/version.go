@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -41,7 +42,7 @@ func ShowOwnVersion(a *cli.App) error {
 
 func showVersion(p *output.Printer, v *pb.VersionResponse) {
 	p.Line("federator\t%s", v.GetVersion())
-	p.Line("commit\t%s", output.Or(v.GetCommit(), "not recorded in this build"))
+	p.Line("commit\t%s", cmp.Or(v.GetCommit(), "not recorded in this build"))
 	p.Line("built with\t%s for %s", v.GetGoVersion(), v.GetPlatform())
 	if v.GetMaxProtocol() > 0 {
 		p.Line("protocol\t%d, understands %d to %d", v.GetProtocol(), v.GetMinProtocol(), v.GetMaxProtocol())

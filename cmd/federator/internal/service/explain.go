@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -62,7 +63,7 @@ func showCall(p *output.Printer, r *routespb.ExplainCallResponse) {
 	if fromMachine(r) {
 		caller = "a machine"
 	}
-	p.Line("from\t%s, %s", caller, output.Or(r.GetIdentity(), "without a sidecar"))
+	p.Line("from\t%s, %s", caller, cmp.Or(r.GetIdentity(), "without a sidecar"))
 	p.Line("to\t%s, %s", r.GetAddress(), describeMatch(r))
 	p.Line("protocol\t%s: %s", strings.ToUpper(r.GetProtocol()), r.GetProtocolReason())
 	routing := r.GetRouting()

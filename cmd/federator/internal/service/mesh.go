@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,7 +17,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
-	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/sidecar/inject"
@@ -202,7 +202,7 @@ func (f *meshFlags) addition(ctx context.Context, cluster *laptop.Cluster, b *bo
 		}
 		// By default Envoy starts one worker, with its own connections, for each core of the node.
 		document = b.Envoy(proxy, admin)
-		out.Image = output.Or(f.image, envoyImage)
+		out.Image = cmp.Or(f.image, envoyImage)
 		out.Args = append([]string{"-c", podpatch.BootstrapPath, "--concurrency", "2"}, envoyprocess.Flags()...)
 	case f.needsRelay():
 		document = b.GRPCByRelay(netip.MustParseAddrPort(defaultRelay))

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -111,7 +112,7 @@ func printClusterPolicies(p *output.Printer, policies []*pb.ClusterPolicyInfo) {
 		if because := c.GetWinner() + strings.Join(c.GetRules(), ", "); because != "" {
 			standing += ": " + because
 		}
-		p.Row(c.GetCluster(), c.GetNamespace()+"/"+c.GetName(), c.GetService(), output.Time(c.GetCreated()), standing, output.Remark(output.Or(string(c.GetSpec()), "(long: see kubectl)")))
+		p.Row(c.GetCluster(), c.GetNamespace()+"/"+c.GetName(), c.GetService(), output.Time(c.GetCreated()), standing, output.Remark(cmp.Or(string(c.GetSpec()), "(long: see kubectl)")))
 	}
 }
 

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -33,7 +34,7 @@ func (a *app) resolveCmd() *cobra.Command {
 func showResolution(p *output.Printer, r *pb.ResolveResponse) {
 	p.Line("service\t%s", r.GetService())
 	p.Line("from\t%s", strings.TrimSpace(r.GetFrom()+" "+r.GetFromReason()))
-	p.Line("policy\t%s", output.Or(r.GetPolicy(), "built-in"))
+	p.Line("policy\t%s", cmp.Or(r.GetPolicy(), "built-in"))
 	if r.GetDrill() != "" {
 		p.Line("drill\t%s", r.GetDrill())
 	}
@@ -65,7 +66,7 @@ func showResolution(p *output.Printer, r *pb.ResolveResponse) {
 	for _, sentence := range r.GetRemarks() {
 		p.Line("%s", sentence)
 	}
-	p.Line("DNS answers: %s", output.Or(strings.Join(r.GetDnsAnswers(), " "), "nothing"))
+	p.Line("DNS answers: %s", cmp.Or(strings.Join(r.GetDnsAnswers(), " "), "nothing"))
 }
 
 // omitted returns the omissions, except those of endpoints, which the address table shows.
@@ -96,7 +97,7 @@ func showAddresses(p *output.Printer, priorities []*pb.ResolvedPriority) {
 	for _, priority := range priorities {
 		for _, l := range priority.GetLocalities() {
 			for _, e := range l.GetEndpoints() {
-				p.Row(reachedAt(e, l), localityName(l), e.GetCluster(), e.GetWeight(), e.GetHealth(), output.Or(output.Yes(e.GetServes()), "no"), e.GetReason())
+				p.Row(reachedAt(e, l), localityName(l), e.GetCluster(), e.GetWeight(), e.GetHealth(), cmp.Or(output.Yes(e.GetServes()), "no"), e.GetReason())
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -93,7 +94,7 @@ func addHeadersAndQuery(request *routespb.ExplainRequest, headers, query []strin
 		if strings.Contains(request.Path, "?") {
 			separator = "&"
 		}
-		request.Path = output.Or(request.Path, "/") + separator + name + "=" + url.QueryEscape(value)
+		request.Path = cmp.Or(request.Path, "/") + separator + name + "=" + url.QueryEscape(value)
 	}
 	return nil
 }
@@ -227,7 +228,7 @@ func showMatches(p *output.Printer, matches []*routespb.Match) {
 			p.Row("ROUTE", "RULE", "MATCHES", "WHY")
 		}
 		if m.GetMatched() {
-			p.Row(m.GetRoute().Ref(), ruleName(m), "yes", output.Or(strings.Join(m.GetConditions(), ", and "), "it applies to every request"))
+			p.Row(m.GetRoute().Ref(), ruleName(m), "yes", cmp.Or(strings.Join(m.GetConditions(), ", and "), "it applies to every request"))
 		} else {
 			p.Row(m.GetRoute().Ref(), ruleName(m), "no", "it requires that "+m.GetMismatch())
 		}
@@ -280,5 +281,5 @@ func describeConnections(split *pb.ResolvedSplit, service string) string {
 	for _, v := range split.GetVersions() {
 		shares = append(shares, percent(v.GetShareBp())+" "+versionName(v))
 	}
-	return output.Or(strings.Join(shares, ", "), "100% "+service)
+	return cmp.Or(strings.Join(shares, ", "), "100% "+service)
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ func showURL(p *output.Printer, r *routespb.ExplainURLResponse) {
 func showGatewayRequest(p *output.Printer, g *routespb.GatewayRequest) {
 	routing := g.GetRouting()
 	p.Line("gateway\t%s", strings.TrimSuffix(g.GetGateway().Ref()+", at "+strings.Join(g.GetAddresses(), " "), ", at "))
-	p.Line("listener\t%s: %s on port %d, for %s", g.GetListener(), g.GetProtocol(), g.GetPort(), output.Or(g.GetHostname(), "all hosts"))
+	p.Line("listener\t%s: %s on port %d, for %s", g.GetListener(), g.GetProtocol(), g.GetPort(), cmp.Or(g.GetHostname(), "all hosts"))
 	if len(g.GetCertificates()) > 0 {
 		p.Line("certificate\t%s", strings.Join(g.GetCertificates(), ", "))
 	}

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -45,11 +46,11 @@ func findService(ctx context.Context, agent pb.OperatorClient, name string) (fou
 func showService(p *output.Printer, s *pb.ServiceSummary) {
 	p.Line("service\t%s", s.GetName())
 	p.Line("kind\t%s", serviceKind(s))
-	p.Line("ports\t%s", output.Or(output.PortList(s.GetPorts()), "none"))
+	p.Line("ports\t%s", cmp.Or(output.PortList(s.GetPorts()), "none"))
 	for _, name := range s.GetDnsNames() {
 		p.Line("DNS name\t%s", name)
 	}
-	p.Line("policy\t%s", output.Or(s.GetPolicy(), "built-in"))
+	p.Line("policy\t%s", cmp.Or(s.GetPolicy(), "built-in"))
 	if backend := s.GetActiveBackend(); backend != "" {
 		p.Line("active backend\t%s", backend)
 	}

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -71,7 +72,7 @@ func subscriptions(c *pb.XDSClient) (holds, state string) {
 			troubles = append(troubles, s.GetType()+" pending")
 		}
 	}
-	return strings.Join(counts, " "), output.Or(strings.Join(troubles, "; "), "acknowledged")
+	return strings.Join(counts, " "), cmp.Or(strings.Join(troubles, "; "), "acknowledged")
 }
 
 func (a *app) xdsConfigCmd() *cobra.Command {

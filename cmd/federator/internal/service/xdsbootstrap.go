@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -89,7 +90,7 @@ func (a *app) bootstrap(ctx context.Context, flags *bootstrapFlags) (*bootstrap.
 	if err != nil {
 		return nil, err
 	}
-	b := &bootstrap.Config{TrustDomain: r.GetTrustDomain(), Node: output.Or(flags.node, "workload"), Language: flags.language}
+	b := &bootstrap.Config{TrustDomain: r.GetTrustDomain(), Node: cmp.Or(flags.node, "workload"), Language: flags.language}
 	if b.Locality, err = catalog.ParseLocality(flags.from); flags.from != "" && (err != nil || !slices.Contains(r.GetRegions(), b.Locality.Region)) {
 		return nil, usage.Errorf("--from %q: expected REGION[/ZONE] with one of %s", flags.from, strings.Join(r.GetRegions(), ", "))
 	}
@@ -97,7 +98,7 @@ func (a *app) bootstrap(ctx context.Context, flags *bootstrapFlags) (*bootstrap.
 		if s.GetAddress() != "" && s.GetError() == "" {
 			b.Servers = append(b.Servers, s)
 		} else {
-			a.Progress(output.Sanitize("Left out: replica " + s.GetReplica() + " " + output.Or(s.GetError(), "has xDS turned off")))
+			a.Progress(output.Sanitize("Left out: replica " + s.GetReplica() + " " + cmp.Or(s.GetError(), "has xDS turned off")))
 		}
 	}
 	if len(b.Servers) == 0 {
@@ -120,7 +121,7 @@ func (a *app) printGRPC(b *bootstrap.Config, flags *bootstrapFlags) error {
 		}
 		return a.PrintData(b.GRPC())
 	}
-	at, err := localAddress("--relay", output.Or(flags.relay, defaultRelay))
+	at, err := localAddress("--relay", cmp.Or(flags.relay, defaultRelay))
 	if err != nil {
 		return err
 	}

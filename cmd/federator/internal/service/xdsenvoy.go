@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -10,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/xds/bootstrap"
@@ -35,7 +35,7 @@ func (e *envoyFlags) flags(cmd *cobra.Command) {
 	f.StringSliceVar(&e.forward, "forward", nil, "a TCP port of Envoy for one service: [IP:]PORT=NAME.NAMESPACE[:PORT], repeatable")
 	f.StringSliceVar(&e.serve, "serve", nil, "terminate mTLS for a local program: IP:PORT of Envoy=[IP:]PORT of the program, repeatable")
 	f.StringVar(&e.admin, "admin", "off", "[IP:]PORT of Envoy's admin pages")
-	f.StringVar(&e.metrics, "metrics", output.Or(e.metrics, "off"), "[IP:]PORT at which Envoy serves only "+envoy.MetricsPath+", or off")
+	f.StringVar(&e.metrics, "metrics", cmp.Or(e.metrics, "off"), "[IP:]PORT at which Envoy serves only "+envoy.MetricsPath+", or off")
 	usage.Before(cmd, func() error {
 		for _, name := range []string{"listen", "service", "forward", "serve", "admin", "metrics", "sds-dir"} {
 			if f.Changed(name) && !e.wanted {
@@ -74,12 +74,12 @@ func (e *envoyFlags) proxy(svid string) (p envoy.Proxy, admin netip.AddrPort, er
 		}
 		p.Serve[address("--serve", at)] = address("--serve", program)
 	}
-	p.Secrets, err = filepath.Abs(output.Or(e.secrets, svid))
+	p.Secrets, err = filepath.Abs(cmp.Or(e.secrets, svid))
 	if e.metrics != "off" {
 		p.Metrics.Listen = address("--metrics", e.metrics)
 	}
 	if e.metrics != "off" && e.admin == "off" {
-		p.Metrics.AdminSocket = output.Or(e.adminSocket, filepath.Join(p.Secrets, fmt.Sprintf("envoy-admin-%d.sock", p.Metrics.Listen.Port())))
+		p.Metrics.AdminSocket = cmp.Or(e.adminSocket, filepath.Join(p.Secrets, fmt.Sprintf("envoy-admin-%d.sock", p.Metrics.Listen.Port())))
 	}
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return p, admin, err

@@ -41,7 +41,7 @@ func (d *draft) importRoot(certificates [][]byte) ([]string, error) {
 	if err != nil {
 		return nil, errors.New("expected an open request, found none: it was imported already, or cancelled by a taint or a takeover; see federator ca status, and federator ca csr for the next")
 	}
-	checked, err := upstreamca.CheckRenewal(d.root.TrustDomain(), key, certificates, d.plan.Root.Active().Upstream, d.plan.Policy.Lifetimes().Root, d.now)
+	checked, err := upstreamca.Check(d.root.TrustDomain(), key, certificates, d.plan.Root.Active().Upstream, d.plan.Policy.Lifetimes().Root, d.now)
 	if err != nil {
 		return nil, err
 	}

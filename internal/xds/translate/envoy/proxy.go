@@ -1,7 +1,6 @@
 package envoy
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/xds/translate"
 )
 
 // Proxy describes the ports of one Envoy. Its bootstrap carries it in node.metadata.federator.
@@ -132,11 +132,7 @@ func readProxy(said *structpb.Value) (*Proxy, error) {
 		p.Services = []string{ir.Wildcard}
 		return p, nil
 	}
-	text, err := said.MarshalJSON()
-	if err == nil {
-		err = json.Unmarshal(text, p)
-	}
-	if err != nil {
+	if err := translate.DecodeMetadata(said, p); err != nil {
 		return nil, err
 	}
 	return p, p.Validate()
