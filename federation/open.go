@@ -19,7 +19,6 @@ import (
 	"github.com/federator/federator/federation/internal/kubecluster"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/internal/reachability"
-	"github.com/federator/federator/federation/internal/support"
 	"github.com/federator/federator/federation/internal/xdsserver"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
@@ -229,7 +228,7 @@ func (r *Replica) openServers() (err error) {
 	pb.RegisterOperatorServer(r.servers.Main, operators)
 	kindspb.RegisterObjectsServer(r.servers.Main, operators.Objects(builtin.Kinds(), access.RequireRole))
 	config, _ := json.Marshal(r.cfg) // it has only plain values
-	supportpb.RegisterSupportServer(r.servers.Main, &support.Server{Config: config, Metrics: r.metrics})
+	supportpb.RegisterSupportServer(r.servers.Main, &supportServer{Config: config, Metrics: r.metrics})
 	routespb.RegisterRoutesServer(r.servers.Main, operators.RoutesServer())
 	r.openLive(operators, access)
 	strangers := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))

@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/drillrun"
-	"github.com/federator/federator/internal/host/fileaccess"
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
@@ -34,7 +34,7 @@ func (r *Replica) openDirectory() (err error) {
 	if err := errors.Join(r.dir.FollowKey(&r.info.Replica), r.dir.AdoptDiskID(&r.info)); err != nil {
 		return err
 	}
-	if err := r.moveTo(r.cfg.Advertise); fileaccess.NoRoom(err) {
+	if err := r.moveTo(r.cfg.Advertise); files.NoRoom(err) {
 		r.unsaved = err // the address counts all the same, and is told at every start
 	} else if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"github.com/federator/federator/internal/host/fileaccess"
+	"github.com/federator/federator/internal/host/files"
 )
 
 // The files of a data directory.
@@ -65,21 +65,21 @@ func (d *disk) close() error { return d.log.Close() }
 
 // openError explains why a file could not be opened, with the cause if it is known.
 func openError(what, path string, err error) error {
-	return fmt.Errorf("open %s: %w", what, cmp.Or(fileaccess.Explain(filepath.Dir(path), path, err), fmt.Errorf("%s: %w", path, err)))
+	return fmt.Errorf("open %s: %w", what, cmp.Or(files.Explain(filepath.Dir(path), path, err), fmt.Errorf("%s: %w", path, err)))
 }
 
 // checkLog checks the log file. If a full disk prevented its initialization, it is created
 // again. That is not done if there are snapshots, which prove that the log once had entries.
 func checkLog(dir string) error {
 	path := filepath.Join(dir, logFile)
-	unbegun, err := fileaccess.Unbegun(path)
+	unbegun, err := files.Unbegun(path)
 	if err != nil {
 		return openError("the Raft log", path, err)
 	}
 	if snapshots, _ := os.ReadDir(filepath.Join(dir, snapshotDir)); !unbegun || len(snapshots) > 0 {
 		return checkBolt(path)
 	}
-	if err := fileaccess.BeginAnew(path); err != nil {
+	if err := files.BeginAnew(path); err != nil {
 		return openError("the Raft log", path, err)
 	}
 	return nil
@@ -128,7 +128,7 @@ func walk(tx *bbolt.Tx, size int64) error {
 // damagedFile returns the error for an unreadable file. It reports corruption unless there is
 // another cause, such as missing permissions.
 func damagedFile(path string, err error) error {
-	if explained := fileaccess.Explain(filepath.Dir(path), path, err); explained != nil {
+	if explained := files.Explain(filepath.Dir(path), path, err); explained != nil {
 		return explained
 	}
 	return corruptFile(path, err)
@@ -215,7 +215,7 @@ func (d *disk) usableSnapshot(dir string) (uint64, error) {
 // noSnapshot distinguishes a newer format and access problems from corruption.
 func noSnapshot(dir string, errs []error) error {
 	all := errors.Join(errs...)
-	if explained := fileaccess.Explain(dir, dir, all); explained != nil {
+	if explained := files.Explain(dir, dir, all); explained != nil {
 		return explained
 	}
 	if errors.Is(all, ErrFormat) {

@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/federator/federator/internal/host/fileaccess"
+	"github.com/federator/federator/internal/host/files"
 )
 
 // Used reports whether a directory holds the log of a replica that has taken part in Raft,
@@ -15,7 +15,7 @@ import (
 // left uninitialized. An unreadable log counts as used, so that [Open] reports the error.
 func Used(dir string) (used bool) {
 	path := filepath.Join(dir, logFile)
-	if unbegun, err := fileaccess.Unbegun(path); err != nil || unbegun {
+	if unbegun, err := files.Unbegun(path); err != nil || unbegun {
 		return err != nil
 	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // a truncated file faults

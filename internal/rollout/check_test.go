@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kinds/kindtest"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/kindtest"
 )
 
 func TestWhatBlocksOrPausesARollout(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/kinds/kindtest"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/kindtest"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/peertest"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/internal/peertest"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
 )

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/peertest"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/internal/peertest"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/peertest"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/internal/peertest"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/peering/internal/peertest"
+	"github.com/federator/federator/internal/test/peertest"
 	"github.com/federator/federator/peering/port"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/peering/internal/peertest"
+	"github.com/federator/federator/internal/test/peertest"
 	"github.com/federator/federator/peering/port"
 )
 

@@ -17,7 +17,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/host/fileaccess"
+	"github.com/federator/federator/internal/host/files"
 )
 
 const (
@@ -36,11 +36,11 @@ func (c *Cache) open() error {
 		return c.renew(nil, fmt.Errorf("the last %d attempts to read it crashed", maxOpenings))
 	}
 	db, err := openFile(c.path)
-	if fileaccess.NoRoom(err) {
+	if files.NoRoom(err) {
 		return c.wait(err)
 	}
 	if isEnvironmentError(err) {
-		return errors.Join(cmp.Or(fileaccess.Explain(filepath.Dir(c.path), c.path, err), err), c.opened())
+		return errors.Join(cmp.Or(files.Explain(filepath.Dir(c.path), c.path, err), err), c.opened())
 	}
 	if err != nil {
 		return c.renew(nil, err)
@@ -76,14 +76,14 @@ func (c *Cache) renew(whole []catalog.Snapshot, reason error) error {
 		c.Reset(s)
 	}
 	db, err := openFile(c.path)
-	if fileaccess.NoRoom(err) {
+	if files.NoRoom(err) {
 		return c.wait(err)
 	}
 	if err != nil {
 		return err
 	}
 	c.db = db
-	if err := c.Flush(); err != nil && !fileaccess.NoRoom(err) {
+	if err := c.Flush(); err != nil && !files.NoRoom(err) {
 		return err
 	}
 	return c.opened()
@@ -142,7 +142,7 @@ func openFile(path string) (db *bolt.DB, err error) {
 	if err != nil && file != nil {
 		_ = file.Close() // releases the lock also after a panic
 	}
-	if fileaccess.NoRoom(err) && (missing != nil || info.Size() == 0) {
+	if files.NoRoom(err) && (missing != nil || info.Size() == 0) {
 		_ = os.Remove(path) // half a beginning, which would pass for damage
 	}
 	return db, err

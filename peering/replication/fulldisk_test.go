@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/host/fileaccess"
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/test/smalldisk"
 )
 
@@ -55,7 +55,7 @@ func TestTheCacheOpensOnAFullDisk(t *testing.T) {
 				t.Errorf("expected %d regions, found %d", want, got)
 			}
 			c.Reset(many("eu", 500))
-			if err := c.Flush(); !fileaccess.NoRoom(err) {
+			if err := c.Flush(); !files.NoRoom(err) {
 				t.Errorf("expected that there is no room, found %v", err)
 			}
 			if err := errors.Join(smalldisk.Free(dir), c.Flush(), c.Close()); err != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/peering/internal/peertest"
+	"github.com/federator/federator/internal/test/peertest"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"

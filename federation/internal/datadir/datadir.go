@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/keystore"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/host/fileaccess"
+	"github.com/federator/federator/internal/host/files"
 )
 
 // ErrNotFounded means that a data directory holds no replica yet.
@@ -188,7 +188,7 @@ func (d Dir) ReplicaInfo() (ReplicaInfo, error) {
 		return card, fmt.Errorf("data directory: %w", err)
 	}
 	if err := decodeReplicaInfo(b, &card); err != nil {
-		return card, fmt.Errorf("%s, %w; %s; only if it cannot be repaired and there is no copy, move the directory away and join again", d.ReplicaFile(), err, fileaccess.RepairAdvice)
+		return card, fmt.Errorf("%s, %w; %s; only if it cannot be repaired and there is no copy, move the directory away and join again", d.ReplicaFile(), err, files.RepairAdvice)
 	}
 	if _, err := os.Stat(d.LeftMark()); err == nil {
 		return card, fmt.Errorf("replica %s has left region %s and cannot run again; to join again, empty %s and use a new token", card.Replica.Name, card.Replica.Region, d)
@@ -250,7 +250,7 @@ func (d Dir) usable(path string, e fs.DirEntry, err error) error {
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return cmp.Or(fileaccess.Explain(string(d), path, err), err)
+	return cmp.Or(files.Explain(string(d), path, err), err)
 }
 
 // Lock is held until it is closed.

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/keystore"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/host/fileaccess"
+	"github.com/federator/federator/internal/host/files"
 )
 
 // Founding returns the initial state of a new region. It returns nil if the region is already created, or if
@@ -27,8 +27,8 @@ func (d Dir) Founding() (*Founding, error) {
 		return nil, err
 	}
 	f := new(Founding)
-	if err := fileaccess.DecodeJSON(b, f); err != nil {
-		return nil, fmt.Errorf("%s, %w; %s; only if it cannot be repaired and there is no copy, move the directory away and run init or join again", d.FoundingFile(), err, fileaccess.RepairAdvice)
+	if err := files.DecodeJSON(b, f); err != nil {
+		return nil, fmt.Errorf("%s, %w; %s; only if it cannot be repaired and there is no copy, move the directory away and run init or join again", d.FoundingFile(), err, files.RepairAdvice)
 	}
 	return f, nil
 }

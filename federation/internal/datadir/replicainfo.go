@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/federator/federator/internal/host/fileaccess"
+	"github.com/federator/federator/internal/host/files"
 )
 
 // addressField matches the address fields of replica.json, including likely misspellings.
@@ -16,16 +16,16 @@ var addressField = regexp.MustCompile(`(?i)"((peer|gossip|dns)[_-]?ad\w*)"\s*:\s
 // here, where the line is still known. Other unknown fields are ignored, because a newer build
 // may have written them.
 func decodeReplicaInfo(text []byte, card *ReplicaInfo) error {
-	if err := fileaccess.DecodeJSON(text, card); err != nil {
+	if err := files.DecodeJSON(text, card); err != nil {
 		return err
 	}
 	for _, at := range addressField.FindAllSubmatchIndex(text, -1) {
 		key, kind, address := string(text[at[2]:at[3]]), string(text[at[4]:at[5]]), string(text[at[6]:at[7]])
 		if want := strings.ToLower(kind) + "Address"; !strings.EqualFold(key, want) {
-			return fmt.Errorf("line %d: unknown field %q, expected %q", fileaccess.LineAt(text, at[0]), key, want)
+			return fmt.Errorf("line %d: unknown field %q, expected %q", files.LineAt(text, at[0]), key, want)
 		}
 		if address != "" && !isHostPort(address) {
-			return fmt.Errorf("line %d: %s: expected HOST:PORT, found %q", fileaccess.LineAt(text, at[0]), key, address)
+			return fmt.Errorf("line %d: %s: expected HOST:PORT, found %q", files.LineAt(text, at[0]), key, address)
 		}
 	}
 	return nil

@@ -1,4 +1,7 @@
 // Package files reads and writes files that federator shares with other programs and users.
+//
+// It also distinguishes a file that cannot be accessed, because of permissions, a full disk or a lock,
+// from a damaged one. Both fail to open, but the remedies for damage lose data.
 package files
 
 import (

@@ -278,7 +278,7 @@ func (w *world) answer(target string) string {
 	switch {
 	case rule == nil:
 		return "404"
-	case rule.Failure != "" || whyBackendsFail(rule.Action) != "":
+	case rule.Failure != "" || rule.Action.WhyRequestsFail() != "":
 		return "500"
 	}
 	return rule.Origin.Name

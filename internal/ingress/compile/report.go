@@ -301,7 +301,7 @@ func (r reporter) reportRoute(report *Report, state *route, parents []gateway.Ro
 	for i, rule := range p.converted.Rules {
 		if len(rule.Errors) > 0 {
 			report.add(RequestsFail, "rule %d is invalid, so %s: %s", i+1, fateOfInvalid(rule), brief.OneLine(rule.Errors...))
-		} else if why := whyBackendsFail(p.actions[i]); why != "" {
+		} else if why := p.actions[i].WhyRequestsFail(); why != "" {
 			report.add(BackendFails, "requests that match rule %d fail: %s", i+1, why)
 		}
 	}
@@ -329,16 +329,6 @@ func fateOfInvalid(rule gatewayapi.GatewayRule) string {
 		return "it matches no request"
 	}
 	return "its requests get status 500"
-}
-
-func whyBackendsFail(action traffic.Action) string {
-	if i := slices.IndexFunc(action.Backends, func(b traffic.Backend) bool { return b.Weight > 0 && b.Problem != "" }); i >= 0 {
-		return action.Backends[i].Problem
-	}
-	if action.Filters.Redirect == nil && !slices.ContainsFunc(action.Backends, func(b traffic.Backend) bool { return b.Weight > 0 }) {
-		return "it has no backend with a weight above zero"
-	}
-	return ""
 }
 
 // reportPlacements says where a route gets no traffic although it is accepted.

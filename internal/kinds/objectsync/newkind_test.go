@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kinds/kindtest"
+	"github.com/federator/federator/internal/test/kindtest"
 )
 
 func TestANewPolicyKindIsSyncedOnceEveryReplicaSupportsIt(t *testing.T) {

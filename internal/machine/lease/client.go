@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// Credential is the machine's redeemed token. [*machinekey.Machine] implements it.
+// Credential is the machine's redeemed token. [*machinetoken.Machine] implements it.
 type Credential interface {
 	Replicas() enroll.Replicas
 	Prove(challenge []byte) (machinetoken.Proof, error)

@@ -8,8 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/host/sockets"
-	"github.com/federator/federator/internal/sidecar/flush"
+	"github.com/federator/federator/internal/sidecar/sockets"
 )
 
 // Flush kills what is left of the program, and waits until Envoy has delivered what the program has sent. If no data moves
@@ -21,12 +20,12 @@ func (s *Sidecar) Flush(ctx context.Context, patience time.Duration) error {
 		log.Warn("the program has ended; waiting for the sidecar to deliver what it has sent")
 	})
 	defer slow.Stop()
-	stats := func(ctx context.Context) (string, error) { return s.envoy.get(ctx, flush.StatsPath) }
-	err := flush.Sidecar{Sockets: s.envoySockets, Stats: stats}.Wait(ctx, patience)
+	stats := func(ctx context.Context) (string, error) { return s.envoy.get(ctx, sockets.StatsPath) }
+	err := sockets.Sidecar{Sockets: s.envoySockets, Stats: stats}.Wait(ctx, patience)
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, flush.ErrNotConnected), errors.Is(err, errors.ErrUnsupported):
+	case errors.Is(err, sockets.ErrNotConnected), errors.Is(err, errors.ErrUnsupported):
 		log.Warn("the sidecar may not have delivered all that the program has sent", "reason", err)
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/spiffe/machinekey"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 )
 
 // MaxConcurrency limits Envoy's worker threads, as in a pod.
@@ -18,7 +18,7 @@ const MaxConcurrency = 64
 // Options describe the program and its sidecar.
 type Options struct {
 	// Machine gives the sidecar its identity. [Preflight] does not need it.
-	Machine *machinekey.Machine
+	Machine *machinetoken.Machine
 	// Service, Ports and Address are those of the program's endpoint. They are zero if the program only calls others.
 	Service catalog.ServiceName
 	Ports   []catalog.Port

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/spiffe/machinekey"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
@@ -35,7 +35,7 @@ type Enrollment struct {
 }
 
 // Open loads the machine's credential, and redeems the token if it is new. It needs a replica only for that.
-func (e Enrollment) Open(ctx context.Context) (*machinekey.Machine, error) {
+func (e Enrollment) Open(ctx context.Context) (*machinetoken.Machine, error) {
 	t := e.Token
 	if t != nil {
 		unlock, err := lockState(ctx, e.State)
@@ -48,7 +48,7 @@ func (e Enrollment) Open(ctx context.Context) (*machinekey.Machine, error) {
 		redeemed.Addresses = slices.Concat(e.Replicas, t.Addresses[first:], t.Addresses[:first])
 		t = &redeemed
 	}
-	m, err := machinekey.Open(ctx, e.State, t, &enroll.Joiner{Now: time.Now, Timeout: atOneReplica})
+	m, err := machinetoken.OpenMachine(ctx, e.State, t, &enroll.Joiner{Now: time.Now, Timeout: atOneReplica})
 	if err == nil && t != nil {
 		recordTokenFile(e.State, e.TokenFile)
 	}
@@ -83,9 +83,9 @@ func lockState(ctx context.Context, dir string) (unlock func(), err error) {
 
 // IsTemporary reports whether [Enrollment.Open] may succeed later without an operator's help on this machine.
 func IsTemporary(err error) bool {
-	if errors.Is(err, enroll.ErrMachineToken) || errors.Is(err, enroll.ErrInvalid) || errors.Is(err, machinekey.ErrNoToken) {
+	if errors.Is(err, enroll.ErrMachineToken) || errors.Is(err, enroll.ErrInvalid) || errors.Is(err, machinetoken.ErrNoToken) {
 		return false
 	}
 	_, isLocal := errors.AsType[*fs.PathError](err)
-	return !isLocal && !errors.Is(err, machinekey.ErrDamaged)
+	return !isLocal && !errors.Is(err, machinetoken.ErrDamaged)
 }

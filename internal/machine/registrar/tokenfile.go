@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/spiffe/machinekey"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/token"
 )
 
@@ -53,7 +53,7 @@ func StateBelow(base string, t *token.Token) (string, error) {
 	case err != nil:
 		return "", err
 	case len(states) == 0:
-		return "", fmt.Errorf("%s: %w", base, machinekey.ErrNoToken)
+		return "", fmt.Errorf("%s: %w", base, machinetoken.ErrNoToken)
 	case len(states) > 1:
 		return "", fmt.Errorf("%s has the keys of %d tokens; choose one with --join, or pass one of these with --state: %s",
 			base, len(states), strings.Join(states, ", "))
@@ -67,7 +67,7 @@ func statesBelow(base string) (states []string, err error) {
 		return nil, err
 	}
 	for _, e := range entries {
-		if state := filepath.Join(base, e.Name()); e.IsDir() && token.ValidID(e.Name()) && machinekey.Redeemed(state) {
+		if state := filepath.Join(base, e.Name()); e.IsDir() && token.ValidID(e.Name()) && machinetoken.Redeemed(state) {
 			states = append(states, state)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/kinds/kindtest"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/kindtest"
 )
 
 func TestANewPolicyKindIsCheckedAsAPolicy(t *testing.T) {

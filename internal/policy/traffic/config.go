@@ -103,12 +103,12 @@ func (c *Config) ServicePolicy() Effective {
 	return c.Policy
 }
 
-// WhyRequestsFail says why requests that match the rule fail, or returns "".
-func (r *Rule) WhyRequestsFail() string {
-	if i := slices.IndexFunc(r.Backends, func(b Backend) bool { return b.Weight > 0 && b.Problem != "" }); i >= 0 {
-		return r.Backends[i].Problem
+// WhyRequestsFail says why the requests that get this action fail, or returns "".
+func (a *Action) WhyRequestsFail() string {
+	if i := slices.IndexFunc(a.Backends, func(b Backend) bool { return b.Weight > 0 && b.Problem != "" }); i >= 0 {
+		return a.Backends[i].Problem
 	}
-	if r.Filters.Redirect == nil && !slices.ContainsFunc(r.Backends, func(b Backend) bool { return b.Weight > 0 }) {
+	if a.Filters.Redirect == nil && !slices.ContainsFunc(a.Backends, func(b Backend) bool { return b.Weight > 0 }) {
 		return "it has no backend with a weight above zero"
 	}
 	return ""

@@ -4,6 +4,9 @@
 // region's state. A group token stores nothing for each machine: a machine that redeems it gets a
 // ticket, which is a signature of its key, and presents that from then on. Redeeming a group token
 // therefore needs no Raft write, and machines can be replaced forever without the state growing.
+//
+// A [Machine] stores the credential that a machine gets for its token: its key, and the addresses and
+// root pins of the replicas.
 package machinetoken
 
 import (

@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/machine/lease"
-	"github.com/federator/federator/internal/spiffe/machinekey"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/internal/spiffe/workloadapi"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
@@ -52,7 +52,7 @@ type workloadClient struct {
 }
 
 // followReplicas keeps the addresses that a machine has of the replicas current, until the returned function is called.
-func followReplicas(ctx context.Context, m *machinekey.Machine, log *slog.Logger) (stop func()) {
+func followReplicas(ctx context.Context, m *machinetoken.Machine, log *slog.Logger) (stop func()) {
 	if m == nil {
 		return func() {}
 	}
@@ -68,7 +68,7 @@ func followReplicas(ctx context.Context, m *machinekey.Machine, log *slog.Logger
 func newJoiner() *enroll.Joiner { return &enroll.Joiner{Now: time.Now, Timeout: connect.AtOneReplica} }
 
 // authenticate identifies the workload from the pod's token or from the machine's state. m is nil in a pod.
-func (a *app) authenticate(ctx context.Context, p authFlags, start startup) (own workloadClient, m *machinekey.Machine, err error) {
+func (a *app) authenticate(ctx context.Context, p authFlags, start startup) (own workloadClient, m *machinetoken.Machine, err error) {
 	if p.onMachine() {
 		if m, err = a.authenticateMachine(ctx, p, start); err != nil {
 			return own, nil, err
@@ -84,11 +84,11 @@ func (a *app) authenticate(ctx context.Context, p authFlags, start startup) (own
 	return own, nil, err
 }
 
-func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startup) (*machinekey.Machine, error) {
+func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startup) (*machinetoken.Machine, error) {
 	if p.state == "" {
 		return nil, usage.Errorf("--join needs --state DIR: the directory that stores the machine's key")
 	}
-	var m *machinekey.Machine
+	var m *machinetoken.Machine
 	var given *token.Token
 	err := start.await(ctx, "load or redeem the machine's token", func() (err error) {
 		var missing error
@@ -102,7 +102,7 @@ func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startu
 		ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 		defer cancel()
 		// A token file that was deleted after its use is no error.
-		if m, err = machinekey.Open(ctx, p.state, given, newJoiner()); errors.Is(err, machinekey.ErrNoToken) {
+		if m, err = machinetoken.OpenMachine(ctx, p.state, given, newJoiner()); errors.Is(err, machinetoken.ErrNoToken) {
 			return cmp.Or(missing, error(pendingFileError{usage.Errorf("--state %w; check the directory's path, or pass --join with a token from \"federator svid token create\"", err)}))
 		}
 		return err

@@ -20,7 +20,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/spiffe/machinekey"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/internal/spiffe/workloadapi"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
@@ -38,7 +38,7 @@ const signingPoll = 2 * time.Second
 // svidSource provides the certificates that "svid serve" hands out.
 type svidSource struct {
 	// machine is nil unless the workload has a machine's token.
-	machine *machinekey.Machine
+	machine *machinetoken.Machine
 
 	trustDomain string
 	entries     []workloadapi.Entry

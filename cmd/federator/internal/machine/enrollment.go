@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/machine/registrar"
-	"github.com/federator/federator/internal/spiffe/machinekey"
+	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/token"
 )
 
@@ -82,7 +82,7 @@ func (a *app) stateBase() string {
 }
 
 func explainNoToken(err error) error {
-	if !errors.Is(err, machinekey.ErrNoToken) {
+	if !errors.Is(err, machinetoken.ErrNoToken) {
 		return err
 	}
 	return usage.Errorf("this machine has no token (%w). Create one on a replica with "+

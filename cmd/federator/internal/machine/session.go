@@ -16,7 +16,6 @@ import (
 	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/machine/program"
 	"github.com/federator/federator/internal/machine/registrar"
-	"github.com/federator/federator/internal/spiffe/machinekey"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/internal/wait"
 )
@@ -46,7 +45,7 @@ type session struct {
 	managed bool
 
 	// machine is nil until the token is redeemed.
-	machine *machinekey.Machine
+	machine *machinetoken.Machine
 	// refused gets the reason if the replicas refuse the machine before it has ever been registered.
 	refused chan error
 

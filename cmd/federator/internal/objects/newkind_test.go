@@ -5,7 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/kinds/builtin"
-	"github.com/federator/federator/internal/kinds/kindtest"
+	"github.com/federator/federator/internal/test/kindtest"
 )
 
 func cachePolicy(service, seconds string) string {

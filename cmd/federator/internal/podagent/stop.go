@@ -8,9 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/host/sockets"
 	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/sidecar/flush"
+	"github.com/federator/federator/internal/sidecar/sockets"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -49,7 +48,7 @@ func (s *stop) serveFlushed(_ http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if err := (flush.Sidecar{Sockets: s.sockets, Stats: s.stats}).Wait(ctx, flushPatience); err != nil {
+	if err := (sockets.Sidecar{Sockets: s.sockets, Stats: s.stats}).Wait(ctx, flushPatience); err != nil {
 		s.log.Error("the sidecar may not have delivered all that the program has sent", "reason", err)
 		panic(http.ErrAbortHandler) // the kubelet then records the event FailedPreStopHook
 	}
@@ -63,7 +62,7 @@ func (s *stop) programHasSockets() bool {
 func (s *stop) stats(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy"+flush.StatsPath, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy"+sockets.StatsPath, nil)
 	if err != nil {
 		return "", err
 	}

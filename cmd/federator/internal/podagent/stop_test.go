@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/federator/federator/internal/host/sockets"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/sidecar/sockets"
 )
 
 func TestEnvoyIsStoppedOnceTheProgramHasEndedAndItsDataIsDelivered(t *testing.T) {

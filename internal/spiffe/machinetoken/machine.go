@@ -1,6 +1,4 @@
-// Package machinekey stores the credential that a machine gets for its join token: its key, and the
-// addresses and root pins of the replicas.
-package machinekey
+package machinetoken
 
 import (
 	"context"
@@ -16,9 +14,7 @@ import (
 	"sync"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/host/fileaccess"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
 )
@@ -57,13 +53,13 @@ func Redeemed(dir string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// Open loads the credential in dir. If t is a token that dir has not used yet, Open redeems it
+// OpenMachine loads the credential in dir. If t is a token that dir has not used yet, it redeems it
 // first. The same command line thus works for the first start and for later ones.
-func Open(ctx context.Context, dir string, t *token.Token, joiner *enroll.Joiner) (*Machine, error) {
+func OpenMachine(ctx context.Context, dir string, t *token.Token, joiner *enroll.Joiner) (*Machine, error) {
 	m := &Machine{file: filepath.Join(dir, stateFile), joiner: joiner}
 	text, err := files.Read(m.file, maxState)
 	if err == nil {
-		err = fileaccess.DecodeJSON(text, &m.known)
+		err = files.DecodeJSON(text, &m.known)
 	}
 	redeem := t != nil && (err != nil || t.ID != m.known.TokenID)
 	switch {
@@ -72,7 +68,7 @@ func Open(ctx context.Context, dir string, t *token.Token, joiner *enroll.Joiner
 		return nil, fmt.Errorf("%s: %w", dir, ErrNoToken)
 	case err != nil:
 		return nil, damagedError{fmt.Errorf("%s: %w; check that this user may read it; %s; only if it is damaged, join with a new token",
-			m.file, err, fileaccess.RepairAdvice)}
+			m.file, err, files.RepairAdvice)}
 	}
 	// Only dir itself is private. Its parents may also hold the workload's files or socket.
 	if err := files.MakePublicDir(filepath.Dir(filepath.Clean(dir))); err != nil {
@@ -128,11 +124,11 @@ func (m *Machine) update(known enroll.Machine) {
 }
 
 // Scope returns what the machine's token lets it register. The replicas enforce it.
-func (m *Machine) Scope() (scope machinetoken.Scope) {
+func (m *Machine) Scope() (scope Scope) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if json.Unmarshal(m.known.Scope, &scope) != nil {
-		return machinetoken.Scope{}
+		return Scope{}
 	}
 	return scope
 }
@@ -171,12 +167,12 @@ func (m *Machine) Replicas() enroll.Replicas {
 	return m.known.Replicas
 }
 
-// Prove answers a replica's challenge with the machine's key; see [machinetoken.Prove].
-func (m *Machine) Prove(challenge []byte) (machinetoken.Proof, error) {
+// Prove answers a replica's challenge with the machine's key; see [Prove].
+func (m *Machine) Prove(challenge []byte) (Proof, error) {
 	m.mu.Lock()
 	known := m.known
 	m.mu.Unlock()
-	return machinetoken.Prove(known, challenge)
+	return Prove(known, challenge)
 }
 
 // Rotate moves the first replica address to the end, so that the next call begins with another one.

@@ -1,4 +1,9 @@
-// Package sockets reads the state of the TCP connections in this network namespace, as ss(8) does.
+// Package sockets reads the state of the TCP connections in this network namespace, as ss(8) does, and
+// uses it to wait until a [Sidecar] has delivered what its program sent before it exited.
+//
+// Without a sidecar, the kernel delivers the data of a closed socket. With one, megabytes can still be in front of Envoy
+// or inside it, and would end with Envoy. Envoy does not report that amount, but its sockets show it: Envoy keeps data only
+// while a send queue is full, while an HTTP/2 window is exhausted, or while it is still connecting.
 package sockets
 
 // State is the kernel's number for a state of TCP.

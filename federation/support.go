@@ -1,5 +1,4 @@
-// Package support serves the replica's configuration, metrics and profiles to "federator debug".
-package support
+package federation
 
 import (
 	"bytes"
@@ -18,8 +17,8 @@ import (
 
 const maxProfileDuration = 5 * time.Minute
 
-// Server implements [supportpb.SupportServer].
-type Server struct {
+// supportServer serves the replica's configuration, metrics and profiles to "federator debug".
+type supportServer struct {
 	supportpb.UnimplementedSupportServer
 	// Config is the configuration as JSON. It names the files of keys, and holds no secret itself.
 	Config  []byte
@@ -27,12 +26,12 @@ type Server struct {
 }
 
 // GetConfig implements [supportpb.SupportServer].
-func (s *Server) GetConfig(context.Context, *supportpb.Empty) (*supportpb.Content, error) {
+func (s *supportServer) GetConfig(context.Context, *supportpb.Empty) (*supportpb.Content, error) {
 	return &supportpb.Content{Content: s.Config}, nil
 }
 
 // GetMetrics implements [supportpb.SupportServer].
-func (s *Server) GetMetrics(context.Context, *supportpb.Empty) (*supportpb.Content, error) {
+func (s *supportServer) GetMetrics(context.Context, *supportpb.Empty) (*supportpb.Content, error) {
 	families, err := s.Metrics.Gather()
 	if err != nil {
 		return nil, err
@@ -47,7 +46,7 @@ func (s *Server) GetMetrics(context.Context, *supportpb.Empty) (*supportpb.Conte
 }
 
 // GetProfile implements [supportpb.SupportServer].
-func (s *Server) GetProfile(ctx context.Context, r *supportpb.ProfileRequest) (*supportpb.Content, error) {
+func (s *supportServer) GetProfile(ctx context.Context, r *supportpb.ProfileRequest) (*supportpb.Content, error) {
 	var out bytes.Buffer
 	var err error
 	switch r.GetName() {

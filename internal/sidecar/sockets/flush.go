@@ -1,9 +1,4 @@
-// Package flush waits until a sidecar has delivered what its program sent before it exited.
-//
-// Without a sidecar, the kernel delivers the data of a closed socket. With one, megabytes can still be in front of Envoy
-// or inside it, and would end with Envoy. Envoy does not report that amount, but its sockets show it: Envoy keeps data only
-// while a send queue is full, while an HTTP/2 window is exhausted, or while it is still connecting.
-package flush
+package sockets
 
 import (
 	"context"
@@ -13,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/host/sockets"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -41,7 +35,7 @@ var ErrNotConnected = errors.New("the program has sent data to an address that d
 // Sidecar is a sidecar whose program has ended.
 type Sidecar struct {
 	// Sockets returns Envoy's sockets, including the closed ones.
-	Sockets func() ([]sockets.TCP, error)
+	Sockets func() ([]TCP, error)
 	// Stats returns the page [StatsPath].
 	Stats func(context.Context) (string, error)
 }
@@ -82,7 +76,7 @@ func (s Sidecar) Wait(ctx context.Context, patience time.Duration) error {
 
 // sample is what a sidecar holds at one moment.
 type sample struct {
-	sockets map[sockets.ID]sockets.TCP
+	sockets map[ID]TCP
 	// blocked is the bytes that wait for a peer to accept them, and unread those that wait for Envoy.
 	blocked, unread uint64
 	// halfClosed is set if a connection has ended in one direction.
@@ -91,14 +85,14 @@ type sample struct {
 
 func (s Sidecar) look(ctx context.Context) (sample, error) {
 	all, err := s.Sockets()
-	found := sample{sockets: map[sockets.ID]sockets.TCP{}}
+	found := sample{sockets: map[ID]TCP{}}
 	for _, c := range all {
-		if c.State == sockets.Listen {
+		if c.State == Listen {
 			continue
 		}
 		found.sockets[c.ID] = c
 		found.unread += c.Unread
-		found.halfClosed = found.halfClosed || c.State == sockets.CloseWait
+		found.halfClosed = found.halfClosed || c.State == CloseWait
 		// If a peer is gone, Envoy's pings stay in the queue, and so does what it wrote before it gave up.
 		if abandoned := c.Retries > maxRetries && (!c.Open || c.Unsent <= maxControl); !abandoned {
 			found.blocked += c.Unsent

@@ -1,6 +1,4 @@
-// Package fileaccess distinguishes a file that cannot be accessed, because of permissions, a full
-// disk or a lock, from a damaged one. Both fail to open, but the remedies for damage lose data.
-package fileaccess
+package files
 
 import (
 	"errors"
