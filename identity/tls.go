@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -48,9 +49,7 @@ func (t TLS) Server(mutual map[string]Authoriser, anonymous ...string) *tls.Conf
 
 func (t TLS) mutualServer(authorise map[string]Authoriser) *tls.Config {
 	c := baseConfig()
-	for alpn := range authorise {
-		c.NextProtos = append(c.NextProtos, alpn)
-	}
+	c.NextProtos = slices.AppendSeq(c.NextProtos, maps.Keys(authorise))
 	slices.Sort(c.NextProtos)
 	c.ClientAuth = tls.RequireAnyClientCert
 	c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.Source.certificate(false) }

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
+	"slices"
 	"sync"
 	"time"
 )
@@ -148,9 +150,7 @@ func (v *Verifier) OnChange(fn func()) (cancel func()) {
 func (v *Verifier) notify() {
 	v.mu.RLock()
 	fns := make([]func(), 0, len(v.watchers))
-	for _, fn := range v.watchers {
-		fns = append(fns, fn)
-	}
+	fns = slices.AppendSeq(fns, maps.Values(v.watchers))
 	v.mu.RUnlock()
 	for _, fn := range fns {
 		fn()

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -128,9 +129,7 @@ func (p *retryingListWatch) relist() {
 	p.round++
 	var open []*watchBody
 	for _, l := range p.resources {
-		for w := range l.watches {
-			open = append(open, w)
-		}
+		open = slices.AppendSeq(open, maps.Keys(l.watches))
 	}
 	p.mu.Unlock()
 	for _, w := range open {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -215,10 +216,7 @@ func (r *Rights) Run(ctx context.Context) {
 
 func (r *Rights) reviewAll(ctx context.Context) {
 	r.mu.Lock()
-	var all []*denied
-	for _, d := range r.denied {
-		all = append(all, d)
-	}
+	all := slices.Collect(maps.Values(r.denied))
 	r.mu.Unlock()
 	for _, d := range all {
 		limited, cancel := context.WithTimeout(ctx, checkTimeout)

@@ -41,9 +41,7 @@ func Diff(previous, desired []catalog.EndpointSet, now time.Time) Changes {
 			c.Upserts = append(c.Upserts, set)
 		}
 	}
-	for key := range published {
-		c.Deletes = append(c.Deletes, key)
-	}
+	c.Deletes = slices.AppendSeq(c.Deletes, maps.Keys(published))
 	slices.SortFunc(c.Upserts, func(a, b catalog.EndpointSet) int { return compareKeys(a.SetKey, b.SetKey) })
 	slices.SortFunc(c.Deletes, compareKeys)
 	return c

@@ -1,6 +1,9 @@
 package catalog
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // places indexes the merged services by region and cluster, so that a cluster's services are
 // found without a full scan.
@@ -72,9 +75,7 @@ func (c *Catalog) Exporting(region string) []string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	out := make([]string, 0, len(c.services.places[region]))
-	for cluster := range c.services.places[region] {
-		out = append(out, cluster)
-	}
+	out = slices.AppendSeq(out, maps.Keys(c.services.places[region]))
 	return out
 }
 

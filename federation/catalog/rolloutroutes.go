@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/federator/federator/internal/policy/traffic"
@@ -44,9 +45,7 @@ func (m *composer) followRollouts(parent *Service, config *traffic.Config, versi
 	if len(divisions) == 0 {
 		return
 	}
-	for t, version := range endpoints {
-		versions[t] = version
-	}
+	maps.Copy(versions, endpoints)
 	divide := func(backends []traffic.Backend) (out []traffic.Backend) {
 		for _, b := range backends {
 			d, divided := divisions[b.Target()]

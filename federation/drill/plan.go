@@ -2,6 +2,7 @@ package drill
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -153,9 +154,7 @@ func newEvaluator(w *World, d catalog.Drill) *evaluator {
 func isolated(c *catalog.Conditions, region string) (outside, inside *catalog.Conditions) {
 	out, in := *c, *c
 	out.Reach = map[string]catalog.Reach{}
-	for name, reach := range c.Reach {
-		out.Reach[name] = reach
-	}
+	maps.Copy(out.Reach, c.Reach)
 	out.Reach[region] = max(out.Reach[region], catalog.ControlPlaneLost)
 	in.Region, in.Isolated = region, true
 	return &out, &in

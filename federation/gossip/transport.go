@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -240,9 +242,7 @@ func (t *transport) Shutdown() error {
 	err := errors.Join(ignoreClosed(t.conn.Close()), ignoreClosed(t.listener.Close()))
 	t.mu.Lock()
 	open := make([]*stream, 0, len(t.open))
-	for s := range t.open {
-		open = append(open, s)
-	}
+	open = slices.AppendSeq(open, maps.Keys(t.open))
 	t.mu.Unlock()
 	for _, s := range open {
 		s.Close()

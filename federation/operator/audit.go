@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/peering/pb"
@@ -31,7 +32,7 @@ func (s *Server) ListAudit(_ context.Context, r *pb.ListAuditRequest) (*pb.ListA
 	case limit == 0:
 		limit = defaultAudit
 	case limit > maxAudit:
-		return nil, invalid("at most %d entries can be requested, found %d; filter by time or actor instead", maxAudit, limit)
+		return nil, apierror.Invalid("at most %d entries can be requested, found %d; filter by time or actor instead", maxAudit, limit)
 	}
 	var entries []state.AuditEntry
 	s.Raft.Read(func(st *state.State) { entries = st.Audit(0) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
 )
@@ -42,7 +43,7 @@ func (s *Server) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer
 		return err
 	}
 	if _, err := s.Raft.Backup(ctx, parts); err != nil {
-		return refused(err)
+		return apierror.Refused(err)
 	}
 	return parts.finish()
 }

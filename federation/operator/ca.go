@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -37,7 +38,7 @@ func (f fixedKeys) Bundle() [][]byte                     { return identity.DER(f
 func (fixedKeys) HandOutOperator(string, [][]byte, bool) {}
 
 func (fixedKeys) Change(context.Context, *pb.ChangeCARequest, string, string) (*pb.ChangeCAResponse, error) {
-	return nil, unmet("NO_ROTATION", "this server was configured without key rotation")
+	return nil, apierror.Unmet("NO_ROTATION", "this server was configured without key rotation")
 }
 
 // CAStatus returns the keys of all certificate authorities, and what their rotations are waiting for.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/peering/pb"
 )
@@ -20,7 +21,7 @@ func (s *Server) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.Endpo
 		return nil, err
 	}
 	if known := s.Known.Regions(); r.GetRegion() != "" && !slices.Contains(known, r.GetRegion()) {
-		return nil, missing("region", r.GetRegion(), known)
+		return nil, apierror.Missing("region", r.GetRegion(), known)
 	}
 	type position struct {
 		healthSources *healthSources

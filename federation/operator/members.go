@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/peering/pb"
 )
@@ -12,7 +13,7 @@ import (
 // Members lists the replicas of all regions, or of one.
 func (s *Server) Members(_ context.Context, r *pb.MembersRequest) (*pb.MembersResponse, error) {
 	if r.GetRegion() != "" && !slices.Contains(s.Known.Regions(), r.GetRegion()) {
-		return nil, missing("region", r.GetRegion(), s.Known.Regions())
+		return nil, apierror.Missing("region", r.GetRegion(), s.Known.Regions())
 	}
 	asked := slices.DeleteFunc(s.observer().Members(s.Raft.Stats()), func(m diagnose.MemberView) bool {
 		return r.GetRegion() != "" && m.Replica.Region != r.GetRegion()

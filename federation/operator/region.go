@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/internal/departure"
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
 	"github.com/federator/federator/peering/rpc"
@@ -24,16 +25,16 @@ func (s *Server) RemoveRegion(ctx context.Context, r *pb.RemoveRegionRequest) (*
 	record := s.registry()[name]
 	switch known := s.Known.Regions(); {
 	case record == nil && !slices.Contains(known, name):
-		return nil, missing("region", name, known)
+		return nil, apierror.Missing("region", name, known)
 	case name == s.Known.Authority():
-		return nil, unmet("AUTHORITY", "region %s is the authority region and cannot be removed, because regions need it to join or be removed; another region must first take over with federator ca takeover", name)
+		return nil, apierror.Unmet("AUTHORITY", "region %s is the authority region and cannot be removed, because regions need it to join or be removed; another region must first take over with federator ca takeover", name)
 	case name == s.Self.Region:
-		return nil, unmet("OWN_REGION", "this replica belongs to region %s; run the command in another region, for example on a replica of %s", name, s.Known.Authority())
+		return nil, apierror.Unmet("OWN_REGION", "this replica belongs to region %s; run the command in another region, for example on a replica of %s", name, s.Known.Authority())
 	case r.GetEpoch() != 0 && record != nil && record.Epoch != r.GetEpoch():
-		return nil, unmet("OTHER_EPOCH", "region %s is now in epoch %d, not %d, because it was created again or recovered; check federator status before you repeat the command", name, record.Epoch, r.GetEpoch())
+		return nil, apierror.Unmet("OTHER_EPOCH", "region %s is now in epoch %d, not %d, because it was created again or recovered; check federator status before you repeat the command", name, record.Epoch, r.GetEpoch())
 	}
 	if !r.GetForce() && s.answeringRegion(name) {
-		return nil, unmet("STILL_ANSWERS", "the replicas of region %s still answer: stop them first, or confirm with --force in most of the other regions. A removed region can return only by joining again", name)
+		return nil, apierror.Unmet("STILL_ANSWERS", "the replicas of region %s still answer: stop them first, or confirm with --force in most of the other regions. A removed region can return only by joining again", name)
 	}
 	removed, err := s.Config.RemoveRegion(ctx, name, s.callers().Actor(ctx), s.callers().Origin(ctx), r.GetForce())
 	if err != nil {
@@ -56,7 +57,7 @@ func (s *Server) answeringRegion(name string) bool {
 // error has no code.
 func externalError(err error) error {
 	if err == nil || rpc.Reason(err) != "" || state.CodeOf(err) != "internal" {
-		return refused(err)
+		return apierror.Refused(err)
 	}
 	return rpc.Error(codes.FailedPrecondition, "REFUSED", err.Error())
 }
@@ -81,7 +82,7 @@ func fingerprint(key []byte) string {
 func (s *Server) RotateKeyring(ctx context.Context, r *pb.RotateKeyringRequest) (*pb.KeyringStatusResponse, error) {
 	for _, region := range r.GetWithout() {
 		if known := s.Known.Regions(); !slices.Contains(known, region) {
-			return nil, missing("region", region, known)
+			return nil, apierror.Missing("region", region, known)
 		}
 	}
 	detail := "begun"

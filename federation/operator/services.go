@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
@@ -14,7 +15,7 @@ import (
 // Services lists the services of all regions, or some of them.
 func (s *Server) Services(_ context.Context, r *pb.ServicesRequest) (*pb.ServicesResponse, error) {
 	if known := s.Known.Regions(); r.GetRegion() != "" && !slices.Contains(known, r.GetRegion()) {
-		return nil, missing("region", r.GetRegion(), known)
+		return nil, apierror.Missing("region", r.GetRegion(), known)
 	}
 	cond := s.Catalog.Conditions()
 	var asked []*catalog.Service

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
 )
@@ -23,7 +24,7 @@ func (s *Server) IssueJWT(ctx context.Context, r *pb.IssueJWTRequest) (*pb.Issue
 	if wired, ok := enroll.ToStatus(err); ok && !errors.Is(err, enroll.ErrUnavailable) {
 		return nil, wired
 	} else if err != nil {
-		return nil, unmet("NO_JWT", "%v", err)
+		return nil, apierror.Unmet("NO_JWT", "%v", err)
 	}
 	return answer, nil
 }
@@ -34,5 +35,5 @@ func (s *Server) GetBundles(ctx context.Context, r *pb.GetBundlesRequest) (*pb.G
 		return s.UnimplementedOperatorServer.GetBundles(ctx, r)
 	}
 	answer, err := s.Workloads.Bundles(r.GetKnown())
-	return answer, refused(err)
+	return answer, apierror.Refused(err)
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/peering/rpc"
 )
 
@@ -28,9 +29,9 @@ func TestRefusalsCrossTheWireWithTheirCode(t *testing.T) {
 		{errors.New("odd"), codes.Internal, "INTERNAL"},
 		{rpc.Error(codes.NotFound, "MINE", "x"), codes.NotFound, "MINE"},
 	} {
-		wants(t, refused(c.err), c.code, c.reason)
+		wants(t, apierror.Refused(c.err), c.code, c.reason)
 	}
-	if refused(nil) != nil {
+	if apierror.Refused(nil) != nil {
 		t.Error("expected nil of nil")
 	}
 	if err := externalError(errors.New("in words")); status.Convert(err).Message() != "in words" || rpc.Reason(err) != "REFUSED" {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/peering/pb"
 )
@@ -56,7 +57,7 @@ func (s *Server) GetXDSConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.
 		return s.UnimplementedOperatorServer.GetXDSConfig(ctx, r)
 	}
 	if r.GetClient() == "" {
-		return nil, invalid("expected an ID, identity, node or address that \"federator xds clients\" lists, found none")
+		return nil, apierror.Invalid("expected an ID, identity, node or address that \"federator xds clients\" lists, found none")
 	}
 	return s.XDS.RegionConfig(ctx, r)
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,7 +80,9 @@ func (m *MarkBallot) apply(c *change) (any, error) {
 	if a := m.Ack; a != nil && !slices.ContainsFunc(b.Acks, func(old catalog.PhaseAck) bool { return old.Phase == a.Phase }) {
 		b.Acks = append(slices.Clone(b.Acks), *a)
 	}
-	b.End = cmp.Or(b.End, m.End)
+	if b.End == nil {
+		b.End = m.End
+	}
 	b.Elapsed = max(b.Elapsed, m.Elapsed)
 	b.Released = b.Released || m.Release
 	if !c.alreadyRecorded(b) {

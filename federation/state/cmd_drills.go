@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -78,7 +77,9 @@ func (s *StartDrill) apply(c *change) (any, error) {
 	}
 	d.Created, d.Begun, d.Ended = c.meta.Time, time.Time{}, time.Time{}
 	d.State, d.Outcome, d.Detail = catalog.DrillPending, "", ""
-	d.Actor = cmp.Or(d.Actor, c.meta.Actor)
+	if d.Actor == "" {
+		d.Actor = c.meta.Actor
+	}
 	if s.Failed != "" {
 		d.State, d.Outcome, d.Detail, d.Ended = catalog.DrillEnded, catalog.OutcomeFailed, s.Failed, c.meta.Time
 		c.writeOwn(drillKey(d.ID), d)

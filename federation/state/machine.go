@@ -8,8 +8,6 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/federator/federator/internal/wait"
 )
 
 // machine adapts a [State] to raft.FSM. It locks the state, notifies subscribers, and halts
@@ -24,7 +22,7 @@ type machine struct {
 	onStep   func(Type, Result)
 	onSave   func(error) // outcome of writing a snapshot
 	halted   error
-	wake     map[chan struct{}]struct{}
+	changes  subscribers
 	applied  chan struct{} // closed and replaced with every index
 
 	configured uint64 // the log index of the newest Raft configuration that was agreed on
@@ -34,7 +32,7 @@ func newMachine(protocol int) *machine {
 	return &machine{
 		state: NewState(), cost: newReplayCost(), protocol: protocol,
 		onHalt: func(error) {}, onStep: func(Type, Result) {}, onSave: func(error) {},
-		wake: map[chan struct{}]struct{}{}, applied: make(chan struct{}),
+		applied: make(chan struct{}),
 	}
 }
 
@@ -58,7 +56,7 @@ func (m *machine) Apply(entry *raft.Log) any {
 	m.cost.add(len(entry.Data))
 	m.advance()
 	if delta != nil || env.Type == TypeSetEpoch {
-		m.signal()
+		m.changes.signal()
 	}
 	m.onStep(env.Type, result)
 	return result
@@ -121,7 +119,7 @@ func (m *machine) Restore(r io.ReadCloser) error {
 	m.state = s
 	m.cost.mark()(math.MaxInt64 - source.N)
 	m.advance()
-	m.signal()
+	m.changes.signal()
 	return nil
 }
 
@@ -129,13 +127,6 @@ func (m *machine) Restore(r io.ReadCloser) error {
 func (m *machine) advance() {
 	close(m.applied)
 	m.applied = make(chan struct{})
-}
-
-// signal wakes every subscriber.
-func (m *machine) signal() {
-	for ch := range m.wake {
-		wait.Wake(ch)
-	}
 }
 
 func (m *machine) read(f func(*State)) {
@@ -148,19 +139,6 @@ func (m *machine) haltedErr() error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.halted
-}
-
-// subscribe returns a channel that holds a value whenever something changed.
-func (m *machine) subscribe() (<-chan struct{}, func()) {
-	ch := make(chan struct{}, 1)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.wake[ch] = struct{}{}
-	return ch, func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		delete(m.wake, ch)
-	}
 }
 
 // saved is the immutable copy that becomes a snapshot on disk.

@@ -22,7 +22,7 @@ type Node struct {
 	stream     *trackedStream
 	diskErrors *diskErrors
 	metrics    *metrics
-	leading    *leadership
+	leading    subscribers
 
 	closing   chan struct{}
 	closeOnce sync.Once
@@ -43,7 +43,7 @@ func Open(opts Options) (*Node, error) {
 	}
 	n := &Node{
 		opts: opts, disk: disk, machine: newMachine(opts.protocol), diskErrors: newDiskErrors(opts.Clock),
-		leading: newLeadership(), closing: make(chan struct{}),
+		closing: make(chan struct{}),
 	}
 	if err := n.start(); err != nil {
 		return nil, errors.Join(err, n.abort())
@@ -192,7 +192,7 @@ func (n *Node) DeltasSince(v catalog.Version) (deltas []catalog.Delta, ok bool) 
 // Subscribe returns a channel that is signalled when exported records may have changed. Read
 // the changes with [Node.DeltasSince]. If that returns false, use [Node.Own] or [Node.Export].
 // Call the returned function to unsubscribe.
-func (n *Node) Subscribe() (<-chan struct{}, func()) { return n.machine.subscribe() }
+func (n *Node) Subscribe() (<-chan struct{}, func()) { return n.machine.changes.subscribe() }
 
 // Leader returns the Raft id of the leader.
 func (n *Node) Leader() (string, bool) {

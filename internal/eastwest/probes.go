@@ -1,7 +1,6 @@
 package eastwest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -187,7 +186,9 @@ func (m *Monitor) rtts(regions ...string) (rtts []time.Duration) {
 			continue
 		}
 		rtt := cond.RTT[region]
-		rtt = cmp.Or(rtt, cond.Distances[cond.Region][region])
+		if rtt == 0 {
+			rtt = cond.Distances[cond.Region][region]
+		}
 		rtts = append(rtts, rtt)
 	}
 	return rtts

@@ -76,7 +76,8 @@ func (e *explanation) addBackends() {
 func (e *explanation) backendGroups() (groups [][]traffic.Backend) {
 	for _, b := range e.rule.Backends {
 		i := slices.IndexFunc(groups, func(g []traffic.Backend) bool {
-			return b.Problem == "" && g[0].Problem == "" && reflect.DeepEqual(traffic.SupportedFilters(e.client, g[0].Filters), traffic.SupportedFilters(e.client, b.Filters))
+			return b.Problem == "" && g[0].Problem == "" &&
+				reflect.DeepEqual(traffic.SupportedFilters(e.client, g[0].Filters), traffic.SupportedFilters(e.client, b.Filters))
 		})
 		if i < 0 {
 			i = len(groups)

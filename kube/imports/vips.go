@@ -2,6 +2,7 @@ package imports
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -62,9 +63,7 @@ func (v *VIPs) Take() []catalog.ServiceName {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	out := make([]catalog.ServiceName, 0, len(v.pending))
-	for name := range v.pending {
-		out = append(out, name)
-	}
+	out = slices.AppendSeq(out, maps.Keys(v.pending))
 	clear(v.pending)
 	return out
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -154,9 +155,7 @@ func (ch *change) then(next *change) *change {
 	if ch == nil || next.replace || next.forget {
 		return next
 	}
-	for k, r := range next.records {
-		ch.records[k] = r
-	}
+	maps.Copy(ch.records, next.records)
 	ch.version = next.version
 	return ch
 }

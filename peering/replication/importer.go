@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -214,9 +215,7 @@ func (im *Importer) link(region string) *link {
 func (im *Importer) Status() []LinkStatus {
 	im.mu.Lock()
 	links := make([]*link, 0, len(im.links))
-	for _, l := range im.links {
-		links = append(links, l)
-	}
+	links = slices.AppendSeq(links, maps.Values(im.links))
 	im.mu.Unlock()
 	out := make([]LinkStatus, len(links))
 	for i, l := range links {

@@ -1,7 +1,6 @@
 package file
 
 import (
-	"cmp"
 	"errors"
 	"hash/maphash"
 	"slices"
@@ -125,7 +124,9 @@ func (c *serviceCache) parseItems(f *splitFile, cluster string, read ReadFile) [
 // the service is not cached, or if its CA file has changed.
 func (c *serviceCache) lookup(key fingerprint, r *reader) *parsedService {
 	service := c.latest[key]
-	service = cmp.Or(service, c.finished[key])
+	if service == nil {
+		service = c.finished[key]
+	}
 	if service == nil {
 		return nil
 	}

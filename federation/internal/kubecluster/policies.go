@@ -3,6 +3,7 @@ package kubecluster
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -59,9 +60,7 @@ func (i Intents) Policies() []*catalog.Object {
 	keep(i.Catalog.Objects())
 	i.Region.Read(func(s *state.State) { keep(s.Objects()) })
 	out := make([]*catalog.Object, 0, len(best))
-	for _, o := range best {
-		out = append(out, o)
-	}
+	out = slices.AppendSeq(out, maps.Values(best))
 	return out
 }
 

@@ -2,6 +2,7 @@ package compile
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -231,9 +232,7 @@ func (r reader) assemble(name traffic.Name, f *frame, old *ingress.Gateway) *ing
 		ClientCertificate: reuse(before.ClientCertificate, f.clientCertificate),
 		Edge:              edgepolicy.Gateway{LoadBalancer: f.edge.LoadBalancer, Default: reuse(before.Edge.Default, f.edge.Default)},
 	}
-	for number := range f.ports {
-		g.PortNumbers = append(g.PortNumbers, number)
-	}
+	g.PortNumbers = slices.AppendSeq(g.PortNumbers, maps.Keys(f.ports))
 	slices.Sort(g.PortNumbers)
 	for _, number := range g.PortNumbers {
 		var previous *ingress.Port

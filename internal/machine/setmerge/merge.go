@@ -1,7 +1,6 @@
 package setmerge
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -63,7 +62,9 @@ func add(set, part *catalog.EndpointSet) error {
 	endpoints := slices.Grow(slices.Clip(set.Endpoints), len(part.Endpoints))
 	for _, e := range part.Endpoints {
 		e.Ports = Overrides(set.Ports, func(i int) uint16 { return e.PortNumber(matched[i]) })
-		e.Origin = cmp.Or(e.Origin, part.Source)
+		if e.Origin == "" {
+			e.Origin = part.Source
+		}
 		if e.Health == catalog.Draining && set.Check != nil {
 			e.Health = catalog.Unhealthy // readers would ignore later health changes of a draining endpoint in a checked set
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -112,9 +113,7 @@ func (r *Runner) follow(ch catalog.Changes, enabled map[catalog.ServiceName]*Sta
 				names = append(names, s.Name)
 			}
 		}
-		for name := range enabled {
-			names = append(names, name)
-		}
+		names = slices.AppendSeq(names, maps.Keys(enabled))
 	}
 	for _, name := range names {
 		if s := r.Catalog.Service(name); s == nil || s.Traffic.ServicePolicy().ErrorFailover == nil {

@@ -127,7 +127,8 @@ func (s *Story) attempt(ctx context.Context, socket string) (*drillReport, error
 // unsafe.
 func refusedAs(err error) error {
 	const unsafeToPlan, unsafeToStart = 3, "the plan of this drill is unsafe"
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && (exit.ExitCode() == unsafeToPlan || strings.Contains(err.Error(), unsafeToStart)) {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	if ok && (exit.ExitCode() == unsafeToPlan || strings.Contains(err.Error(), unsafeToStart)) {
 		return refusal(err.Error())
 	}
 	return err

@@ -1,0 +1,49 @@
+package state
+
+import (
+	"sync"
+
+	"github.com/federator/federator/internal/wait"
+)
+
+// subscribers wakes those who wait for one kind of change. Its zero value is ready to use.
+type subscribers struct {
+	mu   sync.Mutex
+	wake map[chan struct{}]struct{}
+}
+
+// subscribe returns a channel that holds a value after each signal, and a function that ends the subscription.
+func (s *subscribers) subscribe() (<-chan struct{}, func()) {
+	ch := make(chan struct{}, 1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.wake == nil {
+		s.wake = map[chan struct{}]struct{}{}
+	}
+	s.wake[ch] = struct{}{}
+	return ch, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.wake, ch)
+	}
+}
+
+// follow drains Raft's notifications of the leadership until done is closed. Raft blocks otherwise.
+func (s *subscribers) follow(changes <-chan bool, done <-chan struct{}) {
+	for {
+		select {
+		case <-changes:
+			s.signal()
+		case <-done:
+			return
+		}
+	}
+}
+
+func (s *subscribers) signal() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for ch := range s.wake {
+		wait.Wake(ch)
+	}
+}
