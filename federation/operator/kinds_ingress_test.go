@@ -105,4 +105,5 @@ func TestDeletingOneOfTwoTargetsNamesWhatLosesItsProtection(t *testing.T) {
 	w.applyDocuments(cartVersions+publicGateway+routeNamed("api")+routeNamed("pages")+policy, false)
 	expectText(t, "the deletion", w.deleteDocuments(routeNamed("pages")),
 		"edgepolicy/shop/login no longer protects the requests of httproute/shop/pages;")
+	expectText(t, "get", w.listed("EdgePolicy"), "it does not protect one of its targets")
 }

@@ -253,9 +253,13 @@ func (r reporter) reportRestriction(report *Report, key Key, status traffic.Stat
 	report.Reason = cmp.Or(report.Reason, verdict.Reason)
 	ref := policy.Spec.TargetRefs[status.Ref]
 	p := valueOr(r.routes[keyOf(traffic.Kind(ref.Kind), key.Namespace, ref.Name)], route{}).plan
-	if policy.Invalid != "" || p != nil && len(p.placements) > 0 {
+	switch {
+	case policy.Invalid != "" || p != nil && len(p.placements) > 0:
 		report.add(RequestsFail, "the requests of its target get status 500: %s", verdict.Message)
-	} else {
+	case len(policy.Spec.TargetRefs) > 1:
+		report.add(Unprotected, "it does not protect one of its targets, because %s; if that was renamed, its successor may be public",
+			verdict.Message)
+	default:
 		report.add(Unprotected, "it protects nothing, because %s; if that was renamed, its successor may be public", verdict.Message)
 	}
 	return true
