@@ -99,7 +99,8 @@ func (in *inputs) addressesOf(g *ingress.Gateway, envoy Envoy) (own, shared []ne
 }
 
 // examineShared looks at an address of an operator's Gateway that another region publishes too. Nothing says to which
-// region it leads, so this region's Envoys cannot vouch for it. It is unhealthy when it stops answering.
+// region it leads, so this region's Envoys cannot vouch for it. It is unhealthy when it stops answering. One that has
+// turned down every probe is only degraded, because a firewall may do that to the replicas alone.
 func (in *inputs) examineShared(g *ingress.Gateway, e *catalog.Endpoint, host string, published []catalog.Backend) {
 	hasAddress := func(b catalog.Backend) bool {
 		return b.Region != in.region && slices.ContainsFunc(b.Set.Endpoints, func(other catalog.Endpoint) bool { return other.ID == e.ID })
@@ -110,8 +111,11 @@ func (in *inputs) examineShared(g *ingress.Gateway, e *catalog.Endpoint, host st
 		return
 	}
 	if t, ok := publicTarget(e, host); ok && t.protocol != publiczone.TCP { // such a probe would reach a backend
-		if state := in.probed(t); state.hasAnswered && state.failed() {
+		switch state := in.probed(t); {
+		case state.hasAnswered && state.failed():
 			e.Health = catalog.Unhealthy
+		case state.verdict == refused || state.verdict == closed:
+			e.Health = max(e.Health, catalog.Degraded)
 		}
 	}
 }

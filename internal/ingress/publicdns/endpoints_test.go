@@ -96,6 +96,15 @@ func TestTheAddressesOfAGatewayAndTheirHealth(t *testing.T) {
 			},
 			"203.0.113.1 healthy, 203.0.113.2 unhealthy; 203.0.113.2",
 		},
+		"the load balancers of other regions had failed before their first probe": {
+			func(s *scene) {
+				s.gateway.Addresses = []string{"203.0.113.1", "203.0.113.2", "203.0.113.3"}
+				s.probes["203.0.113.1"] = presents(www, false)
+				s.probes["203.0.113.2"] = fails(closed)
+				s.probes["203.0.113.3"] = fails(refused)
+			},
+			"203.0.113.1 healthy, 203.0.113.2 degraded, 203.0.113.3 degraded",
+		},
 		"an Envoy has died while the replicas were down": {
 			func(s *scene) { restarted(s, fails(unreachable)) }, "192.0.2.1 healthy, 192.0.2.9 unhealthy",
 		},
