@@ -35,8 +35,8 @@ const (
 	maxAlarmRedirects = 3
 )
 
-// alarms polls the alarms of running drills.
-type alarms struct {
+// Alarms polls the alarms of running drills, or those of rollouts.
+type Alarms struct {
 	transport *http.Transport
 	// credentials is the path of the file of credentials, or "".
 	credentials string
@@ -54,10 +54,11 @@ type alarms struct {
 	subject string
 }
 
-func newAlarms(log *slog.Logger) *alarms {
-	return &alarms{
+// NewAlarms returns a poller for the subject "drill" or "rollout". credentials is a path, or "". The caller must close it.
+func NewAlarms(log *slog.Logger, subject, credentials string) *Alarms {
+	return &Alarms{
 		every: alarmEvery, timeout: alarmTimeout, log: log, watched: map[string]context.CancelFunc{}, bad: map[string]string{},
-		passing: map[string]map[int]bool{}, subject: "drill",
+		passing: map[string]map[int]bool{}, subject: subject, credentials: credentials,
 		transport: &http.Transport{MaxResponseHeaderBytes: 64 << 10, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute, Proxy: http.ProxyFromEnvironment},
 	}
 }
@@ -69,8 +70,8 @@ func limitRedirects(_ *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// watch polls the alarms of these drills from now on, and stops polling all others.
-func (d *alarms) watch(ctx context.Context, alarms map[string][]catalog.Alarm) {
+// Watch polls the alarms of these drills from now on, and stops polling all others.
+func (d *Alarms) Watch(ctx context.Context, alarms map[string][]catalog.Alarm) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, cancel := range d.watched {
@@ -94,22 +95,34 @@ func (d *alarms) watch(ctx context.Context, alarms map[string][]catalog.Alarm) {
 	}
 }
 
-// failing says which alarm of the drill is failing, "" if none.
-func (d *alarms) failing(drill string) string {
+// Failed says which alarm of the drill is failing, "" if none.
+func (d *Alarms) Failed(drill string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.bad[drill]
 }
 
-// close stops polling, and waits for the goroutines.
-func (d *alarms) close() {
-	d.watch(context.Background(), nil)
+// Passing reports whether the last poll of an alarm succeeded.
+func (d *Alarms) Passing(id string, index int) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.passing[id][index]
+}
+
+// Query returns the single value of a Prometheus query.
+func (d *Alarms) Query(ctx context.Context, prometheus, query string) (float64, error) {
+	return d.fetch(ctx, catalog.Alarm{Prometheus: prometheus, Query: query})
+}
+
+// Close stops polling, and waits for the goroutines.
+func (d *Alarms) Close() {
+	d.Watch(context.Background(), nil)
 	d.work.Wait()
 	d.transport.CloseIdleConnections()
 }
 
 // poll polls one alarm. Once the alarm has failed, the drill stays failed.
-func (d *alarms) poll(ctx context.Context, drill string, index int, a catalog.Alarm) {
+func (d *Alarms) poll(ctx context.Context, drill string, index int, a catalog.Alarm) {
 	failed, blind := 0, 0
 	for {
 		err := d.ask(ctx, a)
@@ -141,7 +154,7 @@ func (d *alarms) poll(ctx context.Context, drill string, index int, a catalog.Al
 }
 
 // ask queries an alarm once and reports why it fails, if it does.
-func (d *alarms) ask(ctx context.Context, a catalog.Alarm) error {
+func (d *Alarms) ask(ctx context.Context, a catalog.Alarm) error {
 	value, err := d.fetch(ctx, a)
 	if err != nil || a.Query == "" {
 		return err
@@ -150,7 +163,7 @@ func (d *alarms) ask(ctx context.Context, a catalog.Alarm) error {
 }
 
 // fetch requests an alarm's URL, or returns the value of its query.
-func (d *alarms) fetch(ctx context.Context, a catalog.Alarm) (float64, error) {
+func (d *Alarms) fetch(ctx context.Context, a catalog.Alarm) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	target := a.URL
@@ -198,7 +211,7 @@ func (d *alarms) fetch(ctx context.Context, a catalog.Alarm) (float64, error) {
 }
 
 // explainStatus returns what to add to a status that is an error.
-func (d *alarms) explainStatus(status int, body []byte, auth *authenticator) string {
+func (d *Alarms) explainStatus(status int, body []byte, auth *authenticator) string {
 	if status == http.StatusUnauthorized || status == http.StatusForbidden {
 		return "; put valid credentials for this URL into " + cmp.Or(d.credentials, "the file of the setting alarmCredentials") + " on every replica"
 	}

@@ -19,10 +19,10 @@ func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)
 
 // patientAlarms looks at alarms that answer, on a machine that may stand still
 // meanwhile.
-func patientAlarms(t *testing.T) *alarms {
-	d := newAlarms(quiet())
+func patientAlarms(t *testing.T) *Alarms {
+	d := NewAlarms(quiet(), "drill", "")
 	d.timeout = patience
-	t.Cleanup(d.close)
+	t.Cleanup(d.Close)
 	return d
 }
 
@@ -86,8 +86,8 @@ func TestAURLMustAnswerWell(t *testing.T) {
 	s := httptest.NewServer(mux)
 	defer s.Close()
 	d := patientAlarms(t)
-	short := newAlarms(quiet())
-	defer short.close()
+	short := NewAlarms(quiet(), "drill", "")
+	defer short.Close()
 	short.timeout = 100 * time.Millisecond
 	for path, want := range map[string]string{"/ok": "", "/once": "", "/bad": "found 500", "/round": "redirects", "/slow": "deadline"} {
 		asked := d
@@ -116,18 +116,18 @@ func TestAnAlarmFailsADrillAfterThreeFailuresInARow(t *testing.T) {
 	d := patientAlarms(t)
 	d.every = time.Millisecond
 	alarms := map[string][]catalog.Alarm{"d": {{Name: "health", URL: s.URL}}}
-	d.watch(t.Context(), alarms)
+	d.Watch(t.Context(), alarms)
 	await.True(t, patience, "it was asked often", func() bool { return asked.Load() > 30 })
-	if why := d.failing("d"); why != "" {
+	if why := d.Failed("d"); why != "" {
 		t.Fatalf("single failures ended it: %s", why)
 	}
 	dead.Store(true)
 	await.True(t, patience, "the alarm fails", func() bool {
-		d.watch(t.Context(), alarms)
-		return strings.Contains(d.failing("d"), "alarm health: expected a status from 200 to 299, found 503")
+		d.Watch(t.Context(), alarms)
+		return strings.Contains(d.Failed("d"), "alarm health: expected a status from 200 to 299, found 503")
 	})
-	d.watch(t.Context(), nil)
-	if d.failing("d") != "" {
+	d.Watch(t.Context(), nil)
+	if d.Failed("d") != "" {
 		t.Error("a drill that is over still fails")
 	}
 }

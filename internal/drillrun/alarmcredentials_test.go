@@ -32,7 +32,7 @@ func queryAt(prometheus string) catalog.Alarm {
 }
 
 // withCredentials returns a poller whose directory has files with these names and contents.
-func withCredentials(t *testing.T, content map[string]string) *alarms {
+func withCredentials(t *testing.T, content map[string]string) *Alarms {
 	dir := t.TempDir()
 	for name, text := range content {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {

@@ -79,19 +79,31 @@ type Runner struct {
 	AlarmCredentials string
 }
 
+// Feature returns what a replica runs for drills. guard makes a task wait while the clock is in doubt.
+func (r *Runner) Feature(guard func(func(context.Context) error) func(context.Context) error) feature.Feature {
+	return feature.Feature{
+		Run:  []func(context.Context) error{r.Follow},
+		Lead: r.Lead,
+		Tasks: []feature.Task{
+			{Name: "start scheduled drills", Every: ScheduleEvery, Do: guard(r.KeepSchedules)},
+			{Name: "collect the samples of drills", Every: ScheduleEvery, Do: guard(r.CollectSamples)},
+			{Name: "delete old drills", Every: RetireEvery, Do: guard(r.RetireDrills)},
+		},
+	}
+}
+
 // leader does a leader's part in the drills of the federation.
 type leader struct {
 	r      *Runner
 	seen   map[string]time.Time // since when each drill is known
-	alarms *alarms
+	alarms *Alarms
 }
 
 // Lead runs the leader's part until ctx ends. It acts on every change, and also every guardEvery, because
 // some failures cause no change in the catalog.
 func (r *Runner) Lead(ctx context.Context) {
-	c := &leader{r: r, seen: map[string]time.Time{}, alarms: newAlarms(r.Log)}
-	c.alarms.credentials = r.AlarmCredentials
-	defer c.alarms.close()
+	c := &leader{r: r, seen: map[string]time.Time{}, alarms: NewAlarms(r.Log, "drill", r.AlarmCredentials)}
+	defer c.alarms.Close()
 	watch := r.Catalog.Watch()
 	defer watch.Close()
 	feature.Loop(ctx, feature.ErrorLog{}, func(ctx context.Context) (feature.Next, error) {
@@ -107,13 +119,13 @@ func (c *leader) step(ctx context.Context) {
 	}
 	if len(c.r.Catalog.Drills()) == 0 {
 		clear(c.seen)
-		c.alarms.watch(ctx, nil)
+		c.alarms.Watch(ctx, nil)
 		return
 	}
 	w := c.r.World(time.Now())
 	c.note(w)
-	c.alarms.watch(ctx, w.alarming())
-	w.failing = c.alarms.failing
+	c.alarms.Watch(ctx, w.alarming())
+	w.failing = c.alarms.Failed
 	for _, a := range w.decide() {
 		c.act(ctx, a)
 	}
@@ -201,7 +213,7 @@ func (r *Runner) World(now time.Time) *world {
 		isolated: cond.Isolated || cond.CutOff != "", evacuations: slices.Sorted(maps.Keys(cond.Evacuations)),
 		judge:   r.Judge,
 		failing: func(string) string { return "" },
-		blocked: func(name string) bool { return blockedNow(r.Catalog.Schedules(), name, now) },
+		blocked: func(name string) bool { return blocked(r.Catalog.Schedules()[name], now) },
 	}
 	slices.Sort(w.Members)
 	for _, region := range w.Members {

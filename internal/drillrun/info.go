@@ -93,11 +93,7 @@ func ballot(b *catalog.Ballot) *pb.DrillBallot {
 
 // ignoredServices returns the services for which the safety rules ignore a drill, keyed by the reason.
 func ignoredServices(facts *feature.Facts, id string) map[string][]string {
-	acts := false
-	for _, d := range facts.Conditions.Drills {
-		acts = acts || d.ID == id
-	}
-	if !acts {
+	if !slices.ContainsFunc(facts.Conditions.Drills, func(d catalog.DrillInForce) bool { return d.ID == id }) {
 		return nil
 	}
 	out := map[string][]string{}
@@ -112,18 +108,16 @@ func ignoredServices(facts *feature.Facts, id string) map[string][]string {
 // describeIgnored lists the services for which a drill is ignored, with the reasons.
 func describeIgnored(spared map[string][]string) string {
 	var parts []string
-	n := 0
 	for _, why := range slices.Sorted(maps.Keys(spared)) {
 		slices.Sort(spared[why])
-		n += len(spared[why])
 		for _, name := range spared[why] {
 			parts = append(parts, fmt.Sprintf("%s (it %s)", name, why))
 		}
 	}
-	if n == 0 {
+	if len(parts) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("for %d service(s): %s", n, strings.Join(brief.Most(parts, 5), "; "))
+	return fmt.Sprintf("for %d service(s): %s", len(parts), strings.Join(brief.Most(parts, 5), "; "))
 }
 
 // policiesByGate returns the policies that name each gate.
@@ -173,8 +167,7 @@ func nextDue(sc catalog.Schedule, now time.Time) time.Time {
 	for range 36 {
 		for _, at := range times {
 			due := day.Add(at)
-			blocked := slices.ContainsFunc(sc.Blocked, func(w catalog.Window) bool { return w.Contains(due) })
-			if due.After(now) && catalog.OnDay(sc.Days, due) && !blocked {
+			if due.After(now) && catalog.OnDay(sc.Days, due) && !blocked(sc, due) {
 				return due
 			}
 		}

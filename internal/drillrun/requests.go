@@ -90,15 +90,12 @@ func (r *Runner) MeasuredTraffic() drill.Traffic {
 
 func measuredTraffic(load *loadreport.Store) drill.Traffic {
 	rates := drill.Traffic{}
-	add := func(k loadreport.Key, perSecond float64) {
-		if rates[k.Service] == nil {
-			rates[k.Service] = map[string]float64{}
-		}
-		rates[k.Service][k.ClientRegion] += perSecond
-	}
 	for _, summary := range append(load.Summaries(), load.Summarize("")) {
 		for _, row := range summary.Rows {
-			add(row.Key, summary.PerSecond(row.Total.Requests))
+			if rates[row.Key.Service] == nil {
+				rates[row.Key.Service] = map[string]float64{}
+			}
+			rates[row.Key.Service][row.Key.ClientRegion] += summary.PerSecond(row.Total.Requests)
 		}
 	}
 	return rates

@@ -50,12 +50,6 @@ func blocked(s catalog.Schedule, t time.Time) bool {
 	return slices.ContainsFunc(s.Blocked, func(w catalog.Window) bool { return w.Contains(t) })
 }
 
-// blockedNow reports whether the named schedule forbids a drill now.
-func blockedNow(all map[string]catalog.Schedule, name string, now time.Time) bool {
-	s, ok := all[name]
-	return ok && blocked(s, now)
-}
-
 // lastDue is when the newest drill of the schedule was due, by its id.
 func lastDue(name string, drills []catalog.DrillView) (last time.Time) {
 	for i := range drills {

@@ -1,6 +1,7 @@
 package drillrun
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -21,9 +22,7 @@ func (s *Service) ApplySchedule(ctx context.Context, r *pb.ApplyScheduleRequest)
 		return nil, err
 	}
 	next = next.Canonical()
-	if next.Region == "" {
-		next.Region = s.Self.Region
-	}
+	next.Region = cmp.Or(next.Region, s.Self.Region)
 	if err := catalog.ValidateSchedule(r.GetName(), next); err != nil {
 		return nil, apierror.Invalid("schedule %s: %v", r.GetName(), err)
 	}

@@ -25,7 +25,7 @@ const judgeEvery = 250 * time.Millisecond
 // leader holds what the region's leader remembers between decisions.
 type leader struct {
 	*Runner
-	alarms    drillrun.RolloutAlarms
+	alarms    *drillrun.Alarms
 	latencies *latencies
 	// silences has an entry for each open rollout that has begun its steps.
 	silences map[string]*silence
@@ -35,7 +35,7 @@ type leader struct {
 
 // Lead runs the leader's part until ctx ends.
 func (r *Runner) Lead(ctx context.Context) {
-	l := &leader{Runner: r, alarms: drillrun.NewRolloutAlarms(r.Log).WithCredentials(r.AlarmCredentials), silences: map[string]*silence{}}
+	l := &leader{Runner: r, alarms: drillrun.NewAlarms(r.Log, "rollout", r.AlarmCredentials), silences: map[string]*silence{}}
 	defer l.alarms.Close()
 	l.latencies = newLatencies(l.alarms.Query, r.self())
 	defer l.latencies.close()
