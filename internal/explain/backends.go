@@ -32,14 +32,6 @@ func resolvedSplit(res *locality.Resolution) *pb.ResolvedSplit {
 	return out
 }
 
-// versionOf returns the backend that a locality belongs to, or nil if that is the service itself.
-func versionOf(l *locality.Locality) *string {
-	if l.Version == nil {
-		return nil
-	}
-	return new(l.Version.Service.String())
-}
-
 // addSplitSources names the objects that define the splits for a client. split may be nil.
 func addSplitSources(split *pb.ResolvedSplit, in locality.Input) {
 	for _, port := range in.Service.Ports {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc/codes"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/routespb"
@@ -19,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/rpc"
 )
 
 // podCall follows one call from a pod of this replica's cluster to an address.
@@ -82,7 +85,8 @@ func (s *Explainer) newPodCall(ctx context.Context, r *routespb.ExplainCallReque
 	pod := c.directory.Pod(c.from.Namespace, c.from.Name)
 	described, exists := cluster.Describe(ctx, c.from)
 	if pod == nil && !exists {
-		return nil, errNoPod(r.GetPod(), s.Self.Cluster)
+		return nil, rpc.Error(codes.NotFound, "NOT_FOUND", fmt.Sprintf("found no pod %s in cluster %s; check its name, "+
+			"or pass --context with the pod's cluster; for a call from a machine, pass its identity and --machine", r.GetPod(), s.Self.Cluster))
 	}
 	if gateway := s.gatewayRunningAs(c.from.Namespace, described.Account); pod == nil && gateway != nil {
 		return nil, apierror.Unmet("GATEWAY_POD", "pod %s is an Envoy of Gateway %s, which calls only the backends of its routes; "+

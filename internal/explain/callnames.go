@@ -16,11 +16,6 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-func errNoPod(pod, cluster string) error {
-	return rpc.Error(codes.NotFound, "NOT_FOUND", fmt.Sprintf("found no pod %s in cluster %s; check its name, "+
-		"or pass --context with the pod's cluster; for a call from a machine, pass its identity and --machine", pod, cluster))
-}
-
 func splitDestination(written string) (host string, port uint16, err error) {
 	host, text, _ := net.SplitHostPort(written) // after an error, there is no number
 	number, err := strconv.ParseUint(text, 10, 16)

@@ -11,12 +11,6 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// directOnly returns the input for a client that cannot use gateways.
-func directOnly(in locality.Input) locality.Input {
-	in.DirectOnly = true
-	return in
-}
-
 // addLanes adds the lanes of the endpoints in other networks. out has the priorities of res.
 func addLanes(out *pb.ResolveResponse, res *locality.Resolution, service *catalog.Service) {
 	for i, p := range res.Priorities {

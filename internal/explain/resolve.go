@@ -39,7 +39,9 @@ func (s *Explainer) Resolve(r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
 	mtls := cond.MTLS[service.Name.String()]
 	res := shown // for address records
 	if cond.Topology.Separate() {
-		res = locality.Resolve(directOnly(in))
+		direct := in
+		direct.DirectOnly = true
+		res = locality.Resolve(direct)
 	}
 	if r.GetPort() != "" {
 		port, err := dialledPort(service, mtls, r.GetPort())
@@ -251,7 +253,10 @@ func resolvedLocality(p *locality.Priority, l *locality.Locality, distances map[
 	}
 	out := &pb.ResolvedLocality{
 		Region: l.Region, Zone: l.Zone, Weight: l.Configured, ShareBp: l.Weight / (locality.Unit / 10_000),
-		Reason: reason, Version: versionOf(l),
+		Reason: reason,
+	}
+	if l.Version != nil {
+		out.Version = new(l.Version.Service.String())
 	}
 	if rtt := distances[l.Region]; rtt != 0 {
 		out.Rtt = durationpb.New(rtt)
