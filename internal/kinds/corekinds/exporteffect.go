@@ -1,6 +1,7 @@
 package corekinds
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,10 +30,7 @@ func (s ExportRules) exports() []export {
 		return true
 	})
 	slices.SortFunc(out, func(a, b export) int {
-		if n := a.Service.Compare(b.Service); n != 0 {
-			return n
-		}
-		return strings.Compare(a.Cluster, b.Cluster)
+		return cmp.Or(a.Service.Compare(b.Service), strings.Compare(a.Cluster, b.Cluster))
 	})
 	return out
 }

@@ -2,7 +2,6 @@ package corekinds
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -256,10 +255,7 @@ func batches(sets []catalog.EndpointSet) [][]catalog.EndpointSet {
 	var out [][]catalog.EndpointSet
 	from, size := 0, 0
 	for i := range sets {
-		b, err := json.Marshal(&sets[i])
-		if err != nil {
-			b = nil // proposing the command reports the error
-		}
+		b := objectapi.EncodeSpec(&sets[i]) // proposing the command reports an error
 		if i > from && (i-from >= maxSetsAtOnce || size+len(b) > maxBytesAtOnce) {
 			out = append(out, sets[from:i])
 			from, size = i, 0

@@ -251,10 +251,6 @@ func (b changeBatch) current(s *Store) (out Stored) {
 	return out
 }
 
-func (b changeBatch) index(s *Store, from Stored) map[ID]Listed {
-	return indexObjects(b.handler.List(s, b.kind, from))
-}
-
 func indexObjects(all []Listed) map[ID]Listed {
 	out := make(map[ID]Listed, len(all))
 	for _, l := range all {

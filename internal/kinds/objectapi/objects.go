@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -181,4 +183,20 @@ func ActionOf[T any](s *Store, key catalog.ObjectKey, next T) (action string, ol
 		return "changed", old
 	}
 	return "unchanged", old
+}
+
+// StrictJSON reads one JSON value without unknown fields.
+func StrictJSON(what string, spec []byte, into any) error {
+	if len(spec) == 0 || len(spec) > catalog.MaxSpec {
+		return apierror.Invalid("%s: expected 1 to %d bytes of JSON, found %d", what, catalog.MaxSpec, len(spec))
+	}
+	dec := json.NewDecoder(bytes.NewReader(spec))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(into); err != nil {
+		return apierror.Invalid("%s: %v", what, err)
+	}
+	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+		return apierror.Invalid("%s: expected one JSON value, found more data after it", what)
+	}
+	return nil
 }

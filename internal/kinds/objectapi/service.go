@@ -224,7 +224,8 @@ func (o *Service) planApply(
 		return err
 	}
 	unchanged := map[catalog.ObjectKey]bool{}
-	current, planned := b.index(o.Store(), b.current(o.Store())), b.index(o.Store(), recorded.written)
+	current := indexObjects(b.handler.List(o.Store(), b.kind, b.current(o.Store())))
+	planned := indexObjects(b.handler.List(o.Store(), b.kind, recorded.written))
 	for _, c := range b.changes {
 		old, exists := current[c.id()]
 		next, written := planned[c.id()]

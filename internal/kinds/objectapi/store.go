@@ -89,6 +89,16 @@ func (s *Store) About() (about state.About) {
 	return about
 }
 
+// Replicas returns the replicas of this region, including this one, from the Raft state.
+func (s *Store) Replicas() (out []catalog.Replica) {
+	s.Raft.Read(func(st *state.State) {
+		for _, r := range st.Replicas() {
+			out = append(out, *r)
+		}
+	})
+	return out
+}
+
 // AwaitFounding waits until the region exists, so that a command right after the start does not fail
 // while the region is being created.
 func (s *Store) AwaitFounding(ctx context.Context) {
