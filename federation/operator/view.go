@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"context"
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
@@ -9,6 +10,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/kinds/corekinds"
 	"github.com/federator/federator/internal/region/limits"
 	"github.com/federator/federator/peering/pb"
@@ -88,4 +90,19 @@ func (s *Server) registry() map[string]*catalog.Region {
 		out[region.Name] = region
 	}
 	return out
+}
+
+// Status returns the state of the federation as this replica sees it.
+func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
+	var result *health.Result
+	if s.Health != nil {
+		result = s.Health.Current(ctx) // this may wait briefly, so it precedes the snapshot
+	}
+	v := s.snapshot()
+	out := v.Status()
+	out.Build = version(v.CommonProtocol)
+	if result != nil {
+		result.WriteStatus(out)
+	}
+	return out, nil
 }
