@@ -1,6 +1,8 @@
 package federation
 
 import (
+	"cmp"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/datadir"
 	"github.com/federator/federator/internal/region/membership"
@@ -20,14 +22,10 @@ import (
 
 // of returns the replica with the addresses that are set in this Advertise.
 func (a Advertise) of(moved catalog.Replica) catalog.Replica {
-	for _, field := range []struct {
-		of  *string
-		now string
-	}{{&moved.PeerAddress, a.Peer}, {&moved.GossipAddress, a.Gossip}, {&moved.DNSAddress, a.DNS}, {&moved.Zone, a.Zone}} {
-		if field.now != "" {
-			*field.of = field.now
-		}
-	}
+	moved.PeerAddress = cmp.Or(a.Peer, moved.PeerAddress)
+	moved.GossipAddress = cmp.Or(a.Gossip, moved.GossipAddress)
+	moved.DNSAddress = cmp.Or(a.DNS, moved.DNSAddress)
+	moved.Zone = cmp.Or(a.Zone, moved.Zone)
 	return moved
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/internal/clock"
+	"github.com/federator/federator/identity"
 )
 
 // openClock compares the machine's clock with those that heartbeats report, once gossip is open.
@@ -19,4 +20,12 @@ func (r *Replica) openClock() {
 		}
 		return peers
 	})
+}
+
+// clockSkew returns how far another replica's clock is ahead. It uses heartbeats, which need no certificate.
+func (r *Replica) clockSkew(id identity.ID) (skew time.Duration, measured bool) {
+	if g := r.clocks.Load(); g != nil {
+		skew, measured = g.Skew()[id.Region+"/"+id.Name]
+	}
+	return skew, measured
 }

@@ -92,3 +92,7 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	r.certs.Open(r.metrics)
 	return r.metrics.Register(r.rotator.Metrics())
 }
+
+func (r *Replica) tls() identity.TLS {
+	return identity.TLS{Source: r.keys.Source, Verifier: r.verifier, Now: time.Now, Skew: r.clockSkew}
+}

@@ -31,6 +31,7 @@ import (
 	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/machine/hostendpoints"
+	"github.com/federator/federator/internal/machine/leases"
 	"github.com/federator/federator/internal/machine/lookup"
 	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/xds"
@@ -305,4 +306,33 @@ func (r *Replica) openListeners(ctx context.Context) (err error) {
 		r.drills.Sampler = drillrun.NewSampler(append(servers, r.dns), r.catalog, r.load.Store)
 	}
 	return err
+}
+
+// protocols returns the protocols of the peer port, and who may use each.
+func (r *Replica) protocols() map[string]identity.Authoriser {
+	td := r.info.TrustDomain
+	return map[string]identity.Authoriser{
+		port.Raft:   identity.AllowRegion(td, r.info.Replica.Region),
+		port.Gossip: identity.AllowReplica(td),
+		port.GRPC:   identity.AllowAny(identity.AllowReplica(td), identity.AllowOperator(td)),
+	}
+}
+
+// openLeases adds the machines that register themselves to the sources of a publisher.
+func (r *Replica) openLeases(c *publisher.Config, once func(context.Context, probe.Target) error) error {
+	r.leases = leases.New(leases.Config{
+		Self:      r.info.Replica,
+		Catalog:   r.catalog,
+		Tokens:    r.workloads,
+		Owner:     func() string { return r.publisher.Owner() },
+		Upgraded:  func() bool { return r.region.Understands(state.MachineProtocol) },
+		HasLeader: c.HaveLeader,
+		CatchUp:   r.follower.catchUp,
+		Probe:     once,
+		TTL:       time.Duration(*r.cfg.DNS.TTL),
+		Log:       r.log,
+	})
+	c.Machines = r.leases
+	c.MergeKubernetes = r.cfg.Kubernetes.MergeWithServicesFile
+	return r.metrics.Register(r.leases.Collector())
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/internal/sidecar/webhook"
 )
 
@@ -37,4 +38,17 @@ func (r *Replica) injection() feature.Feature {
 		return server.Serve(ctx, l)
 	}
 	return feature.Feature{Run: []func(context.Context) error{serve, server.Follow}}
+}
+
+// plaintextSurveyor connects "federator mtls require" to the reports that sidecars send to the xDS port.
+func (r *Replica) plaintextSurveyor() *strictmtls.Surveyor {
+	s := &strictmtls.Surveyor{Members: r.members, Catalog: r.catalog, Connect: r.peers.Client, Log: &r.xds.Plaintext.Table}
+	if r.xds.Local != nil {
+		s.Cluster = &strictmtls.Cluster{
+			Directory: r.xds.Local,
+			Namespace: r.names.namespace,
+			Describe:  r.kube.DescribePod,
+		}
+	}
+	return s
 }

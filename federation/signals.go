@@ -1,0 +1,64 @@
+package federation
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/internal/diagnose"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/signals/loadreport"
+	"github.com/federator/federator/internal/signals/taprelay"
+)
+
+// taps serves "federator tap". meta names the caller for the audit log.
+func (r *Replica) taps(meta func(context.Context) state.Meta) feature.Feature {
+	audit := func(ctx context.Context, target, detail string) error {
+		_, err := r.region.Propose(ctx, meta(ctx), &state.Audit{Action: "tap", Target: target, Detail: detail})
+		return apierror.Refused(err)
+	}
+	server := &taprelay.Server{
+		Self:     r.info.Replica,
+		Replicas: r.members.All,
+		Connect:  r.peers.Client,
+		Trusts:   r.catalog.Trusts,
+		Audit:    audit,
+		Local:    r.xds.Taps.Watch,
+	}
+	return server.Feature()
+}
+
+// serviceNames tells "top" which services clients can call.
+type serviceNames struct{ r *Replica }
+
+func (n serviceNames) Exists(name catalog.ServiceName) bool {
+	if local := n.r.kube.Directory(); local != nil && local.Service(name, "") != nil {
+		return true
+	}
+	return n.r.catalog.Service(name) != nil || slices.ContainsFunc(n.r.external.Statuses(), func(s external.Status) bool {
+		return s.Origin.Namespace == name.Namespace && s.Origin.Name == name.Name
+	})
+}
+
+func (n serviceNames) Federated() (names []string) {
+	for _, s := range n.r.catalog.Services() {
+		names = append(names, s.Name.String())
+	}
+	return names
+}
+
+func (n serviceNames) RoutedTo(backend catalog.ServiceName) []catalog.ServiceName {
+	return n.r.catalog.RoutedTo(backend)
+}
+
+// recentCalls says who has called which service, according to the region's load reports.
+func (r *Replica) recentCalls() []diagnose.Call {
+	rows := r.load.Store.Read(loadreport.Last(catalog.ServiceName{}, loadreport.Retention)).Rows
+	return slices.Collect(maps.Keys(loadreport.GroupBy(rows, func(k loadreport.Key) diagnose.Call {
+		return diagnose.Call{Caller: k.Caller, Service: k.Service, Cluster: k.Cluster}
+	})))
+}
