@@ -1,6 +1,7 @@
 package addresses
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -61,4 +62,13 @@ func heldAt(address string, err error) netip.AddrPort {
 	}
 	at, _ := netip.ParseAddrPort(address)
 	return at
+}
+
+// Refuses reports whether a host answers that nothing listens at a TCP address. A timeout or a missing route is no such answer.
+func Refuses(ctx context.Context, address string) bool {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
 }

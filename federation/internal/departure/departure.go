@@ -75,7 +75,7 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 		}
 	}
 	dismissed := time.Now().Add(dismissal)
-	if self && s.removableWithoutVote(leaver) {
+	if self && !s.isNeeded(leaver) {
 		s.MarkLeft() // before waiting, because the process may be killed
 	}
 	if len(replicas) > 1 || removed { // otherwise no replica is left to remove it
@@ -105,9 +105,6 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 func (s *Service) answers(r catalog.Replica) bool {
 	return r.Name == s.Self.Name || s.Alive(r.Name)
 }
-
-// isNeeded reports whether the region would lose its quorum with a replica.
-func (s *Service) isNeeded(leaver catalog.Replica) bool { return !s.removableWithoutVote(leaver) }
 
 // handOver announces a replica's departure, and waits until the region can do without it. That must precede the deletion of
 // its record, because the other replicas neither find nor trust a leader without one.
@@ -198,10 +195,10 @@ func (s *Service) remove(ctx context.Context, r *pb.LeaveRequest, leaver catalog
 	return warnings, err
 }
 
-// removableWithoutVote reports whether the other voters can remove this replica from Raft without its vote. If they
-// cannot, the replica must be able to start again with its disk until they have done so. Voters that
+// isNeeded reports whether the other voters need this replica's vote to remove it from Raft. If they
+// do, the replica must be able to start again with its disk until they have done so. Voters that
 // are also leaving are not counted.
-func (s *Service) removableWithoutVote(leaver catalog.Replica) bool {
+func (s *Service) isNeeded(leaver catalog.Replica) bool {
 	staying := map[string]bool{}
 	for _, c := range s.Replicas() {
 		staying[c.RaftID()] = true
@@ -218,7 +215,7 @@ func (s *Service) removableWithoutVote(leaver catalog.Replica) bool {
 		}
 		voters++
 	}
-	return !votes || others > voters/2
+	return votes && others <= voters/2
 }
 
 // rekey starts replacing the keys that a compromised replica knew, and returns what is left for the

@@ -69,13 +69,13 @@ func (i Intents) StartDrill(ctx context.Context, d catalog.Drill) error {
 		return &intents.Refusal{Reason: v1alpha1.ReasonUnsafe, Message: "its plan is unsafe: " + strings.Join(unsafe[:min(len(unsafe), maxFindings)], "; ")}
 	}
 	err := i.Runner.Propose(ctx, &state.StartDrill{Drill: d})
-	if errors.Is(err, state.ErrConflict) && !i.has(key) {
-		return &intents.Refusal{Reason: v1alpha1.ReasonTaken, Message: err.Error()}
+	if !errors.Is(err, state.ErrConflict) {
+		return err
 	}
-	if errors.Is(err, state.ErrConflict) {
+	if i.has(key) {
 		return nil
 	}
-	return err
+	return &intents.Refusal{Reason: v1alpha1.ReasonTaken, Message: err.Error()}
 }
 
 // has reports whether the region's state has an object that is not deleted.

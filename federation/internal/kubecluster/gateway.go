@@ -1,7 +1,6 @@
 package kubecluster
 
 import (
-	"cmp"
 	"net"
 	"slices"
 	"strconv"
@@ -25,7 +24,7 @@ func (k *Cluster) GatewayBalancer() (addresses []string, known bool) {
 	if !services.Informer().HasSynced() {
 		return nil, false
 	}
-	service, err := services.Lister().Services(cmp.Or(k.Namespace, DefaultNamespace)).Get(gatewayService)
+	service, err := services.Lister().Services(k.Namespace).Get(gatewayService)
 	if err != nil { // a cache fails only if the Service does not exist
 		return nil, true
 	}

@@ -1,7 +1,6 @@
 package kubecluster
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"strconv"
@@ -21,7 +20,7 @@ func (k *Cluster) openIngress(api *objectsync.ClusterAPI) (err error) {
 	k.report = &secretreport.Client{
 		Address:    k.controllerAddress,
 		TLS:        k.TLS,
-		Controller: identity.WorkloadID(k.Members.TrustDomain, cmp.Or(k.Namespace, DefaultNamespace), ingress.ComponentName),
+		Controller: identity.WorkloadID(k.Members.TrustDomain, k.Namespace, ingress.ComponentName),
 		Region:     k.self.Region,
 		TokenFile:  ingress.TokenFile,
 		Receive:    func(r secretreport.Report) { k.gateways.Receive(r) },
@@ -35,10 +34,9 @@ func (k *Cluster) openIngress(api *objectsync.ClusterAPI) (err error) {
 }
 
 func (k *Cluster) controllerAddress() (string, error) {
-	namespace := cmp.Or(k.Namespace, DefaultNamespace)
-	service, err := k.API.CoreInformers.Core().V1().Services().Lister().Services(namespace).Get(ingress.ComponentName)
+	service, err := k.API.CoreInformers.Core().V1().Services().Lister().Services(k.Namespace).Get(ingress.ComponentName)
 	if err != nil {
-		return "", fmt.Errorf("find the Service %s/%s: %w", namespace, ingress.ComponentName, err)
+		return "", fmt.Errorf("find the Service %s/%s: %w", k.Namespace, ingress.ComponentName, err)
 	}
 	return net.JoinHostPort(service.Spec.ClusterIP, strconv.Itoa(ingress.ReportPort)), nil
 }

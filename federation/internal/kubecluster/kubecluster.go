@@ -107,6 +107,7 @@ type Config struct {
 
 // Open prepares the readers and writers for the local cluster. The API server does not have to be reachable.
 func Open(c Config) (*Cluster, error) {
+	c.Namespace = cmp.Or(c.Namespace, DefaultNamespace)
 	k := &Cluster{Config: c, self: c.Members.Self, notices: make(chan kubeimports.Notice)}
 	config, err := kube.Connect(c.Access, k.self.Build)
 	if err != nil {
@@ -151,7 +152,7 @@ func Open(c Config) (*Cluster, error) {
 	}
 	k.Writer, err = kubeimports.New(kubeimports.Config{
 		Kube: k.API, Catalog: c.Catalog, Cluster: k.self.Cluster, Region: k.self.Region, Replica: k.self.Name,
-		Namespace: cmp.Or(c.Namespace, DefaultNamespace), Federation: k.Foundation,
+		Namespace: c.Namespace, Federation: k.Foundation,
 		Removed: func(region string) bool { return c.Members.Removed(region, 0) },
 		Zones:   k.countedZones,
 		May:     c.Region.MayWrite,

@@ -101,6 +101,5 @@ func (i Intents) adopt(ctx context.Context, key catalog.ObjectKey, seen catalog.
 	if at < 0 {
 		return nil // it is another by now; the command says so
 	}
-	_, err := i.Region.Propose(ctx, i.Region.Meta(), &state.MergeObjects{Objects: []catalog.Object{*objects[at]}})
-	return err
+	return i.Region.Write(ctx, &state.MergeObjects{Objects: []catalog.Object{*objects[at]}})
 }

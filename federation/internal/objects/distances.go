@@ -30,7 +30,7 @@ func (d *Reconciler) PublishDistances() func(context.Context) error {
 			if err != nil {
 				return err
 			}
-			if _, err := d.Region.Propose(ctx, d.Region.Meta(), &state.PutObject{ObjectKey: key, Spec: spec}); err != nil {
+			if err := d.Region.Write(ctx, &state.PutObject{ObjectKey: key, Spec: spec}); err != nil {
 				return err
 			}
 			filter = reachability.DistanceFilter{}
@@ -72,7 +72,7 @@ func (d *Reconciler) ForgetDistances(ctx context.Context) error {
 		}
 	})
 	for _, key := range gone {
-		if _, err := d.Region.Propose(ctx, d.Region.Meta(), &state.PutObject{ObjectKey: key, Deleted: true}); err != nil {
+		if err := d.Region.Write(ctx, &state.PutObject{ObjectKey: key, Deleted: true}); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/wait"
@@ -87,4 +88,22 @@ func Serve(ctx context.Context, l net.Listener, metrics prometheus.Gatherer, wai
 		return fmt.Errorf("http on %s: %w", l.Addr(), err)
 	}
 	return nil
+}
+
+// Collectors returns the metrics that say which replica this is, and whether it is ready. Alerts join
+// on them, so that a scrape configuration needs no labels of its own. The label is not called
+// "region", because that names the other region in the metrics of links.
+func (r *Readiness) Collectors(self catalog.Replica) []prometheus.Collector {
+	return []prometheus.Collector{
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "federator_replica_info", Help: "Always 1. The labels identify the replica.",
+			ConstLabels: prometheus.Labels{"replica": self.Name, "replica_region": self.Region, "replica_cluster": self.Cluster, "version": self.Build},
+		}, func() float64 { return 1 }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "federator_replica_ready", Help: "1 while /readyz answers 200."}, func() float64 {
+			if len(r.WaitingFor()) > 0 {
+				return 0
+			}
+			return 1
+		}),
+	}
 }

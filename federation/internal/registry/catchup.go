@@ -45,7 +45,7 @@ func (a *Registry) learnFromRegions(ctx context.Context, epoch uint64, since tim
 		if !attested(list, region) {
 			continue
 		}
-		_, err := a.Region.Propose(ctx, a.Region.Meta(), &state.RegisterRegion{
+		err := a.Region.Write(ctx, &state.RegisterRegion{
 			Region: region.Name, Founder: region.Founder, Clusters: region.Clusters, Intermediate: region.Intermediate,
 			Seed: region.Seed, Epoch: region.Epoch, Removed: region.Removed,
 		})

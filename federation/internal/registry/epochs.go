@@ -33,8 +33,7 @@ func (a *Registry) RenewEpoch(since time.Time) func(context.Context) error {
 		if err != nil {
 			return err
 		}
-		_, err = a.Region.Propose(ctx, a.Region.Meta(), &state.SetEpoch{Epoch: epoch})
-		return err
+		return a.Region.Write(ctx, &state.SetEpoch{Epoch: epoch})
 	}
 }
 

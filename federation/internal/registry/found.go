@@ -24,10 +24,10 @@ func (r *Registry) Found(ctx context.Context, founding *datadir.Founding) error 
 		commands = append(commands, founding.Trust)
 	}
 	for _, cmd := range commands {
-		_, err := r.Region.Propose(ctx, r.Region.Meta(), cmd)
+		err := r.Region.Write(ctx, cmd)
 		for consensus.IsTransient(err) && ctx.Err() == nil {
 			r.Log.Warn("the region is not founded yet; trying again", "error", err)
-			_, err = r.Region.Propose(ctx, r.Region.Meta(), cmd)
+			err = r.Region.Write(ctx, cmd)
 		}
 		if err != nil && !errors.Is(err, state.ErrConflict) { // a conflict: done by an earlier try
 			return fmt.Errorf("create the region: %w", err)

@@ -73,7 +73,7 @@ func (a *Registry) admitByProof(ctx context.Context, region string) error {
 	if err != nil || certified != region || !attested(a.Verifier.List(), &catalog.Region{Name: region, Intermediate: ca.Raw}) {
 		return errors.New("its replicas have no certificate of the CA in that list")
 	}
-	_, err = a.Region.Propose(ctx, a.Region.Meta(), &state.RegisterRegion{
+	err = a.Region.Write(ctx, &state.RegisterRegion{
 		Region:       region,
 		Founder:      identity.SPKIKeyID(seed.PublicKey).String(),
 		Clusters:     []string{seed.Cluster},
@@ -143,7 +143,7 @@ func (a *Registry) updateRecord(ctx context.Context, region string) error {
 	if epoch == record.Epoch && len(clusters) <= len(record.Clusters) {
 		return nil
 	}
-	_, err := a.Region.Propose(ctx, a.Region.Meta(), &state.RegisterRegion{
+	return a.Region.Write(ctx, &state.RegisterRegion{
 		Region:       region,
 		Founder:      record.Founder,
 		Clusters:     clusters,
@@ -151,5 +151,4 @@ func (a *Registry) updateRecord(ctx context.Context, region string) error {
 		Seed:         record.Seed,
 		Epoch:        epoch,
 	})
-	return err
 }

@@ -153,8 +153,7 @@ func (a *Registry) ClaimCluster(ctx context.Context, cluster string) error {
 		}
 	}
 	if a.IsOurs() {
-		_, err := a.Region.Propose(ctx, a.Region.Meta(), &state.ClaimCluster{Region: a.Members.Self.Region, Cluster: cluster})
-		return err
+		return a.Region.Write(ctx, &state.ClaimCluster{Region: a.Members.Self.Region, Cluster: cluster})
 	}
 	_, err := Ask(ctx, a, 5*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.ClaimClusterResponse, error) {
 		return pb.NewFederationClient(c).ClaimCluster(ctx, &pb.ClaimClusterRequest{Region: a.Members.Self.Region, Cluster: cluster})

@@ -155,10 +155,9 @@ func (r *Rotator) PutKeyring(ctx context.Context, ring keystore.Keyring, expect 
 	if err != nil {
 		return err
 	}
-	_, err = r.Region.Propose(ctx, r.Region.Meta(), &state.PutSecrets{Secrets: []state.SecretWrite{
+	return r.Region.Write(ctx, &state.PutSecrets{Secrets: []state.SecretWrite{
 		{Name: keystore.SecretKeyring, Blob: blob, Recipients: recipients, Expect: expect},
 	}})
-	return err
 }
 
 // RotateKeyring starts a rotation of the gossip key, or lets a running rotation skip some regions.

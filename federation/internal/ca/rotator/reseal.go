@@ -76,7 +76,7 @@ func (r *Rotator) Reseal(ctx context.Context) error {
 	if len(writes) == 0 {
 		return shut
 	}
-	_, err := r.Region.Propose(ctx, r.Region.Meta(), &state.PutSecrets{Secrets: writes})
+	err := r.Region.Write(ctx, &state.PutSecrets{Secrets: writes})
 	if errors.Is(err, state.ErrConflict) {
 		return shut // somebody else did; the next look decides
 	}
