@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -48,4 +49,17 @@ func (r *Region) StepDown() {
 			r.log.Debug("could not transfer Raft leadership", "error", err)
 		}
 	}
+}
+
+// RoleOf returns the Raft role of a replica of this region.
+func RoleOf(stats state.Stats, raftID string) string {
+	if stats.Leader == raftID {
+		return "leader"
+	}
+	for _, server := range stats.Servers {
+		if server.ID == raftID && server.Voter {
+			return "voter"
+		}
+	}
+	return "standby"
 }

@@ -278,3 +278,8 @@ func describe(r catalog.ErrorRate) string {
 	}
 	return fmt.Sprintf("%.1f%% errors (%d of %d requests, %s)", float64(r.PerMillion)/1e4, r.Errors, r.Requests, callers)
 }
+
+// Feature returns what a replica runs for failover on errors.
+func Feature(r *Runner) feature.Feature {
+	return feature.Feature{Lead: r.Lead, Snapshot: func() feature.Snapshot { return Snapshot{} }}
+}
