@@ -30,3 +30,23 @@ func (s Installation) Validate() error {
 	}
 	return nil
 }
+
+const (
+	// ComponentName is that of the controller's Deployment, Service and service account, and of the replicas' roles for ingress.
+	ComponentName = "federator-ingress"
+	// ControllerRole names the roles of the controller, and their bindings.
+	ControllerRole = "federator-ingress-controller"
+	// ReportPort is where the replicas read the controller's report.
+	ReportPort = 7449
+	// TokenFile is where a replica finds a token with the audience [ComponentName], which proves that it runs in this cluster.
+	TokenFile = "/var/run/secrets/federator-ingress/token"
+
+	// ManagedByLabel has the value [ComponentName] on the objects that the controller creates for a Gateway.
+	ManagedByLabel = "app.kubernetes.io/managed-by"
+	// FieldManager is the name under which the API server records the writes for ingress.
+	FieldManager = "federator-ingress"
+
+	// The environment variables that pass the settings to the replicas and to the controller.
+	EnabledVariable    = "FEDERATOR_INGRESS"
+	EnvoyImageVariable = "FEDERATOR_INGRESS_ENVOY_IMAGE"
+)

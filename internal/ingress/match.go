@@ -3,6 +3,8 @@ package ingress
 import (
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 )
 
 // Covers reports whether every host of one name is also a host of the other. A name may start with "*.", and is
@@ -45,4 +47,19 @@ func (l *Listener) Rules(host string) []*Rule {
 // Stream returns the stream that gets the connections to a host, or nil.
 func (l *Listener) Stream(host string) *Stream {
 	return narrowest(l.Streams, host, func(s *Stream) string { return s.Hostname })
+}
+
+// EdgePolicies yields the edge policies in effect on each rule that has some. It may yield a value more than once.
+func (g *Gateway) EdgePolicies(yield func(*edgepolicy.Effective) bool) {
+	for _, port := range g.Ports {
+		for _, listener := range port.Listeners {
+			for _, host := range listener.Hosts {
+				for _, rule := range host.Rules {
+					if rule.Edge != nil && !yield(rule.Edge) {
+						return
+					}
+				}
+			}
+		}
+	}
 }

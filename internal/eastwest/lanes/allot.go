@@ -142,3 +142,9 @@ func compareNeeds(x, y need) int {
 	return cmp.Or(cmp.Compare(x.urgency, y.urgency), cmp.Compare(x.Slot, y.Slot),
 		x.Service.Compare(y.Service), cmp.Compare(x.Cluster, y.Cluster), cmp.Compare(x.Port, y.Port))
 }
+
+// Exhausted reports whether so few numbers are free that a port gets only its first lane, or none.
+func Exhausted(lanes []catalog.Lane, now time.Time) bool {
+	free, _ := freeNumbers(lanes, now)
+	return len(free) <= reserve
+}

@@ -97,3 +97,11 @@ func ParseNetwork(written string) (network netip.Prefix, ok bool) {
 	network, err := netip.ParsePrefix(written)
 	return network, err == nil && !network.Addr().Is4In6() && network == network.Masked()
 }
+
+// maxShortList is the most networks that a gateway repeats for each match.
+const maxShortList = 256
+
+// IsLong reports whether the lists are outside the routes, however many matches the policy covers. a may be nil.
+func (a *ClientAddresses) IsLong() bool {
+	return a != nil && max(len(a.Allow), len(a.Deny)) > maxShortList
+}

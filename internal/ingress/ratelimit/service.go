@@ -16,6 +16,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/ratelimitpb"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/wait"
@@ -237,4 +238,13 @@ func (s *Service) Charge(_ context.Context, r *ratelimitpb.ChargeRequest) (*rate
 	}
 	retryAfter := s.counters.charge(time.Now(), r.GetNamespace(), r.GetCharges())
 	return &ratelimitpb.ChargeResponse{RetryAfterSeconds: uint32((retryAfter + time.Second - 1) / time.Second)}, nil
+}
+
+// Feature returns what a replica runs and serves for regional rate limits.
+func (s *Service) Feature() feature.Feature {
+	return feature.Feature{
+		Run:               []func(context.Context) error{s.Run},
+		Register:          s.RegisterForReplicas,
+		RegisterForEnvoys: s.RegisterForEnvoys,
+	}
 }
