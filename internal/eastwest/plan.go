@@ -1,6 +1,7 @@
 package eastwest
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -95,13 +96,13 @@ func (p *planner) observeGateways(now time.Time, gateways []observed) {
 			takeover = takeover || !g.Withdrawn && len(g.Advertise) > 0
 		case catalog.GatewayDraining:
 			if g.Withdrawn {
-				drainingSince[g.Name] = orNow(p.drainingSince[g.Name], now)
+				drainingSince[g.Name] = cmp.Or(p.drainingSince[g.Name], now)
 			}
 		case catalog.GatewayUnreachable:
-			silentSince[key] = orNow(p.silentSince[key], now)
+			silentSince[key] = cmp.Or(p.silentSince[key], now)
 		}
 	}
-	p.drainingSince, p.silentSince, p.takeoverSince = drainingSince, silentSince, orNow(p.takeoverSince, now)
+	p.drainingSince, p.silentSince, p.takeoverSince = drainingSince, silentSince, cmp.Or(p.takeoverSince, now)
 	if !takeover {
 		p.takeoverSince = time.Time{}
 	}
@@ -132,11 +133,4 @@ func (p *planner) drainDue(now time.Time) bool {
 		}
 	}
 	return overdue || due && !later
-}
-
-func orNow(t, now time.Time) time.Time {
-	if t.IsZero() {
-		return now
-	}
-	return t
 }

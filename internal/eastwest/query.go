@@ -1,6 +1,7 @@
 package eastwest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -83,10 +84,7 @@ func (m *Monitor) pathError(region string) string {
 			keep(&ofPath, id.name, p.lastError)
 		}
 	}
-	if ofPath != "" {
-		return ofPath
-	}
-	return ofGateway
+	return cmp.Or(ofPath, ofGateway)
 }
 
 // healthOf returns the health of a gateway, which is zero until it has been probed.

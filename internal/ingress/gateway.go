@@ -85,7 +85,7 @@ type Rule struct {
 	// the gateway's own cluster.
 	traffic.Action
 	// CORS is nil without that filter.
-	CORS *CORS
+	CORS *traffic.CORS
 	// Policy combines the rule's own timeouts and retries with the traffic policies of the rule and the route.
 	// The policy of each backend's service fills in the other sections.
 	Policy traffic.Effective
@@ -94,9 +94,6 @@ type Rule struct {
 	// Failure, if set, says why every request that matches is answered with status 500.
 	Failure string
 }
-
-// CORS is the filter of that name in an HTTPRoute.
-type CORS = traffic.CORS
 
 // Stream is a TLSRoute for one host name, or a TCPRoute.
 type Stream struct {

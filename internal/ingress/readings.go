@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -38,9 +39,7 @@ type Reading struct {
 // Applies reports whether a request is in the set.
 func (r *Reading) Applies(request traffic.Request) bool {
 	withTarget := map[string][]string{TargetHeader: {request.Path}}
-	for name, values := range request.Headers {
-		withTarget[name] = values
-	}
+	maps.Copy(withTarget, request.Headers)
 	request.Headers = withTarget
 	_, unmet := r.Evaluate(&request)
 	return unmet == "" && strings.Contains(request.Path, r.Marker)

@@ -177,11 +177,7 @@ func cell[T any](list []T, text func(T) string) string {
 
 func listenersCell(listeners []gateway.Listener) string {
 	return cell(listeners, func(l gateway.Listener) string {
-		hostname := gateway.Hostname("*")
-		if l.Hostname != nil {
-			hostname = *l.Hostname
-		}
-		return fmt.Sprintf("%s://%s:%d", strings.ToLower(string(l.Protocol)), hostname, l.Port)
+		return fmt.Sprintf("%s://%s:%d", strings.ToLower(string(l.Protocol)), valueOr(l.Hostname, "*"), l.Port)
 	})
 }
 

@@ -82,7 +82,7 @@ func preflightOf(m traffic.Match) *traffic.Match {
 	return &m
 }
 
-func corsPolicy(c *ingress.CORS) *corsv3.CorsPolicy {
+func corsPolicy(c *traffic.CORS) *corsv3.CorsPolicy {
 	policy := &corsv3.CorsPolicy{
 		AllowMethods:                 strings.Join(c.AllowMethods, ", "),
 		AllowHeaders:                 strings.Join(c.AllowHeaders, ", "),

@@ -76,11 +76,6 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-// RegisterForReplicas adds the service that the other replicas of the region call.
-func (s *Service) RegisterForReplicas(server grpc.ServiceRegistrar) {
-	ratelimitpb.RegisterCountersServer(server, s)
-}
-
 // RegisterForEnvoys adds Envoy's rate limit service, with [ratelimitpb.EnvoyRequest] in place of its request.
 func (s *Service) RegisterForEnvoys(server grpc.ServiceRegistrar) {
 	handle := func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
@@ -244,7 +239,7 @@ func (s *Service) Charge(_ context.Context, r *ratelimitpb.ChargeRequest) (*rate
 func (s *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Run:               []func(context.Context) error{s.Run},
-		Register:          s.RegisterForReplicas,
+		Register:          func(server grpc.ServiceRegistrar) { ratelimitpb.RegisterCountersServer(server, s) },
 		RegisterForEnvoys: s.RegisterForEnvoys,
 	}
 }

@@ -52,10 +52,7 @@ func (o Options) WithDefaults() Options {
 
 // Lifetime returns the lifetime of the certificates of sidecars and gateways.
 func (o Options) Lifetime() time.Duration {
-	if o.CertificateLifetime == 0 {
-		return DefaultCertificateLifetime
-	}
-	return time.Duration(o.CertificateLifetime)
+	return cmp.Or(time.Duration(o.CertificateLifetime), DefaultCertificateLifetime)
 }
 
 // Validate reports every invalid field.

@@ -44,9 +44,7 @@ func LookAtInjected(ctx context.Context, c *laptop.Cluster) installed.Snapshot {
 	if err != nil {
 		s.unseen = err.Error()
 	}
-	for _, namespace := range namespaces {
-		s.labelled = append(s.labelled, namespace.Name)
-	}
+	s.labelled = namespaceNames(namespaces)
 	return s
 }
 
