@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/pager"
@@ -57,7 +58,7 @@ type workloadPod struct {
 	namespace, name string
 	// workload is KIND/NAME as kubectl accepts it, or "" if kubectl rollout restart does not apply.
 	workload string
-	labels   map[string]string
+	labels   labels.Set
 	release  string
 	// replicasIP and cluster are those with which it was injected.
 	replicasIP, cluster string
@@ -192,20 +193,12 @@ func (in *injectionFacts) lookAtServices(ctx context.Context, c *laptop.Cluster)
 	pods := byNamespace(in.injected)
 	return pager.New(pagesOf(c.Core.CoreV1().Services("").List)).EachListItem(ctx, metav1.ListOptions{}, func(o runtime.Object) error {
 		s := o.(*corev1.Service)
-		if slices.ContainsFunc(pods[s.Namespace], func(p workloadPod) bool { return selects(s.Spec.Selector, p.labels) }) {
+		selector := labels.ValidatedSetSelector(s.Spec.Selector)
+		if !selector.Empty() && slices.ContainsFunc(pods[s.Namespace], func(p workloadPod) bool { return selector.Matches(p.labels) }) {
 			in.services = append(in.services, *s)
 		}
 		return nil
 	})
-}
-
-func selects(selector, labels map[string]string) bool {
-	for key, want := range selector {
-		if value, found := labels[key]; !found || value != want {
-			return false
-		}
-	}
-	return len(selector) > 0
 }
 
 func byNamespace(pods []workloadPod) map[string][]workloadPod {

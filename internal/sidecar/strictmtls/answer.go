@@ -22,8 +22,8 @@ import (
 // describeTimeout limits the search for the workloads of callers, which are then named without them.
 const describeTimeout = time.Second
 
-// answer surveys the replica's own cluster.
-func (s *Surveyor) answer(ctx context.Context, r *plaintextpb.SurveyRequest) (*plaintextpb.SurveyResponse, error) {
+// Survey implements [plaintextpb.PlaintextServer]. It surveys the replica's own cluster.
+func (s *Surveyor) Survey(ctx context.Context, r *plaintextpb.SurveyRequest) (*plaintextpb.SurveyResponse, error) {
 	name, err := catalog.ParseServiceName(r.GetService())
 	switch {
 	case err != nil:

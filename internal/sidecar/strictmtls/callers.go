@@ -52,6 +52,11 @@ func compareCallers(a, b *plaintextpb.Caller) int {
 	)
 }
 
+// ListCallers implements [plaintextpb.PlaintextServer].
+func (s *Surveyor) ListCallers(context.Context, *plaintextpb.ListCallersRequest) (*plaintextpb.ListCallersResponse, error) {
+	return s.ownCallers(), nil
+}
+
 // ownCallers lists those that sidecars have reported to this replica.
 func (s *Surveyor) ownCallers() *plaintextpb.ListCallersResponse {
 	out, since := &plaintextpb.ListCallersResponse{}, time.Now().Add(-DefaultWindow)

@@ -124,7 +124,7 @@ func (s *Policies) checkPlaintextCallers(
 			question.ExceptPorts = append(question.ExceptPorts, uint32(port))
 		}
 	}
-	report := s.Sidecars.Survey(ctx, s.Catalog.Service(service.Name), question)
+	report := s.Sidecars.askAll(ctx, s.Catalog.Service(service.Name), question)
 	if len(report.Obstacles) == 0 || r.GetForce() {
 		return slices.Concat(report.Obstacles, report.Gaps), nil
 	}

@@ -33,6 +33,7 @@ const (
 
 // Surveyor asks the replicas, and answers for this one.
 type Surveyor struct {
+	plaintextpb.UnimplementedPlaintextServer
 	Members *membership.Members
 	Catalog *catalog.Catalog
 	// Connect returns a connection to another replica, which stays open.
@@ -63,21 +64,8 @@ func (s *Surveyor) Directory() sidecar.Directory {
 // Feature returns the service that the other replicas call.
 func (s *Surveyor) Feature() feature.Feature {
 	return feature.Feature{
-		Register: func(r grpc.ServiceRegistrar) { plaintextpb.RegisterPlaintextServer(r, server{surveyor: s}) },
+		Register: func(r grpc.ServiceRegistrar) { plaintextpb.RegisterPlaintextServer(r, s) },
 	}
-}
-
-type server struct {
-	plaintextpb.UnimplementedPlaintextServer
-	surveyor *Surveyor
-}
-
-func (s server) Survey(ctx context.Context, r *plaintextpb.SurveyRequest) (*plaintextpb.SurveyResponse, error) {
-	return s.surveyor.answer(ctx, r)
-}
-
-func (s server) ListCallers(context.Context, *plaintextpb.ListCallersRequest) (*plaintextpb.ListCallersResponse, error) {
-	return s.surveyor.ownCallers(), nil
 }
 
 // reply is the answer of one replica, or why there is none.
@@ -87,8 +75,8 @@ type reply struct {
 	err error
 }
 
-// Survey asks all replicas at once. exported is the service in the federation's catalog, or nil.
-func (s *Surveyor) Survey(ctx context.Context, exported *catalog.Service, r *plaintextpb.SurveyRequest) Report {
+// askAll asks all replicas at once. exported is the service in the federation's catalog, or nil.
+func (s *Surveyor) askAll(ctx context.Context, exported *catalog.Service, r *plaintextpb.SurveyRequest) Report {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	byName := func(a, b catalog.Replica) int {
@@ -111,7 +99,7 @@ func (s *Surveyor) Survey(ctx context.Context, exported *catalog.Service, r *pla
 
 func (s *Surveyor) ask(ctx context.Context, replica catalog.Replica, r *plaintextpb.SurveyRequest) (*plaintextpb.SurveyResponse, error) {
 	if self := s.Members.Self; replica.Region == self.Region && replica.Name == self.Name {
-		return s.answer(ctx, r)
+		return s.Survey(ctx, r)
 	}
 	conn, err := s.Connect(replica)
 	if err != nil {
