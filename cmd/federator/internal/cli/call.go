@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
@@ -60,4 +61,14 @@ func (a *App) Ask(use, short string, args cobra.PositionalArgs, q requestFunc) *
 			})
 		},
 	}
+}
+
+// RequireContext makes it a usage error to omit --context. meaning says which cluster it selects.
+func (a *App) RequireContext(cmd *cobra.Command, meaning string) {
+	usage.Before(cmd, func() error {
+		if len(a.Connection.Contexts) == 0 {
+			return fmt.Errorf("--context is missing: %s; see %s --help", meaning, cmd.CommandPath())
+		}
+		return nil
+	})
 }

@@ -58,7 +58,7 @@ the Corefile and extends it through the ConfigMap coredns-custom, the block is a
 	}
 	d.flags(cmd.Flags())
 	cmd.Flags().StringVar(&d.zone, "zone", "", "the DNS zone to forward (default: the replicas' zone, else clusterset.local)")
-	a.requireContext(cmd)
+	a.RequireContext(cmd, "the cluster whose DNS to change")
 	return cmd
 }
 
@@ -73,18 +73,8 @@ func (a *app) dnsRemoveCmd() *cobra.Command {
 		},
 	}
 	d.flags(cmd.Flags())
-	a.requireContext(cmd)
+	a.RequireContext(cmd, "the cluster whose DNS to change")
 	return cmd
-}
-
-// requireContext makes --context required.
-func (a *app) requireContext(cmd *cobra.Command) {
-	usage.Before(cmd, func() error {
-		if len(a.Connection.Contexts) == 0 {
-			return fmt.Errorf("--context is missing: the cluster whose DNS to change; see %s --help", cmd.CommandPath())
-		}
-		return nil
-	})
 }
 
 // changeDNS shows the planned change, asks for confirmation, applies it, and waits for CoreDNS to load it.

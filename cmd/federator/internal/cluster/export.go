@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,12 +38,7 @@ clusters. You can create and delete the ServiceExport with kubectl instead.`,
 	f.BoolVar(&remove, "remove", false, "stop exporting the Service")
 	f.DurationVar(&within, "within", time.Minute, "how long to wait for the export's status")
 	usage.Required(cmd, "namespace")
-	usage.Before(cmd, func() error {
-		if len(a.Connection.Contexts) == 0 {
-			return errors.New("--context is missing: the cluster that the Service is in; see federator export --help")
-		}
-		return nil
-	})
+	a.RequireContext(cmd, "the cluster that the Service is in")
 	return cmd
 }
 
@@ -68,6 +61,26 @@ func (a *app) export(ctx context.Context, namespace, name string) error {
 	return nil
 }
 
+func (a *app) unexportCmd() *cobra.Command {
+	var namespace string
+	var within time.Duration
+	cmd := &cobra.Command{
+		Use: "unexport SERVICE -n NAMESPACE --context CLUSTER", Short: "Stop exporting a Kubernetes Service", Args: usage.Args(cobra.ExactArgs(1)),
+		Long:    `Delete the ServiceExport of a Service. The Service itself stays. This is the same as "export --delete".`,
+		Example: `  federator unexport checkout -n shop --context us-west`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, cancel := context.WithTimeout(cmd.Context(), within)
+			defer cancel()
+			return a.unexport(ctx, namespace, args[0])
+		},
+	}
+	cmd.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the Service")
+	cmd.Flags().DurationVar(&within, "within", time.Minute, "time limit for the whole command")
+	usage.Required(cmd, "namespace")
+	a.RequireContext(cmd, "the cluster that the Service is in")
+	return cmd
+}
+
 func (a *app) unexport(ctx context.Context, namespace, name string) error {
 	cluster, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
@@ -77,7 +90,7 @@ func (a *app) unexport(ctx context.Context, namespace, name string) error {
 	if err != nil {
 		return err
 	}
-	service := strings.Join([]string{namespace, name}, "/")
+	service := namespace + "/" + name
 	if a.MachineReadable() {
 		return a.PrintData(map[string]any{"service": service, "context": cluster.Context, "removed": was})
 	}

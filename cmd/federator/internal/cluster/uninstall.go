@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -47,12 +46,7 @@ deletes the trust domain's CA permanently.`,
 	f.DurationVar(&u.Within, "within", 10*time.Minute, "time limit for the whole command")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&dryRun, "dry-run", false, "show the plan and change nothing")
-	usage.Before(cmd, func() error {
-		if len(a.Connection.Contexts) == 0 {
-			return errors.New("--context is missing: the cluster to uninstall from; see federator uninstall --help")
-		}
-		return nil
-	})
+	a.RequireContext(cmd, "the cluster to uninstall from")
 	return cmd
 }
 

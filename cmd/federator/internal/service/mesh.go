@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -82,10 +81,8 @@ GitOps. That requires "federator install --sidecars", and none of the feature ga
 		},
 	}
 	flags.register(cmd)
+	a.RequireContext(cmd, "the cluster that the workload is in")
 	usage.Before(cmd, func() error {
-		if len(a.Connection.Contexts) == 0 {
-			return errors.New("--context is missing: the cluster that the workload is in; see federator mesh --help")
-		}
 		if flags.inject {
 			return checkInjectFlags(cmd)
 		}
