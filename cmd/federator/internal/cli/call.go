@@ -6,10 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -17,13 +20,7 @@ import (
 func (a *App) Call(ctx context.Context, use func(context.Context, pb.OperatorClient) error) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	return a.connected(ctx, ctx, use)
-}
-
-// connected calls use with a new connection. The first context limits connecting, and the
-// second limits use.
-func (a *App) connected(opening, ctx context.Context, use func(context.Context, pb.OperatorClient) error) error {
-	return a.Dial(opening, func(conn grpc.ClientConnInterface) error { return use(ctx, pb.NewOperatorClient(conn)) })
+	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error { return use(ctx, pb.NewOperatorClient(conn)) })
 }
 
 // Dial opens a connection to the agent for one use of any of its services.
@@ -71,4 +68,15 @@ func (a *App) RequireContext(cmd *cobra.Command, meaning string) {
 		}
 		return nil
 	})
+}
+
+// WarnOfUnknownGateway warns if the agent knows no Gateway NAMESPACE/NAME. It is no error, because the Gateway may
+// be applied later, or be in another cluster.
+func (a *App) WarnOfUnknownGateway(ctx context.Context, conn grpc.ClientConnInterface, name string) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	_, err := kindspb.NewObjectsClient(conn).List(ctx, &kindspb.ListRequest{Kind: "Gateway", Name: name, FromClusters: true})
+	if status.Code(err) == codes.NotFound {
+		a.Progress("warning: the agent knows no Gateway " + name + "; compare the name with: federator get gateways")
+	}
 }

@@ -19,14 +19,18 @@ type Applied struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// PrintApplied prints one line for each applied document, followed by its warnings.
-func (a *App) PrintApplied(kind string, done []Applied) {
+// PrintApplied prints one line for each applied document, followed by its warnings. many is the plural of the kind.
+func (a *App) PrintApplied(kind, many string, done []Applied) error {
+	if a.MachineReadable() {
+		return a.PrintData(map[string]any{many: done})
+	}
 	for _, one := range done {
 		fmt.Fprintf(a.Out, "%s %s %s\n", kind, one.Name, one.Action)
 		for _, w := range one.Warnings {
 			fmt.Fprintf(a.Out, "  warning: %s\n", w)
 		}
 	}
+	return nil
 }
 
 // PrintDocument prints an object in the format that apply accepts.
@@ -53,9 +57,18 @@ func warningsOf(path string, data []byte) (warnings []string) {
 	return warnings
 }
 
-// WarnOfDocuments prints the warnings about a valid file of documents.
-func (a *App) WarnOfDocuments(path string, data []byte) {
+// ReadDocuments reads and parses a file of documents, and prints the warnings about it.
+func ReadDocuments[T any](a *App, path string, parse func([]byte) ([]T, error)) ([]T, error) {
+	data, err := a.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	documents, err := parse(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
 	for _, w := range warningsOf(path, data) {
 		fmt.Fprintf(a.Err, "warning: %s\n", w)
 	}
+	return documents, nil
 }

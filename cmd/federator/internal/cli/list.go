@@ -22,7 +22,8 @@ func List[Q pages.Request, A output.Listing](a *App, use, short string, args cob
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opening, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
 			defer cancel()
-			return a.connected(opening, cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
+			return a.Dial(opening, func(conn grpc.ClientConnInterface) error {
+				agent := pb.NewOperatorClient(conn)
 				p, object := output.NewPrinter(a.Out), output.NewListEncoder(a.Out, a.Format)
 				// Each page has its own timeout, because a pager can block the output for a long time.
 				ask := func(ctx context.Context, r Q, o ...grpc.CallOption) (A, error) {
@@ -30,7 +31,7 @@ func List[Q pages.Request, A output.Listing](a *App, use, short string, args cob
 					defer cancel()
 					return call(agent, ctx, r, o...)
 				}
-				return pages.Each(ctx, request(args), ask, func(part A, last bool) error {
+				return pages.Each(cmd.Context(), request(args), ask, func(part A, last bool) error {
 					if a.MachineReadable() {
 						return object.Write(part, last)
 					}

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,10 +60,7 @@ func (r *Flags) Register(flags *pflag.FlagSet, env func(string) string) {
 
 // DataDirOf returns the data directory that the environment selects.
 func DataDirOf(env func(string) string) string {
-	if dir := env("FEDERATOR_DATA_DIR"); dir != "" {
-		return dir
-	}
-	return defaultDataDir
+	return cmp.Or(env("FEDERATOR_DATA_DIR"), defaultDataDir)
 }
 
 // DefaultSocket returns the socket that the environment selects.

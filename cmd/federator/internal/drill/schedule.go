@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -40,15 +41,10 @@ func (a *app) scheduleApplyCmd() *cobra.Command {
     objective: 5s
   END`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			data, err := a.ReadFile(path)
+			schedules, err := cli.ReadDocuments(a.App, path, schedulefile.Parse)
 			if err != nil {
 				return err
 			}
-			schedules, err := schedulefile.Parse(data)
-			if err != nil {
-				return fmt.Errorf("%s: %w", path, err)
-			}
-			a.WarnOfDocuments(path, data)
 			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
 				return a.applySchedules(ctx, agent, schedules, dryRun)
 			})
@@ -76,14 +72,7 @@ func (a *app) applySchedules(ctx context.Context, agent pb.OperatorClient, sched
 		}
 		done = append(done, cli.Applied{Name: s.Name, Action: r.GetAction(), Warnings: r.GetWarnings()})
 	}
-	if a.MachineReadable() {
-		if err := a.PrintData(map[string]any{"schedules": done}); err != nil {
-			return err
-		}
-		return failed
-	}
-	a.PrintApplied("schedule", done)
-	return failed
+	return cmp.Or(a.PrintApplied("schedule", "schedules", done), failed)
 }
 
 func (a *app) scheduleListCmd() *cobra.Command {

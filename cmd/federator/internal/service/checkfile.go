@@ -6,10 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/catalog/rulefile"
-	"github.com/federator/federator/locality/policyfile"
 	"github.com/federator/federator/source/file"
 )
 
@@ -70,12 +67,4 @@ func secretHeader(c *catalog.Check) string {
 		}
 	}
 	return ""
-}
-
-func (a *app) policyCheckCmd() *cobra.Command {
-	return a.CheckFileCmd("policies", cli.Documents(policyfile.ParsePolicies, "policies"))
-}
-
-func examineRules(path string, data []byte) (string, []string, error) {
-	return cli.Documents(rulefile.Parse, "export rules")(path, data)
 }

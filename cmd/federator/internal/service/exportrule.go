@@ -38,15 +38,10 @@ func (a *app) exportRuleApplyCmd() *cobra.Command {
     clusters: [us-1, region:eu-central]
   END`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			data, err := a.ReadFile(path)
+			rules, err := cli.ReadDocuments(a.App, path, rulefile.Parse)
 			if err != nil {
 				return err
 			}
-			rules, err := rulefile.Parse(data)
-			if err != nil {
-				return fmt.Errorf("%s: %w", path, err)
-			}
-			a.WarnOfDocuments(path, data)
 			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
 				return a.applyExportRules(ctx, agent, rules, dryRun, force)
 			})
@@ -169,7 +164,7 @@ The exit code is 3 if the export is refused.
 With a file: validate its export rules offline. The exit code is 2 if it is invalid.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if path != "" {
-				return a.CheckFile(path, examineRules)
+				return a.CheckFile(path, cli.Documents(rulefile.Parse, "export rules"))
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
 				r, err := agent.CheckExport(ctx, &pb.CheckExportRequest{Service: args[0], Cluster: cluster})

@@ -21,7 +21,8 @@ func (a *app) policyCmd() *cobra.Command {
 	cmd := usage.Parent("policy", "Manage resolution policies in their older format")
 	cmd.Long = `Manage resolution policies in their older format. For new files, write a ResolutionPolicy
 and use "federator apply -f FILE". Both ways store the same policies.`
-	cmd.AddCommand(a.policyApplyCmd(), a.policyCheckCmd(), a.policyListCmd(), a.policyGetCmd(), a.policyDeleteCmd())
+	check := a.CheckFileCmd("policies", cli.Documents(policyfile.ParsePolicies, "policies"))
+	cmd.AddCommand(a.policyApplyCmd(), check, a.policyListCmd(), a.policyGetCmd(), a.policyDeleteCmd())
 	return cmd
 }
 
@@ -33,15 +34,10 @@ func (a *app) policyApplyCmd() *cobra.Command {
 		Long: `Create or update the policies in a file of the older format, which docs/objects.md describes.
 For new files, write a ResolutionPolicy and use "federator apply -f FILE".`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			data, err := a.ReadFile(path)
+			policies, err := cli.ReadDocuments(a.App, path, policyfile.ParsePolicies)
 			if err != nil {
 				return err
 			}
-			policies, err := policyfile.ParsePolicies(data)
-			if err != nil {
-				return fmt.Errorf("%s: %w", path, err)
-			}
-			a.WarnOfDocuments(path, data)
 			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
 				return a.applyPolicies(ctx, agent, policies, dryRun)
 			})
@@ -68,14 +64,7 @@ func (a *app) applyPolicies(ctx context.Context, agent pb.OperatorClient, polici
 		}
 		done = append(done, cli.Applied{Name: p.Name, Action: r.GetAction(), Warnings: r.GetWarnings()})
 	}
-	if a.MachineReadable() {
-		if err := a.PrintData(map[string]any{"policies": done}); err != nil {
-			return err
-		}
-		return failed
-	}
-	a.PrintApplied("policy", done)
-	return failed
+	return cmp.Or(a.PrintApplied("policy", "policies", done), failed)
 }
 
 func (a *app) policyListCmd() *cobra.Command {
