@@ -1,22 +1,84 @@
 package drill
 
 import (
+	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/federation/catalog"
 )
 
-// AddAlarmFlags gives another command the --alarm flags of "drill start". The result parses them.
+// alarmFlags describe the alarms that abort a drill or a rollout.
+type alarmFlags struct {
+	alarmURLs, alarmQueries []string
+	prometheus              string
+	alarmMin, alarmMax      []string
+}
+
+// AddAlarmFlags gives a command the --alarm flags. The result parses them.
 func AddAlarmFlags(cmd *cobra.Command) func() ([]catalog.Alarm, error) {
-	f, all := &startFlags{}, &cobra.Command{}
-	f.add(all)
-	all.Flags().VisitAll(func(flag *pflag.Flag) {
-		if strings.HasPrefix(flag.Name, "alarm-") {
-			cmd.Flags().AddFlag(flag)
-		}
-	})
+	var f alarmFlags
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.alarmURLs, "alarm-url", nil, "NAME=URL: abort unless the URL keeps returning 2xx; repeatable")
+	flags.StringArrayVar(&f.alarmQueries, "alarm-query", nil, "NAME=PROMQL: abort if the value is below --alarm-min or above --alarm-max; repeatable")
+	flags.StringVar(&f.prometheus, "alarm-prometheus", "", "the URL of the Prometheus server for --alarm-query")
+	flags.StringArrayVar(&f.alarmMin, "alarm-min", nil, "NAME=NUMBER: the lower bound of an --alarm-query; repeatable")
+	flags.StringArrayVar(&f.alarmMax, "alarm-max", nil, "NAME=NUMBER: the upper bound of an --alarm-query; repeatable")
 	return f.alarms
+}
+
+// alarms parses the --alarm flags.
+func (f *alarmFlags) alarms() ([]catalog.Alarm, error) {
+	var out []catalog.Alarm
+	for _, given := range f.alarmURLs {
+		name, url, ok := strings.Cut(given, "=")
+		if !ok {
+			return nil, fmt.Errorf("--alarm-url %q: expected NAME=URL", given)
+		}
+		out = append(out, catalog.Alarm{Name: name, URL: url})
+	}
+	for _, given := range f.alarmQueries {
+		name, query, ok := strings.Cut(given, "=")
+		if !ok {
+			return nil, fmt.Errorf("--alarm-query %q: expected NAME=PROMQL", given)
+		}
+		out = append(out, catalog.Alarm{Name: name, Query: query, Prometheus: f.prometheus})
+	}
+	for _, bound := range []struct {
+		flag  string
+		given []string
+		of    func(*catalog.Alarm) **float64
+	}{
+		{"--alarm-min", f.alarmMin, func(a *catalog.Alarm) **float64 { return &a.Min }},
+		{"--alarm-max", f.alarmMax, func(a *catalog.Alarm) **float64 { return &a.Max }},
+	} {
+		for _, given := range bound.given {
+			if err := setBound(out, bound.flag, given, bound.of); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, alarm := range out {
+		if err := catalog.ValidateAlarm(alarm); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+func setBound(alarms []catalog.Alarm, flag, given string, of func(*catalog.Alarm) **float64) error {
+	name, text, ok := strings.Cut(given, "=")
+	v, err := strconv.ParseFloat(text, 64)
+	if !ok || err != nil {
+		return fmt.Errorf("%s %q: expected NAME=NUMBER", flag, given)
+	}
+	for i := range alarms {
+		if alarms[i].Name == name && alarms[i].Query != "" {
+			*of(&alarms[i]) = &v
+			return nil
+		}
+	}
+	return fmt.Errorf("%s %q: expected the name of an --alarm-query", flag, given)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
@@ -248,7 +249,7 @@ func (a *app) drillExtendCmd() *cobra.Command {
 	var by time.Duration
 	cmd := a.Ask("extend [ID] --by DURATION", "Extend a drill's hold phase", cobra.MaximumNArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			r, err := agent.ExtendDrill(ctx, &pb.ExtendDrillRequest{Id: first(args), By: protoDuration(by)})
+			r, err := agent.ExtendDrill(ctx, &pb.ExtendDrillRequest{Id: first(args), By: durationpb.New(by)})
 			return r, func(p *output.Printer) {
 				p.Line("drill %s now holds %s for %s in total, and ends in %s", r.GetId(), r.GetScope(), output.Rounded(r.GetHold()), output.Rounded(r.GetRemaining()))
 			}, err

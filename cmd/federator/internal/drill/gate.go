@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
@@ -39,7 +40,7 @@ func (a *app) gateOpenCmd() *cobra.Command {
 	var duration time.Duration
 	cmd := a.Ask("open NAME --for DURATION", "Open a gate for a limited time, as one of its operators", cobra.ExactArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			r, err := agent.OpenGate(ctx, &pb.OpenGateRequest{Name: args[0], Duration: protoDuration(duration)})
+			r, err := agent.OpenGate(ctx, &pb.OpenGateRequest{Name: args[0], Duration: durationpb.New(duration)})
 			return r, output.Line("gate %s is open until %s", r.GetName(), output.Time(r.GetOpenUntil())), err
 		})
 	cmd.Flags().DurationVar(&duration, "for", 0, "how long the gate stays open, 1s to 24h")

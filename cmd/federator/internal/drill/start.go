@@ -5,12 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
@@ -26,18 +23,14 @@ const (
 	defaultObjective = 5 * time.Second
 )
 
-func protoDuration(d time.Duration) *durationpb.Duration { return durationpb.New(d) }
-
 // startFlags describe a drill.
 type startFlags struct {
 	scopeFlags
-	id, reason              string
-	ramp, hold, back        time.Duration
-	objective               time.Duration
-	alarmURLs, alarmQueries []string
-	prometheus              string
-	alarmMin, alarmMax      []string
-	force                   bool
+	id, reason       string
+	ramp, hold, back time.Duration
+	objective        time.Duration
+	alarms           func() ([]catalog.Alarm, error)
+	force            bool
 }
 
 func (a *app) drillStartCmd() *cobra.Command {
@@ -85,11 +78,7 @@ func (f *startFlags) add(cmd *cobra.Command) {
 	flags.DurationVar(&f.hold, "hold", defaultHold, "how long traffic stays away")
 	flags.DurationVar(&f.back, "return", defaultReturn, "the time over which traffic moves back; not for --isolate")
 	flags.DurationVar(&f.objective, "objective", defaultObjective, "how long after the ramp answers may still contain the evacuated endpoints; 0 means no limit")
-	flags.StringArrayVar(&f.alarmURLs, "alarm-url", nil, "NAME=URL: abort unless the URL keeps returning 2xx; repeatable")
-	flags.StringArrayVar(&f.alarmQueries, "alarm-query", nil, "NAME=PROMQL: abort if the value is below --alarm-min or above --alarm-max; repeatable")
-	flags.StringVar(&f.prometheus, "alarm-prometheus", "", "the URL of the Prometheus server for --alarm-query")
-	flags.StringArrayVar(&f.alarmMin, "alarm-min", nil, "NAME=NUMBER: the lower bound of an --alarm-query; repeatable")
-	flags.StringArrayVar(&f.alarmMax, "alarm-max", nil, "NAME=NUMBER: the upper bound of an --alarm-query; repeatable")
+	f.alarms = AddAlarmFlags(cmd)
 	flags.StringVar(&f.reason, "reason", "", "the reason, for the audit trail and the report")
 	flags.BoolVar(&f.force, "force", false, "start even if the plan is unsafe, and ignore safety rules; recorded in the audit trail")
 }
@@ -120,60 +109,6 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 		return nil, err
 	}
 	return json.Marshal(d)
-}
-
-// alarms parses the --alarm flags.
-func (f *startFlags) alarms() ([]catalog.Alarm, error) {
-	var out []catalog.Alarm
-	for _, given := range f.alarmURLs {
-		name, url, ok := strings.Cut(given, "=")
-		if !ok {
-			return nil, fmt.Errorf("--alarm-url %q: expected NAME=URL", given)
-		}
-		out = append(out, catalog.Alarm{Name: name, URL: url})
-	}
-	for _, given := range f.alarmQueries {
-		name, query, ok := strings.Cut(given, "=")
-		if !ok {
-			return nil, fmt.Errorf("--alarm-query %q: expected NAME=PROMQL", given)
-		}
-		out = append(out, catalog.Alarm{Name: name, Query: query, Prometheus: f.prometheus})
-	}
-	for _, bound := range []struct {
-		flag  string
-		given []string
-		of    func(*catalog.Alarm) **float64
-	}{
-		{"--alarm-min", f.alarmMin, func(a *catalog.Alarm) **float64 { return &a.Min }},
-		{"--alarm-max", f.alarmMax, func(a *catalog.Alarm) **float64 { return &a.Max }},
-	} {
-		for _, given := range bound.given {
-			if err := setBound(out, bound.flag, given, bound.of); err != nil {
-				return nil, err
-			}
-		}
-	}
-	for _, alarm := range out {
-		if err := catalog.ValidateAlarm(alarm); err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
-}
-
-func setBound(alarms []catalog.Alarm, flag, given string, of func(*catalog.Alarm) **float64) error {
-	name, text, ok := strings.Cut(given, "=")
-	v, err := strconv.ParseFloat(text, 64)
-	if !ok || err != nil {
-		return fmt.Errorf("%s %q: expected NAME=NUMBER", flag, given)
-	}
-	for i := range alarms {
-		if alarms[i].Name == name && alarms[i].Query != "" {
-			*of(&alarms[i]) = &v
-			return nil
-		}
-	}
-	return fmt.Errorf("%s %q: expected the name of an --alarm-query", flag, given)
 }
 
 // reportStart prints that a drill has started. With wait, it shows progress until the drill ends.
