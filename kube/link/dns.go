@@ -2,9 +2,11 @@ package link
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/kube/corefile"
 	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/peering/pb"
 )
 
 // LookDNS collects the facts about a cluster's DNS.
@@ -140,4 +143,18 @@ func AwaitDNS(ctx context.Context, c *laptop.Cluster, r Reading, progress func(s
 		}
 		return fmt.Sprintf("CoreDNS to reload its configuration: %d of %d pods have reloaded", done, len(counts)), nil
 	}, progress)
+}
+
+// ZoneOf returns the DNS zone of a cluster's replicas, or the default if none responds.
+func ZoneOf(ctx context.Context, c *laptop.Cluster) string {
+	agent, err := c.Agent(ctx)
+	if err != nil {
+		return DefaultZone
+	}
+	defer agent.Close()
+	status, err := pb.NewOperatorClient(agent).Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		return DefaultZone
+	}
+	return cmp.Or(strings.TrimSuffix(status.GetZone(), "."), DefaultZone)
 }

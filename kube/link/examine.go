@@ -302,13 +302,10 @@ func (f *Facts) examinePods(l *problemList) {
 
 // waitingFor returns what a pod is waiting for, according to Kubernetes and to its log.
 func (p *Pod) waitingFor() string {
-	switch {
-	case p.Trouble != "" && p.Says != "":
+	if p.Trouble != "" && p.Says != "" {
 		return p.Trouble + "; its log: " + p.Says
-	case p.Trouble != "":
-		return p.Trouble
 	}
-	return p.Says
+	return cmp.Or(p.Trouble, p.Says)
 }
 
 // Command returns a federator command for a cluster, to suggest to the user. more follows the

@@ -85,7 +85,7 @@ func (g *gatewayFacts) lookAtPods(ctx context.Context, c *laptop.Cluster) {
 	}
 	for i := range list.Items {
 		p := &list.Items[i]
-		if laptop.Ready(p) || p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded {
+		if laptop.Ready(p) || !installed.IsActive(p) {
 			continue // the Deployment has replaced an evicted pod
 		}
 		unready := Pod{Name: p.Name, Trouble: gatewayTrouble(installed.TargetOf(c), p)}

@@ -203,7 +203,7 @@ func (f *Facts) installed(ctx context.Context, c *laptop.Cluster) {
 	if f.Network != "" {
 		f.lookAtGateway(ctx, c)
 	}
-	if _, err := c.Core.PolicyV1().PodDisruptionBudgets(c.Namespace).Get(ctx, "federator", metav1.GetOptions{}); err == nil || !apierrors.IsNotFound(err) {
+	if _, err := c.Core.PolicyV1().PodDisruptionBudgets(c.Namespace).Get(ctx, "federator", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 		f.Disruptions = true
 	}
 	if peers, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, "federator-peers", metav1.GetOptions{}); err == nil {
