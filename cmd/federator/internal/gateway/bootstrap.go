@@ -58,11 +58,11 @@ On Kubernetes, "federator install --network NAME" sets up the gateways instead.`
 }
 
 func (flags *bootstrapFlags) gateway() (eastwestxds.Gateway, error) {
-	address, err := netip.ParseAddr(flags.address)
+	address, err := parseIP("ip", flags.address)
 	if err != nil {
-		return eastwestxds.Gateway{}, usage.Errorf("--ip %q: expected an IP address without a port, for example 10.0.0.9", flags.address)
+		return eastwestxds.Gateway{}, err
 	}
-	g := eastwestxds.Gateway{Name: flags.name, Address: address.Unmap(), Advertise: flags.advertise}
+	g := eastwestxds.Gateway{Name: flags.name, Address: address, Advertise: flags.advertise}
 	switch {
 	case g.Name != "":
 	case g.Address.Is4():
@@ -113,11 +113,16 @@ func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
 	if slices.ContainsFunc(append(g.Advertise, netip.AddrPortFrom(g.Address, 1).String()), isLoopback) {
 		a.Progress("warning: other machines cannot reach a loopback address; check --ip and --advertise")
 	}
+	return a.printEnvoyConfig(b.Gateway(g, secrets, admin))
+}
+
+// printEnvoyConfig prints a bootstrap as YAML, unless the user asked for JSON.
+func (a *app) printEnvoyConfig(config any) error {
 	format := output.YAML
 	if a.MachineReadable() {
 		format = a.Format
 	}
-	text, err := output.Encode(b.Gateway(g, secrets, admin), format)
+	text, err := output.Encode(config, format)
 	if err == nil {
 		_, err = a.Out.Write(text)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
-	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
@@ -155,15 +154,7 @@ func (a *app) printIngressBootstrap(ctx context.Context, written string, flags *
 	if node.Secrets != b.SVID && strings.HasPrefix(node.Secrets, "/run/") {
 		a.Progress("warning: a reboot empties " + node.Secrets + ", and Envoy then does not start; leave out --sds-dir, or choose another one")
 	}
-	format := output.YAML
-	if a.MachineReadable() {
-		format = a.Format
-	}
-	text, err := output.Encode(b.Ingress(node, filepath.Join(node.Secrets, adminSocketName)), format)
-	if err == nil {
-		_, err = a.Out.Write(text)
-	}
-	return err
+	return a.printEnvoyConfig(b.Ingress(node, filepath.Join(node.Secrets, adminSocketName)))
 }
 
 // findIngressReplicas adds the region and its xDS servers to b, and warns if they do not know the Gateway.
