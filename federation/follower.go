@@ -58,7 +58,8 @@ func (f *follower) run(ctx context.Context) error {
 			conditions = f.catalog.Conditions() // a change of a replica or region replaces them
 			members = conditions != before
 		case <-tick:
-			tick, members = wait.NextPoll(ctx, time.Second), true
+			tick = wait.NextPoll(ctx, time.Second)
+			members = true
 		}
 	}
 }

@@ -136,7 +136,8 @@ func (d *Alarms) poll(ctx context.Context, drill string, index int, a catalog.Al
 			err = fmt.Errorf("cannot be checked because of a problem on the machine of the region's leader: %w", err)
 			d.log.Warn("an alarm of a "+d.subject+" keeps its last state", d.subject, drill, "alarm", a.Name, "error", err)
 		default:
-			failed, blind = failed+1, 0
+			failed = failed + 1
+			blind = 0
 			d.log.Info("an alarm of a "+d.subject+" is failing", d.subject, drill, "alarm", a.Name, "failures", failed, "error", err)
 		}
 		d.mu.Lock()

@@ -159,7 +159,9 @@ func (s *alarmServer) transport(plain *http.Transport) (*http.Transport, error) 
 		return plain, nil
 	}
 	own := plain.Clone()
-	own.DisableKeepAlives, own.TLSClientConfig, own.TLSNextProto = true, &tls.Config{}, nil
+	own.DisableKeepAlives = true
+	own.TLSClientConfig = &tls.Config{}
+	own.TLSNextProto = nil
 	if s.CAFile != "" {
 		text, err := files.Read(s.CAFile, maxCredentials)
 		if err != nil {

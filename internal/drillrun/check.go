@@ -127,7 +127,8 @@ func (s *Snapshot) checkSchedules(facts *feature.Facts) []feature.Problem {
 		p := feature.Problem{Severity: feature.Warning, Code: "schedule-cannot-run", Subject: "schedule " + o.Name,
 			Expected: "the drill can start when it is due"}
 		if err := json.Unmarshal(o.Spec, &sc); err != nil {
-			p.Found, p.Action = err.Error(), "upgrade this replica, or apply the schedule again"
+			p.Found = err.Error()
+			p.Action = "upgrade this replica, or apply the schedule again"
 			out = append(out, p)
 			continue
 		}
@@ -142,7 +143,8 @@ func (s *Snapshot) checkSchedules(facts *feature.Facts) []feature.Problem {
 			reasons = append(reasons, "blocked windows cover all of its start times in the next five weeks")
 		}
 		if len(reasons) > 0 {
-			p.Found, p.Action = strings.Join(reasons, "; "), "fix the cause; or change or suspend the schedule with federator apply -f FILE"
+			p.Found = strings.Join(reasons, "; ")
+			p.Action = "fix the cause; or change or suspend the schedule with federator apply -f FILE"
 			out = append(out, p)
 		}
 	}

@@ -48,7 +48,8 @@ func inScope(s catalog.Scope, k loadreport.Key) bool {
 // withRequestsOfOneReplica removes the request counts from all samples except the most complete.
 // Each replica counts its own lookups, but the requests of the whole region.
 func withRequestsOfOneReplica(all []catalog.DrillSamples) []catalog.DrillSamples {
-	best, most := 0, uint64(0)
+	best := 0
+	most := uint64(0)
 	for i := range all {
 		var total uint64
 		for _, b := range all[i].Buckets {

@@ -158,8 +158,10 @@ func (s *sampler) sample(now time.Time, drills []catalog.DrillView) {
 		if !r.ended.IsZero() && now.Sub(r.ended) > r.tail {
 			continue
 		}
-		one, named := b, s.dns.Named(r.scope)
-		one.Scope, r.named = named-r.named, named
+		one := b
+		named := s.dns.Named(r.scope)
+		one.Scope = named - r.named
+		r.named = named
 		if r.byRegion() {
 			one.Scope = b.Named[r.scope.Region]
 		}
@@ -230,7 +232,8 @@ func coarser(s catalog.DrillSamples) catalog.DrillSamples {
 		}
 		half = append(half, b)
 	}
-	s.Buckets, s.Step = half, 2*s.Step
+	s.Buckets = half
+	s.Step = 2 * s.Step
 	return s
 }
 
@@ -298,7 +301,8 @@ func addSamples(a, b catalog.DrillSamples) catalog.DrillSamples {
 		b = coarser(b)
 	}
 	step := time.Duration(a.Step)
-	start, end := a.Start, a.Start.Add(time.Duration(len(a.Buckets))*step)
+	start := a.Start
+	end := a.Start.Add(time.Duration(len(a.Buckets)) * step)
 	if b.Start.Before(start) {
 		start = start.Add(-(start.Sub(b.Start) + step - 1).Truncate(step)) // whole steps, so that a stays as it is
 	}
@@ -310,7 +314,8 @@ func addSamples(a, b catalog.DrillSamples) catalog.DrillSamples {
 		return a // clocks far apart: what the other says cannot be placed
 	}
 	out := a
-	out.Start, out.Buckets = start, make([]catalog.SampleBucket, n)
+	out.Start = start
+	out.Buckets = make([]catalog.SampleBucket, n)
 	for _, s := range []catalog.DrillSamples{a, b} {
 		for i, bucket := range s.Buckets {
 			at := int((s.Start.Add(time.Duration(i)*step).Sub(start) + step/2) / step)
@@ -355,7 +360,8 @@ func (r *Runner) CollectSamples(ctx context.Context) error {
 		if !ok {
 			continue
 		}
-		sum.Drill, sum.Region = v.ID, region
+		sum.Drill = v.ID
+		sum.Region = region
 		errs = append(errs, r.storeSamples(ctx, publishableSamples(sum)))
 	}
 	return errors.Join(errs...)

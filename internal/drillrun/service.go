@@ -293,7 +293,8 @@ func (s *Service) BriefDrills(services []*catalog.Service, limit int) (drills []
 
 // DrillVerdicts returns the verdicts of the ended drills among the newest limit, by their IDs.
 func (s *Service) DrillVerdicts(limit int) map[string]string {
-	verdicts, drills := map[string]string{}, s.Catalog.Drills()
+	verdicts := map[string]string{}
+	drills := s.Catalog.Drills()
 	for _, d := range drills[max(0, len(drills)-limit):] {
 		if isOver(&d) {
 			verdicts[d.ID] = string(drill.MakeReport(s.story(d)).Verdict)

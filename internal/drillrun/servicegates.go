@@ -75,7 +75,8 @@ func (s *Service) CloseGate(ctx context.Context, r *pb.CloseGateRequest) (*pb.Ga
 	if err != nil {
 		return nil, err
 	}
-	gate.OpenUntil, gate.OpenedBy = time.Time{}, ""
+	gate.OpenUntil = time.Time{}
+	gate.OpenedBy = ""
 	return s.writeGate(ctx, r.GetName(), gate)
 }
 
@@ -137,7 +138,8 @@ func (s *Service) writeGate(ctx context.Context, name string, gate catalog.Gate)
 func (s *Service) gateInfo(o *catalog.Object, gate catalog.Gate) *pb.GateInfo {
 	out := &pb.GateInfo{Name: o.Name, Operators: gate.Operators, Meta: objectapi.MetaOf(o), Open: gate.OpenUntil.After(s.Now())}
 	if out.Open {
-		out.OpenUntil, out.OpenedBy = feature.Timestamp(gate.OpenUntil), gate.OpenedBy
+		out.OpenUntil = feature.Timestamp(gate.OpenUntil)
+		out.OpenedBy = gate.OpenedBy
 	}
 	return out
 }

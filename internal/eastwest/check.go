@@ -91,7 +91,8 @@ func unadvertisedGateways(f *feature.Facts, pool *catalog.GatewayPool) []feature
 		Action: "on Kubernetes, wait until the gateways' load balancer has an address; kubectl describe service federator-gateway, in federator's namespace, shows why it is pending. " +
 			"On a machine, restart the gateway with the output of federator gateway bootstrap --ip IP --svid DIR --advertise HOST:PORT"}
 	if len(pool.Advertised()) == 0 && f.Conditions.Topology.Separate() {
-		p.Severity, p.Found = feature.Error, p.Found+", so other networks cannot call the region's services"
+		p.Severity = feature.Error
+		p.Found = p.Found + ", so other networks cannot call the region's services"
 	}
 	return []feature.Problem{p}
 }

@@ -67,7 +67,8 @@ func (h health) fold(o outcome, took time.Duration) health {
 		h.excused++
 		return h
 	}
-	h.successes, h.failures = 0, min(h.failures+1, minFailures)
+	h.successes = 0
+	h.failures = min(h.failures+1, minFailures)
 	h.failingFor = min(h.failingFor+max(took, probeEvery), downAfter)
 	if h.failures == minFailures && h.failingFor == downAfter {
 		h.state = catalog.GatewayUnreachable

@@ -93,7 +93,8 @@ func (m *Monitor) topology() (*catalog.Topology, <-chan struct{}) {
 	defer m.signalMu.Unlock()
 	if t := m.catalog.Conditions().Topology; t != m.signaled {
 		close(m.changed)
-		m.signaled, m.changed = t, make(chan struct{})
+		m.signaled = t
+		m.changed = make(chan struct{})
 	}
 	return m.signaled, m.changed
 }

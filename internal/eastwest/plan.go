@@ -89,7 +89,9 @@ func (p *planner) next(now time.Time, gateways []observed, generation catalog.Tu
 }
 
 func (p *planner) observeGateways(now time.Time, gateways []observed) {
-	drainingSince, silentSince, takeover := map[string]time.Time{}, map[silence]time.Time{}, false
+	drainingSince := map[string]time.Time{}
+	silentSince := map[silence]time.Time{}
+	takeover := false
 	for _, g := range gateways {
 		switch key := (silence{g.Name, g.version}); g.health.state {
 		case catalog.GatewayReady:
@@ -110,7 +112,8 @@ func (p *planner) observeGateways(now time.Time, gateways []observed) {
 
 func (p *planner) observeGeneration(now time.Time, g catalog.TunnelGeneration) {
 	if g.Gateways != p.generation.Gateways || p.gatewaysAt.IsZero() {
-		p.gatewaysAt, p.coveredUpTo = now, p.plannedAt
+		p.gatewaysAt = now
+		p.coveredUpTo = p.plannedAt
 	}
 	if g.Clients != p.generation.Clients || p.clientsAt.IsZero() {
 		p.clientsAt = now
@@ -123,7 +126,9 @@ func (p *planner) drainDue(now time.Time) bool {
 	if p.takeoverSince.IsZero() || now.Sub(p.takeoverSince) < balancerDelay {
 		return false
 	}
-	due, overdue, later := false, false, false
+	due := false
+	overdue := false
+	later := false
 	for _, since := range p.drainingSince {
 		switch dropped := since.Add(balancerDelay); {
 		case dropped.After(now):

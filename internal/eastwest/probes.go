@@ -47,7 +47,8 @@ func (m *Monitor) probe(ctx context.Context, timeout time.Duration, try func(con
 // record applies a result, and reports whether the state has changed.
 func (t *target) record(r result) (changed bool) {
 	before := t.state
-	t.health, t.lastError = t.fold(r.outcome, r.took), ""
+	t.health = t.fold(r.outcome, r.took)
+	t.lastError = ""
 	if r.err != nil {
 		t.lastError = r.err.Error()
 	}
@@ -144,7 +145,8 @@ func tryPath(ctx context.Context, client Client, region string, timeout time.Dur
 	defer attempts.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results, pending := make(chan error, 1+extraAttempts), 0
+	results := make(chan error, 1+extraAttempts)
+	pending := 0
 	send := func(n int) {
 		for range n {
 			pending++

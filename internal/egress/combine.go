@@ -67,9 +67,11 @@ func (o *Object) verdict(invalid string, enforcing bool) traffic.Condition {
 	c := traffic.Condition{Reason: traffic.Accepted}
 	switch {
 	case invalid != "" && o.dryRun:
-		c.Reason, c.Message = traffic.UnsupportedValue, "without dryRun, the policy would deny by default and allow nothing: "+invalid
+		c.Reason = traffic.UnsupportedValue
+		c.Message = "without dryRun, the policy would deny by default and allow nothing: " + invalid
 	case invalid != "":
-		c.Reason, c.Message = traffic.UnsupportedValue, "the policy denies by default and allows nothing: "+invalid
+		c.Reason = traffic.UnsupportedValue
+		c.Message = "the policy denies by default and allows nothing: " + invalid
 	case !o.denies:
 		c.Message = "the policy has no effect; set defaultDeny, or add an allow rule"
 	case o.dryRun && enforcing:

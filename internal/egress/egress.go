@@ -145,7 +145,8 @@ func (r *Rule) ports(field string) (ports []uint16, err error) {
 func ParseNetwork(field, written string) (netip.Prefix, error) {
 	network, err := netip.ParsePrefix(written)
 	if address, notAddress := netip.ParseAddr(written); notAddress == nil && address.Zone() == "" {
-		network, err = netip.PrefixFrom(address, address.BitLen()), nil
+		network = netip.PrefixFrom(address, address.BitLen())
+		err = nil
 	}
 	switch {
 	case err != nil || network.Addr().Is4In6():

@@ -59,8 +59,10 @@ func (s *Explainer) ExplainCall(ctx context.Context, request *routespb.ExplainCa
 		return nil, err
 	}
 	if !c.hasSidecar() {
-		c.out.Protocol, c.out.ProtocolReason = routespb.ProtocolTCP, "the caller has no sidecar, so no route applies"
-		c.out.Mtls, c.out.MtlsReason = routespb.MTLSNo, "the caller has no sidecar"
+		c.out.Protocol = routespb.ProtocolTCP
+		c.out.ProtocolReason = "the caller has no sidecar, so no route applies"
+		c.out.Mtls = routespb.MTLSNo
+		c.out.MtlsReason = "the caller has no sidecar"
 	}
 	return c.out, nil
 }
@@ -135,7 +137,8 @@ func (c *podCall) explainOutside(egress sidecar.Egress) {
 	}
 	switch {
 	case !egress.Enforced.Allows(c.to) && !c.hasSidecar():
-		d.Decision, d.Reason = routespb.NotEnforced, d.Reason+", but only a sidecar enforces that"
+		d.Decision = routespb.NotEnforced
+		d.Reason = d.Reason + ", but only a sidecar enforces that"
 	case !egress.Enforced.Allows(c.to):
 		d.Decision = routespb.Denied
 	case !egress.DryRun.Allows(c.to) && c.hasSidecar():
@@ -163,15 +166,18 @@ func egressReason(rules *sidecar.EgressRules, namespace string, to netip.AddrPor
 
 // explainDirect explains a call to a pod, or to another address in the cluster.
 func (c *podCall) explainDirect(destination sidecar.Destination) {
-	c.out.Match, c.out.Target = routespb.MatchCluster, ""
+	c.out.Match = routespb.MatchCluster
+	c.out.Target = ""
 	c.out.ProtocolReason = "the connection goes to exactly this address, so no route applies"
 	if destination.Pod != (sidecar.PodName{}) {
-		c.out.Match, c.out.Target = routespb.MatchPod, destination.Pod.Namespace+"/"+destination.Pod.Name
+		c.out.Match = routespb.MatchPod
+		c.out.Target = destination.Pod.Namespace + "/" + destination.Pod.Name
 	}
 	mtls := c.hasSidecar() && destination.Servers != nil
 	c.out.MtlsReason = "no sidecar receives connections to this address and port"
 	if mtls {
-		c.out.Mtls, c.out.MtlsReason = routespb.MTLSYes, "both pods have a sidecar"
+		c.out.Mtls = routespb.MTLSYes
+		c.out.MtlsReason = "both pods have a sidecar"
 	}
 	d := noSidecar()
 	if port, found := c.servers.podPort(c.to, c.from.Namespace); found && destination.Servers != nil {

@@ -38,9 +38,11 @@ func (c *podCall) dialled(written string) (netip.AddrPort, error) {
 	if !ok {
 		return netip.AddrPort{}, apierror.Invalid("%.100q is not the DNS name of a Service; pass the IP address that it resolves to", host)
 	}
-	candidates, kind := c.directory.Nearby(name.Namespace, sidecar.MaxNearby), "cluster IP"
+	candidates := c.directory.Nearby(name.Namespace, sidecar.MaxNearby)
+	kind := "cluster IP"
 	if clusterset {
-		candidates, kind = c.clustersetAddresses(name, port), "clusterset IP"
+		candidates = c.clustersetAddresses(name, port)
+		kind = "clusterset IP"
 	}
 	for _, at := range candidates {
 		if at.Port() != port {

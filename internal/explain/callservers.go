@@ -47,9 +47,11 @@ func (c *podCall) addServers(e *explanation, offersMTLS bool) {
 			c.out.MtlsReason = "kube-proxy may choose an endpoint without a sidecar"
 		}
 	case strict:
-		c.out.Mtls, c.out.MtlsReason = routespb.MTLSYes, "the port is strict"
+		c.out.Mtls = routespb.MTLSYes
+		c.out.MtlsReason = "the port is strict"
 	case secured == reached:
-		c.out.Mtls, c.out.MtlsReason = routespb.MTLSYes, "every endpoint has a sidecar; the port is permissive, and also accepts plaintext"
+		c.out.Mtls = routespb.MTLSYes
+		c.out.MtlsReason = "every endpoint has a sidecar; the port is permissive, and also accepts plaintext"
 	default:
 		c.out.Mtls, c.out.MtlsReason = routespb.MTLSPartly, fmt.Sprintf("%d of %d endpoints have a sidecar", secured, reached)
 	}

@@ -116,7 +116,8 @@ func explainedRequest(r *routespb.ExplainRequest) (traffic.Request, error) {
 		if r.GetMethod() != "" || r.GetPath() != "" {
 			return request, apierror.Invalid("a gRPC method determines the HTTP method and the path; pass either it or them")
 		}
-		request.Method, request.Path = http.MethodPost, "/"+call
+		request.Method = http.MethodPost
+		request.Path = "/" + call
 	}
 	switch {
 	case !strings.HasPrefix(request.Path, "/") || len(request.Path) > maxExplainedText:

@@ -262,7 +262,8 @@ func resolvedLocality(p *locality.Priority, l *locality.Locality, distances map[
 		out.Rtt = durationpb.New(rtt)
 	}
 	if remote := l.Remote(); remote != nil {
-		out.Network, out.Path = new(remote.Network), new(string(remote.State))
+		out.Network = new(remote.Network)
+		out.Path = new(string(remote.State))
 		out.Reason += fmt.Sprintf(", through gateways to network %s (path %s)", remote.Network, remote.State)
 	}
 	for i := range l.Endpoints {

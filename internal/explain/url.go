@@ -188,7 +188,8 @@ func (v *visit) explain(g *ingress.Gateway, l *ingress.Listener) (*routespb.Gate
 	}
 	out.Edge = append(out.Edge, describeEdge(rule.Edge)...)
 	if rule.Failure != "" {
-		out.Routing.Outcome, out.Failure = routespb.OutcomeFailure, rule.Failure
+		out.Routing.Outcome = routespb.OutcomeFailure
+		out.Failure = rule.Failure
 		return out, nil
 	}
 	out.Routing.Outcome = outcomeOf(rule.Filters, rule.Backends)

@@ -48,7 +48,8 @@ func (w World) Check(r *canary.Rollout) (problems []string) {
 	if w.Service.Headless != w.Next.Headless {
 		add("only one of %s and %s is headless; both versions must be of the same type", r.Service, r.To())
 	}
-	own, other := w.Conditions.MTLS[r.Service.String()], w.Conditions.MTLS[r.To().String()]
+	own := w.Conditions.MTLS[r.Service.String()]
+	other := w.Conditions.MTLS[r.To().String()]
 	limitsCallers := func(name traffic.Name, m *catalog.MTLS) bool {
 		return m != nil && (len(m.Callers) > 0 || len(w.Conditions.Access.For(name)) > 0)
 	}

@@ -45,7 +45,8 @@ func (c Command) Apply(v *canary.View, region string, now time.Time) (*Decision,
 		return nil, fmt.Errorf("rollout %s is not paused; \"federator rollout status %s\" shows what it waits for", v.ID, v.ID)
 	}
 	d := &Decision{Ballot: *v.Ballot(region)}
-	event, reason := "", brief.Clip(c.Reason, canary.MaxText, "")
+	event := ""
+	reason := brief.Clip(c.Reason, canary.MaxText, "")
 	switch c.Verb {
 	case Pause, Resume:
 		d.Ballot.Pause = canary.Pause{Serial: v.Pause.Serial + 1, Paused: c.Verb == Pause, Actor: c.Actor, Reason: reason}
@@ -57,7 +58,8 @@ func (c Command) Apply(v *canary.View, region string, now time.Time) (*Decision,
 				"or finish it with \"federator rollout promote %s --without REGION\" and then roll back", region, v.ID, prefixed(": ", strings.Join(missing, ", ")), v.ID)
 		}
 		d.Ballot.Abort = &canary.Abort{State: canary.Aborted, Region: region, Reason: "aborted by " + c.Actor + prefixed(": ", reason), Actor: c.Actor, At: now}
-		d.Ballot.Hold, event = canary.Hold{}, "aborted"
+		d.Ballot.Hold = canary.Hold{}
+		event = "aborted"
 	case Promote:
 		var err error
 		if event, err = c.promote(v, &d.Ballot); err != nil {
@@ -74,13 +76,15 @@ func (c Command) promote(v *canary.View, b *canary.Ballot) (event string, err er
 	frontier, _ := Frontier(v)
 	switch {
 	case c.Full:
-		b.Promoted, event = lastPosition(v), "skipped all steps"
+		b.Promoted = lastPosition(v)
+		event = "skipped all steps"
 	case len(c.Without) > 0:
 		event = "continued"
 	case frontier == 0:
 		return "", fmt.Errorf("all steps of rollout %s have passed; \"federator rollout status %s\" shows what it waits for", v.ID, v.ID)
 	default:
-		b.Promoted, event = frontier, "skipped the current step"
+		b.Promoted = frontier
+		event = "skipped the current step"
 	}
 	if len(c.Without) == 0 {
 		return event, nil

@@ -95,7 +95,8 @@ func Decide(s Situation) *Decision {
 
 // progressDue reports whether a ballot without events is worth a write.
 func (d *decider) progressDue(old *canary.Ballot) bool {
-	hold, age := d.Ballot.Hold, d.Now.Sub(old.Hold.Since)
+	hold := d.Ballot.Hold
+	age := d.Now.Sub(old.Hold.Since)
 	if hold.Code != old.Hold.Code {
 		return age >= holdEvery
 	}
@@ -186,7 +187,8 @@ func (d *decider) vote() canary.Hold {
 
 // advance judges the current step, and then enters the next one or votes to finish.
 func (d *decider) advance() canary.Hold {
-	step, spec := d.Ballot.Current(), d.View.Spec
+	step := d.Ballot.Current()
+	spec := d.View.Spec
 	d.recordEvidence()
 	if step != nil && d.Judgement.Verdict == canary.Failed {
 		step.Verdict, step.Decided = canary.Failed, d.Now
@@ -291,7 +293,8 @@ func Frontier(v *canary.View) (position int, regions []string) {
 		switch next := v.Position(region, passed+1); {
 		case passed >= len(v.Spec.Steps):
 		case position == 0 || next < position:
-			position, regions = next, []string{region}
+			position = next
+			regions = []string{region}
 		case next == position:
 			regions = append(regions, region)
 		}

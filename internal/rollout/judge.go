@@ -109,7 +109,8 @@ func evidence(spec canary.Spec, o Observation, reports Reports) canary.Evidence 
 		e.Canary.Latency, e.Stable.Latency = traffic.Duration(o.CanaryLatency), traffic.Duration(o.StableLatency)
 	}
 	if (o.Percent == 100 || e.Stable.Samples < float64(enough)) && o.Baseline.Samples > e.Stable.Samples {
-		e.Stable, e.FromBaseline = o.Baseline, true
+		e.Stable = o.Baseline
+		e.FromBaseline = true
 	}
 	if o.Baseline.Latency > 0 && (o.Percent == 100 || e.Stable.Latency == 0) {
 		e.Stable.Latency = o.Baseline.Latency
@@ -146,9 +147,11 @@ func describeErrors(e canary.Evidence) string {
 // outage recognizes a new version that is down. Calls that reach no endpoint are not reported, so
 // at 100 % the only sign may be that the clients keep sending reports without requests.
 func outage(a canary.Analysis, o Observation, e canary.Evidence) string {
-	perSecond, limit := max(o.Baseline.PerSecond, rateBeforeSilence(o, e)), outageAfter
+	perSecond := max(o.Baseline.PerSecond, rateBeforeSilence(o, e))
+	limit := outageAfter
 	if e.Canary.Requests >= uint64(a.MinRequests) {
-		perSecond, limit = rateBeforeSilence(o, e), lateOutageAfter
+		perSecond = rateBeforeSilence(o, e)
+		limit = lateOutageAfter
 	}
 	switch {
 	case o.Disrupted:
@@ -209,13 +212,15 @@ func piledUp(a canary.Analysis, o Observation) bool {
 		all := float64(waiting + answered.Total().Requests)
 		return canary.Measurement{ErrorRate: float64(waiting) / max(1, all), Samples: all}
 	}
-	next, stable := unanswered(o.CanaryWaiting, o.Step.Canary), unanswered(o.StableWaiting, o.Step.Stable)
+	next := unanswered(o.CanaryWaiting, o.Step.Canary)
+	stable := unanswered(o.StableWaiting, o.Step.Stable)
 	return o.Percent < 100 && next.ErrorRate-stable.ErrorRate > a.MaxErrorIncreasePercent.Fraction() && worse(next, stable, certain)
 }
 
 // holdReason says why a step that has not failed cannot pass yet. The code is empty if it can.
 func holdReason(spec canary.Spec, o Observation, e canary.Evidence) (canary.HoldCode, string) {
-	a, stableRequests := spec.Analysis, o.Step.Stable.Total().Requests
+	a := spec.Analysis
+	stableRequests := o.Step.Stable.Total().Requests
 	if reason := Unhealthy(a, o.Healthy, o.Endpoints); reason != "" {
 		return canary.HoldUnhealthy, reason
 	}
@@ -242,7 +247,8 @@ func holdReason(spec canary.Spec, o Observation, e canary.Evidence) (canary.Hold
 		return canary.HoldInconclusive, fmt.Sprintf("both versions exceed the latency limit of %s", a.MaxLatency)
 	}
 	needsBoth := a.MaxLatencyIncreasePercent > 0 || spec.Latency != nil && a.MaxLatency == 0
-	next, stable := cmp.Or(e.Canary.Latency, e.Canary.P99), cmp.Or(e.Stable.Latency, e.Stable.P99)
+	next := cmp.Or(e.Canary.Latency, e.Canary.P99)
+	stable := cmp.Or(e.Stable.Latency, e.Stable.P99)
 	if next == 0 && (needsBoth || a.MaxLatency > 0) || stable == 0 && needsBoth {
 		const noSource = "too few requests pass an Envoy, the servers do not send it through ORCA, and there is no Prometheus query"
 		return canary.HoldNoLatency, "the rollout limits latency, but " + cmp.Or(o.LatencyError, noSource)

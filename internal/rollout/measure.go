@@ -55,7 +55,8 @@ func (r Reports) Measure(enough uint64) (next, stable canary.Measurement) {
 }
 
 func (r Reports) measure(rows loadreport.Rows, weights map[group]float64, enough uint64) canary.Measurement {
-	all, groups := loadreport.EqualWeight(rows, enough), byGroup(rows)
+	all := loadreport.EqualWeight(rows, enough)
+	groups := byGroup(rows)
 	m := canary.Measurement{Requests: all.Total.Requests, Errors: all.Total.Errors, PerSecond: float64(all.Total.Requests) / max(1, r.Period.Seconds())}
 	if all.Total.Timed >= enough {
 		m.Latency = traffic.Duration(max(all.Latency, time.Microsecond))
@@ -69,7 +70,8 @@ func (r Reports) measure(rows loadreport.Rows, weights map[group]float64, enough
 		variance += w * w / float64(max(1, groups[g].Requests))
 	}
 	if sum > 0 {
-		m.ErrorRate, m.Samples = min(1, m.ErrorRate/sum), sum*sum/variance
+		m.ErrorRate = min(1, m.ErrorRate/sum)
+		m.Samples = sum * sum / variance
 	}
 	return m
 }
@@ -85,7 +87,8 @@ const (
 // pool adds the stable version's requests of a step to the baseline.
 func pool(baseline, step canary.Measurement) canary.Measurement {
 	if samples := baseline.Samples + step.Samples; samples > 0 {
-		step.ErrorRate, step.Samples = (baseline.ErrorRate*baseline.Samples+step.ErrorRate*step.Samples)/samples, samples
+		step.ErrorRate = (baseline.ErrorRate*baseline.Samples + step.ErrorRate*step.Samples) / samples
+		step.Samples = samples
 	}
 	step.Requests, step.Errors, step.Latency = step.Requests+baseline.Requests, step.Errors+baseline.Errors, cmp.Or(step.Latency, baseline.Latency)
 	step.P99 = max(step.P99, baseline.P99)

@@ -55,12 +55,14 @@ func (c *Counts) AddPacked(packed []byte) error {
 		if name < firstBucketName {
 			packed = packed[1:]
 		} else {
-			first, length := name-firstBucketName, int(packed[1])
+			first := name - firstBucketName
+			length := int(packed[1])
 			if length == 0 || first+length > buckets {
 				return ErrMalformed
 			}
 			c.Latency.cover(first, first+length-1)
-			into, packed = c.Latency.counts[first-c.Latency.first:][:length], packed[2:]
+			into = c.Latency.counts[first-c.Latency.first:][:length]
+			packed = packed[2:]
 		}
 		for i := range into {
 			n, size := binary.Uvarint(packed)

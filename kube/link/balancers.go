@@ -47,7 +47,8 @@ func (f *Facts) balancers() *balancerFacts {
 
 // lookAtOwn finds where the Services of the pods are reached.
 func (b *balancerFacts) lookAtOwn(ctx context.Context, c *laptop.Cluster) {
-	b.addresses, b.lacks = map[string]string{}, map[string]string{}
+	b.addresses = map[string]string{}
+	b.lacks = map[string]string{}
 	look := func(name string, protocol corev1.Protocol) *corev1.Service {
 		s, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
@@ -84,7 +85,8 @@ func (b *balancerFacts) lookAtShared(ctx context.Context, c *laptop.Cluster) {
 	if hosts, lacks := pod.Outside(s, corev1.ProtocolTCP); len(hosts) > 0 {
 		b.addresses = map[string]string{s.Name: hosts[0]}
 	} else {
-		b.addresses, b.lacks = map[string]string{s.Name: ""}, map[string]string{s.Name: lacks}
+		b.addresses = map[string]string{s.Name: ""}
+		b.lacks = map[string]string{s.Name: lacks}
 	}
 	for n := range b.replicas {
 		name := fmt.Sprintf("federator-%d", n)

@@ -203,7 +203,9 @@ func (s *Service) isNeeded(leaver catalog.Replica) bool {
 	for _, c := range s.Replicas() {
 		staying[c.RaftID()] = true
 	}
-	voters, others, votes := 0, 0, false
+	voters := 0
+	others := 0
+	votes := false
 	for _, m := range s.Stats().Servers {
 		switch {
 		case !m.Voter:

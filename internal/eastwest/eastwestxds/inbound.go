@@ -157,11 +157,13 @@ func exportEndpoints(e ir.Export, forbidden func(netip.AddrPort) bool) []*endpoi
 		one := candidate{Endpoint: &e.Backend.Set.Endpoints[i], rank: healthRank(&e.Backend, i)}
 		one.at = netip.AddrPortFrom(one.Address.Unmap(), one.PortNumber(e.Port))
 		if one.Slot != 0 && one.at.Port() != 0 && !forbidden(one.at) {
-			candidates, best[one.Slot] = append(candidates, one), max(best[one.Slot], one.rank)
+			candidates = append(candidates, one)
+			best[one.Slot] = max(best[one.Slot], one.rank)
 		}
 	}
 	// Envoy keeps one host for each address, so an address that is listed twice gets both slots.
-	all, slots := &endpointv3.LocalityLbEndpoints{}, map[netip.AddrPort]*structpb.ListValue{}
+	all := &endpointv3.LocalityLbEndpoints{}
+	slots := map[netip.AddrPort]*structpb.ListValue{}
 	for _, one := range slices.DeleteFunc(candidates, func(c candidate) bool { return c.rank < best[c.Slot] }) {
 		if slots[one.at] == nil {
 			slots[one.at] = &structpb.ListValue{}

@@ -127,7 +127,8 @@ func remoteCluster(name, region string, pool ir.RemotePool, secrets, trustDomain
 	tls := envoy.CommonTLS(secrets, serverport.SortedOrDenyAll(slices.Clone(pool.Identities), trustDomain))
 	tls.AlpnProtocols = []string{"h2"}
 	c.TransportSocket = translate.OverTLS(&tlsv3.UpstreamTlsContext{CommonTlsContext: tls, MaxSessionKeys: wrapperspb.UInt32(0)})
-	c.CircuitBreakers, c.IgnoreHealthOnHostRemoval = translate.NoBreakers(), true
+	c.CircuitBreakers = translate.NoBreakers()
+	c.IgnoreHealthOnHostRemoval = true
 	// One healthy gateway is enough for all new tunnels. Without one, Envoy uses those that are draining,
 	// which it sees as degraded, and lastly those that fail their checks.
 	c.LoadAssignment.Policy = &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(100 * catalog.MaxGateways * catalog.MaxGatewayAddresses)}

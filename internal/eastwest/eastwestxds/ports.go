@@ -51,7 +51,8 @@ func connectListener(at netip.AddrPort, tls *tlsv3.CommonTlsContext, manager *hc
 		SessionTicketKeysType: &tlsv3.DownstreamTlsContext_DisableStatelessSessionResumption{DisableStatelessSessionResumption: true},
 	})))
 	l.FilterChains[0].TransportSocketConnectTimeout = durationpb.New(envoy.HandshakeTimeout)
-	l.StatPrefix, l.DrainType = name, listenerv3.Listener_MODIFY_ONLY
+	l.StatPrefix = name
+	l.DrainType = listenerv3.Listener_MODIFY_ONLY
 	return l
 }
 
@@ -66,7 +67,8 @@ func probeRoutes(peers ir.GatewayPeers) *routev3.RouteConfiguration {
 	for _, region := range slices.Sorted(maps.Keys(peers.Remote)) {
 		action := translate.ToCluster(probesClusterName(region))
 		action.Timeout, action.RetryPolicy = durationpb.New(0), envoy.RetryUnsent()
-		action.RetryPolicy.RetryOn, action.RetryPolicy.RetryPriority = "connect-failure,refused-stream,reset", nil
+		action.RetryPolicy.RetryOn = "connect-failure,refused-stream,reset"
+		action.RetryPolicy.RetryPriority = nil
 		action.RetryPolicy.NumRetries = wrapperspb.UInt32(tunnelAttempts - 1)
 		routes = append(routes, &routev3.Route{Match: connectMatch(translate.HasHeader(tunnel.RegionHeader, translate.Matcher(region))), Action: &routev3.Route_Route{Route: action}})
 	}
@@ -83,7 +85,8 @@ func statusListener(address netip.Addr) *listenerv3.Listener {
 		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(envoy.MetricsIdleTimeout)},
 		HttpProtocolOptions:       &corev3.Http1ProtocolOptions{AcceptHttp_10: true, DefaultHostForHttp_10: StatusName}, // as some load balancers send
 	}, nil))
-	l.StatPrefix, l.DrainType = StatusName, listenerv3.Listener_MODIFY_ONLY
+	l.StatPrefix = StatusName
+	l.DrainType = listenerv3.Listener_MODIFY_ONLY
 	l.BypassOverloadManager = true
 	return l
 }

@@ -64,10 +64,12 @@ func (a *allotment) open(l *catalog.Lane, now time.Time) {
 	switch age := now.Sub(l.Since); {
 	case l.State == catalog.LaneOpen:
 	case l.State != catalog.LaneOpening:
-		l.State, l.Since = catalog.LaneOpening, now
+		l.State = catalog.LaneOpening
+		l.Since = now
 		a.dueAt(now.Add(openAfter))
 	case age >= openAfter || age < 0: // the clock of an earlier leader may have been ahead
-		l.State, l.Since = catalog.LaneOpen, now
+		l.State = catalog.LaneOpen
+		l.Since = now
 	default:
 		a.dueAt(l.Since.Add(openAfter))
 	}
@@ -79,7 +81,8 @@ func (a *allotment) release(l *catalog.Lane, unneededSince, now time.Time) {
 		a.dueAt(due)
 		return
 	}
-	l.State, l.Since = catalog.LaneReleased, now
+	l.State = catalog.LaneReleased
+	l.Since = now
 }
 
 // add allots new lanes in the given order, as far as there are free numbers.

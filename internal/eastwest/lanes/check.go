@@ -76,7 +76,8 @@ func (s *Snapshot) servicesWithoutLanes(f *feature.Facts) (services []string, ov
 		}
 		overdue = overdue || allotted
 		if target.Service != last {
-			services, last = append(services, target.Service.String()), target.Service
+			services = append(services, target.Service.String())
+			last = target.Service
 		}
 	})
 	return services, overdue

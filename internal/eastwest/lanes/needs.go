@@ -44,7 +44,9 @@ func appendNeeds(needs []need, set *catalog.EndpointSet) []need {
 	lowest, highest := uint8(catalog.MaxSlots), uint8(0)
 	for i := range set.Endpoints {
 		if slot := set.Endpoints[i].Slot; slot >= 1 && slot <= catalog.MaxSlots {
-			used[slot], lowest, highest = true, min(lowest, slot), max(highest, slot)
+			used[slot] = true
+			lowest = min(lowest, slot)
+			highest = max(highest, slot)
 		}
 	}
 	for _, p := range set.Ports {

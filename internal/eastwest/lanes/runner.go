@@ -78,11 +78,15 @@ func (r *Runner) Lead(ctx context.Context) {
 // follow updates the needs of the services that changed. It reports whether any need or any stored
 // lane did, which a change of health never does.
 func (r *Runner) follow(ch catalog.Changes) (changed bool) {
-	topology, table := r.Catalog.Conditions().Topology, r.Catalog.LaneTable()
-	changed, r.table = table != r.table, table
+	topology := r.Catalog.Conditions().Topology
+	table := r.Catalog.LaneTable()
+	changed = table != r.table
+	r.table = table
 	if remote := remoteRegions(topology); ch.All || !maps.Equal(remote, r.remote) {
 		changed = changed || len(remote) > 0 || len(r.needs) > 0
-		r.remote, r.needs, ch.Services = remote, map[catalog.ServiceName][]need{}, nil
+		r.remote = remote
+		r.needs = map[catalog.ServiceName][]need{}
+		ch.Services = nil
 		if len(remote) > 0 {
 			for _, s := range r.Catalog.Services() {
 				ch.Services = append(ch.Services, s.Name)

@@ -141,7 +141,8 @@ func (c *Client) send(ctx context.Context, request *http.Request) (response *htt
 	if err != nil {
 		return nil, nil, err
 	}
-	request.URL.Scheme, request.URL.Host = "https", c.address
+	request.URL.Scheme = "https"
+	request.URL.Host = c.address
 	request.Header.Set("User-Agent", "federator-probe")
 	if response, err = conn.RoundTrip(request.WithContext(ctx)); err != nil {
 		conn.release()

@@ -68,7 +68,8 @@ func (d *Directory) trackHosts() {
 func (d *Directory) readAddresses() (again <-chan time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now, expiring := time.Now(), false
+	now := time.Now()
+	expiring := false
 	for host, recent := range d.addresses {
 		recent.take(d.names.Status(host), now)
 		expiring = expiring || len(recent.former) > 0

@@ -108,7 +108,8 @@ type claims struct {
 }
 
 func (c *claims) add(s *Service) {
-	c.services, c.targets = append(c.services, s), c.targets+len(s.Hosts)*len(s.Ports)
+	c.services = append(c.services, s)
+	c.targets = c.targets + len(s.Hosts)*len(s.Ports)
 }
 
 func (c *claims) admit(o *Object, zone string) (traffic.Reason, error) {

@@ -140,7 +140,8 @@ func (d *Directory) readCatalog() {
 	}
 	d.read = cond
 	var applied []*Object
-	decoded, storedAs := map[*catalog.Object]*Object{}, catalog.ObjectKind(Kind.StoredAs())
+	decoded := map[*catalog.Object]*Object{}
+	storedAs := catalog.ObjectKind(Kind.StoredAs())
 	for _, stored := range d.catalog.Objects() {
 		if stored.Kind != storedAs || stored.Deleted {
 			continue
@@ -149,7 +150,8 @@ func (d *Directory) readCatalog() {
 		if o == nil {
 			o = decode(originOf(stored.Name), stored.Spec)
 		}
-		decoded[stored], applied = o, append(applied, o)
+		decoded[stored] = o
+		applied = append(applied, o)
 	}
 	d.decoded = decoded
 	if !slices.Equal(d.applied, applied) {

@@ -43,7 +43,8 @@ func Refused(err error) error {
 		grpcCode = codes.FailedPrecondition
 	}
 	if code == "internal" && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
-		grpcCode, code = codes.FailedPrecondition, "no-answer"
+		grpcCode = codes.FailedPrecondition
+		code = "no-answer"
 	}
 	return rpc.Error(grpcCode, strings.ToUpper(strings.ReplaceAll(code, "-", "_")), err.Error())
 }

@@ -62,7 +62,8 @@ func CommandsIn(advice string) (commands []Command) {
 func commandAt(text string) string {
 	line, rest, _ := strings.Cut(text, " ")
 	if input, found := strings.CutPrefix(rest, "svid trust | kubectl "); found && line == "federator" { // the only pipeline in advice
-		line, rest = line+" svid trust | kubectl", input
+		line = line + " svid trust | kubectl"
+		rest = input
 	}
 	for written := range strings.SplitSeq(rest, " ") {
 		word := strings.TrimRight(written, `.,;:")`)

@@ -30,7 +30,8 @@ func Evaluate(in Input) *Result {
 		clusters:    map[string]Health{},
 		objects:     map[string]Health{},
 	}
-	regions, clusters := in.Conditions.Regions(), in.Conditions.ClusterRegion
+	regions := in.Conditions.Regions()
+	clusters := in.Conditions.ClusterRegion
 	if e := in.Examination; e != nil {
 		regions, clusters = e.Regions, e.Clusters
 	}
@@ -107,7 +108,8 @@ func (r *Result) addServices(in Input) map[string]endpoints {
 			all = all.plus(own)
 			byCluster[b.Set.Cluster] = byCluster[b.Set.Cluster].plus(own)
 		}
-		h, reason := r.services[s.Name], all.judge()
+		h := r.services[s.Name]
+		reason := all.judge()
 		if all.total == 0 {
 			reason = Reason{Level: Degraded, Text: "it has no endpoints"}
 		}
@@ -134,7 +136,8 @@ func (r *Result) addServices(in Input) map[string]endpoints {
 // addRegions adds the reachability of the regions, which may have changed since the examination.
 func (r *Result) addRegions(cond *catalog.Conditions, regions []string) {
 	for _, region := range regions {
-		h, reason := r.regions[region], reachOf(cond, region)
+		h := r.regions[region]
+		reason := reachOf(cond, region)
 		if reason.Code == "" || !h.has(reason) {
 			h = h.With(reason)
 			r.Federation = r.Federation.With(reason)
@@ -151,7 +154,9 @@ func reachOf(cond *catalog.Conditions, region string) Reason {
 	case reach == catalog.Reachable:
 		return Reason{}
 	case cond.Isolated:
-		reason.Level, reason.Code, reason.Text = Unknown, "", "this replica is isolated, and knows only its last state"
+		reason.Level = Unknown
+		reason.Code = ""
+		reason.Text = "this replica is isolated, and knows only its last state"
 	case reach == catalog.Silent:
 		reason.Level = Degraded
 	case reach == catalog.Out:

@@ -89,7 +89,8 @@ func (m *Monitor) Current(ctx context.Context) *Result {
 	age := time.Since(m.evaluated)
 	if m.result == nil || age >= maxResultAge || m.unevaluated && age >= evaluateFactor*m.evaluateTook {
 		began := time.Now()
-		m.result, m.unevaluated = m.evaluate(m.examination), false
+		m.result = m.evaluate(m.examination)
+		m.unevaluated = false
 		m.evaluated, m.evaluateTook = began, min(time.Since(began), maxResultAge/evaluateFactor)
 	}
 	return m.result
@@ -114,7 +115,9 @@ func (m *Monitor) request() (finished <-chan struct{}, wait time.Duration) {
 		pause = max(changeFactor*took, minChangePause)
 	}
 	if m.finished == nil && time.Since(m.requested) >= min(pause, maxPause) {
-		m.requested, m.finished, m.unexamined = time.Now(), make(chan struct{}), false
+		m.requested = time.Now()
+		m.finished = make(chan struct{})
+		m.unexamined = false
 		m.wake <- struct{}{}
 	}
 	if m.examination == nil || time.Since(m.examination.Began) >= MaxAge {

@@ -165,7 +165,8 @@ func floodGuard(policies []edgepolicy.Bound) *localratelimitv3.LocalRateLimit {
 	config := envoy.UnlimitedLocalRateLimit(floodFilter, maxFloodSources)
 	config.ResponseHeadersToAdd = []*corev3.HeaderValueOption{{Header: &corev3.HeaderValue{Key: floodHeader, Value: "1"}}}
 	if len(actions) == 0 {
-		config.TokenBucket, config.AlwaysConsumeDefaultTokenBucket = bucket, nil
+		config.TokenBucket = bucket
+		config.AlwaysConsumeDefaultTokenBucket = nil
 		return config
 	}
 	config.RateLimits = []*routev3.RateLimit{{Actions: actions}}

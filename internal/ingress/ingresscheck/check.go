@@ -131,10 +131,14 @@ func problemsOfEnvoys(faults []ingress.Fault) (problems []feature.Problem) {
 		p := feature.Problem{Subject: "gateway/" + fault.Gateway.String(), Found: fault.Message, Affects: feature.OfGateway(fault.Gateway)}
 		switch fault.Cause {
 		case ingress.UnknownGateway:
-			p.Severity, p.Code, p.Expected = feature.Warning, "ingress-unknown-gateway", "each Envoy has a Gateway"
+			p.Severity = feature.Warning
+			p.Code = "ingress-unknown-gateway"
+			p.Expected = "each Envoy has a Gateway"
 			p.Action = "apply the Gateway, or stop that Envoy; compare the name with: federator get gateways"
 		case ingress.PortTaken:
-			p.Severity, p.Code, p.Expected = feature.Error, "ingress-listener-invalid", "every listener is served"
+			p.Severity = feature.Error
+			p.Code = "ingress-listener-invalid"
+			p.Expected = "every listener is served"
 			p.Action = "change the listener's port, or print the bootstrap again with another --status-port"
 		default:
 			continue
@@ -167,19 +171,32 @@ func problemsOf(report compile.Report) (problems []feature.Problem) {
 func problemFor(kind traffic.Kind, effect compile.Effect) (p feature.Problem) {
 	switch effect {
 	case compile.Rejected:
-		p.Code, p.Expected, p.Action = "ingress-rejected", "it is accepted", "fix the cause, or delete the object"
+		p.Code = "ingress-rejected"
+		p.Expected = "it is accepted"
+		p.Action = "fix the cause, or delete the object"
 	case compile.ListenerDown:
-		p.Code, p.Expected, p.Action = "ingress-listener-invalid", "every listener is served", "correct the listener, or what it refers to"
+		p.Code = "ingress-listener-invalid"
+		p.Expected = "every listener is served"
+		p.Action = "correct the listener, or what it refers to"
 	case compile.NotDeployed:
-		p.Code, p.Expected, p.Action = "ingress-not-deployed", "it has Envoys and an address", "if this lasts, look at its pods and its Service"
+		p.Code = "ingress-not-deployed"
+		p.Expected = "it has Envoys and an address"
+		p.Action = "if this lasts, look at its pods and its Service"
 	case compile.BackendUnusable, compile.BackendFails:
-		p.Code, p.Expected, p.Action = "ingress-without-backend", "every backend can be used", "create the backend, or correct backendRefs"
+		p.Code = "ingress-without-backend"
+		p.Expected = "every backend can be used"
+		p.Action = "create the backend, or correct backendRefs"
 	case compile.RequestsFail:
-		p.Code, p.Expected, p.Action = "ingress-requests-fail", "its rules and policies are valid", "correct the object that the finding names"
+		p.Code = "ingress-requests-fail"
+		p.Expected = "its rules and policies are valid"
+		p.Action = "correct the object that the finding names"
 	case compile.Shadowed:
-		p.Code, p.Expected, p.Action = "ingress-shadowed", "all of it takes effect", "remove the part that has no effect, or make it more specific"
+		p.Code = "ingress-shadowed"
+		p.Expected = "all of it takes effect"
+		p.Action = "remove the part that has no effect, or make it more specific"
 	case compile.Unprotected:
-		p.Code, p.Expected = "ingress-unprotected", "edge policies protect the requests that they were written for"
+		p.Code = "ingress-unprotected"
+		p.Expected = "edge policies protect the requests that they were written for"
 		p.Action = "make the policy's targetRefs name the route that serves these requests; if they are meant to be public, " +
 			"give that route a policy with exempt; if they are gone, delete the policy"
 	}

@@ -37,9 +37,11 @@ func keySetUnavailable(f KeySetFailure) feature.Problem {
 	case http.StatusGatewayTimeout:
 		cause = "it does not answer in time"
 	}
-	severity, effect := feature.Warning, "they use its last keys, but a new Envoy would refuse its tokens"
+	severity := feature.Warning
+	effect := "they use its last keys, but a new Envoy would refuse its tokens"
 	if !f.HasKeys {
-		severity, effect = feature.Error, "its tokens get status 401"
+		severity = feature.Error
+		effect = "its tokens get status 401"
 	}
 	return feature.Problem{
 		Severity: severity,

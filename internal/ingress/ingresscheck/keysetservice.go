@@ -177,7 +177,8 @@ func keySetsOf(g *ingress.Gateway) map[string]KeySetFailure {
 	if g == nil {
 		return nil
 	}
-	byID, seen := map[string]KeySetFailure{}, map[traffic.Origin]bool{}
+	byID := map[string]KeySetFailure{}
+	seen := map[traffic.Origin]bool{}
 	for e := range g.EdgePolicies {
 		for _, p := range e.Tokens {
 			if seen[p.Origin] {

@@ -51,7 +51,8 @@ func (b *build) backend(key ingress.BackendPort) *backend {
 	} else {
 		s = b.view.Local.Service(name, "")
 	}
-	to, tls := b.previous.backends[key], b.upstreamTLS(b.gateway.BackendTLS[key])
+	to := b.previous.backends[key]
+	tls := b.upstreamTLS(b.gateway.BackendTLS[key])
 	if to == nil || !sameConfig(to.service, s) || !reflect.DeepEqual(to.tls, tls) {
 		to = newBackend(key, s, tls)
 	} else {

@@ -63,7 +63,8 @@ func withCORS(routes []*routev3.Route, rule *ingress.Rule) []*routev3.Route {
 func preflightOf(m traffic.Match) *traffic.Match {
 	asked := traffic.ValueMatch{Name: "access-control-request-method", Value: m.Method}
 	if m.Method == "" {
-		asked.Value, asked.Regex = ".+", true
+		asked.Value = ".+"
+		asked.Regex = true
 	}
 	conditions := []traffic.ValueMatch{asked}
 	for _, h := range m.Headers {

@@ -200,7 +200,8 @@ func cut(entries []entry, depth int) (prefixes []string, left int) {
 		return nil, left
 	}
 	for len(entries) > 0 {
-		first, n := entries[0].key, 1
+		first := entries[0].key
+		n := 1
 		if len(first) <= depth {
 			entries = entries[1:]
 			continue

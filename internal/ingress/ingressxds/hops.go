@@ -34,7 +34,8 @@ func (b *build) newHop(to *backend) *hop {
 	manager := b.observer.HopManager(to.service)
 	manager.RouteSpecifier = tablesBy(hopHeader)
 	listener := envoy.InternalListener(cluster.Name, translate.Chain(manager, nil))
-	listener.StatPrefix, listener.TrafficDirection = "observed", corev3.TrafficDirection_OUTBOUND
+	listener.StatPrefix = "observed"
+	listener.TrafficDirection = corev3.TrafficDirection_OUTBOUND
 	return &hop{
 		cluster:  item{translate.CDS, cluster},
 		listener: item{translate.LDS, translate.Encode(cluster.Name, listener)},
@@ -57,7 +58,9 @@ func (r ruleBuild) viaHop(to *backend, branch ir.Branch) ir.Branch {
 	}
 	r.needs = slices.Concat(r.needs, []item{to.hop.cluster, to.hop.listener}, to.hop.tables[name].needs)
 	r.tables = append(r.tables, name)
-	branch.Weight, branch.Cluster, branch.Filters.Policy = 1, to.hop.cluster.Name, &traffic.Effective{}
+	branch.Weight = 1
+	branch.Cluster = to.hop.cluster.Name
+	branch.Filters.Policy = &traffic.Effective{}
 	branch.ChangeHeaders(traffic.Filters{RequestHeaders: &traffic.HeaderChanges{Set: []traffic.Header{{Name: hopHeader, Value: name}}}})
 	return branch
 }

@@ -72,11 +72,14 @@ func hostKeys(port *ingress.Port) (keys []hostKey) {
 		keys = slices.Grow(keys, len(l.Hosts)+1)
 		hasOwn := false
 		for _, source := range l.Hosts {
-			key.name, key.source = source.Name, source
-			keys, hasOwn = append(keys, key), hasOwn || source.Name == l.Hostname
+			key.name = source.Name
+			key.source = source
+			keys = append(keys, key)
+			hasOwn = hasOwn || source.Name == l.Hostname
 		}
 		if !hasOwn {
-			key.name, key.source = l.Hostname, nil
+			key.name = l.Hostname
+			key.source = nil
 			keys = append(keys, key)
 		}
 	}
@@ -174,7 +177,9 @@ func (b *build) dividedByPath(port *ingress.Port, host string, d *division) *par
 		d.directory = &part{encoded: translate.Pack(&routev3.VirtualHost{Routes: routes}).GetValue(), filters: b.filtersOf(routes...)}
 	}
 	all := join(tables)
-	all.encoded, all.routes, all.filters = d.directory.encoded, len(tables), d.directory.filters
+	all.encoded = d.directory.encoded
+	all.routes = len(tables)
+	all.filters = d.directory.filters
 	return all
 }
 

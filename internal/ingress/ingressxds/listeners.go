@@ -155,7 +155,8 @@ func (b *build) httpManager(port *ingress.Port) *hcmv3.HttpConnectionManager {
 		OverrideStreamErrorOnInvalidHttpMessage: wrapperspb.Bool(true),
 	}
 
-	m.NormalizePath, m.MergeSlashes = wrapperspb.Bool(true), true
+	m.NormalizePath = wrapperspb.Bool(true)
+	m.MergeSlashes = true
 	m.PathWithEscapedSlashesAction = hcmv3.HttpConnectionManager_UNESCAPE_AND_REDIRECT
 
 	m.UseRemoteAddress = wrapperspb.Bool(true)

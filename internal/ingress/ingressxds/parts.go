@@ -35,7 +35,8 @@ func join(parts []*part) *part {
 		all.encoded = append(all.encoded, p.encoded...)
 		all.routes += p.routes
 		all.filters |= p.filters
-		all.clusters, all.tables = append(all.clusters, p.clusters...), append(all.tables, p.tables...)
+		all.clusters = append(all.clusters, p.clusters...)
+		all.tables = append(all.tables, p.tables...)
 		all.incomplete = all.incomplete || p.incomplete
 		all.restricted = all.restricted || p.restricted
 		all.needs, all.backends = appendNew(all.needs, p.needs, needed), appendNew(all.backends, p.backends, used)
@@ -47,7 +48,8 @@ func join(parts []*part) *part {
 func appendNew[T comparable](to, values []T, seen map[T]bool) []T {
 	for _, value := range values {
 		if !seen[value] {
-			to, seen[value] = append(to, value), true
+			to = append(to, value)
+			seen[value] = true
 		}
 	}
 	return to

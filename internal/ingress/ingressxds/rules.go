@@ -123,7 +123,8 @@ func (r ruleBuild) intermediate() *ir.Rule {
 		whole.Failure = "it has no backend"
 	}
 	if len(rule.Branches) == 0 {
-		rule.Branches, rule.Redirect = []ir.Branch{whole}, from.Filters.Redirect
+		rule.Branches = []ir.Branch{whole}
+		rule.Redirect = from.Filters.Redirect
 	}
 	return rule
 }
@@ -147,7 +148,8 @@ func (r ruleBuild) branches(whole ir.Branch) (out []ir.Branch) {
 		own := whole
 		own.ChangeHeaders(written.Filters)
 		own.Filters = ir.BackendFilters{Rewrite: written.Filters.Rewrite, Redirect: written.Filters.Redirect, Mirrors: r.mirrors(written.Filters.Mirrors)}
-		versions, sum := r.forward(to, own), 0.0
+		versions := r.forward(to, own)
+		sum := 0.0
 		for _, version := range versions {
 			sum += float64(version.Weight)
 		}
@@ -159,7 +161,8 @@ func (r ruleBuild) branches(whole ir.Branch) (out []ir.Branch) {
 	if failed == 0 {
 		return out
 	}
-	whole.Weight, whole.Failure = scaled(failed), "a backend is invalid"
+	whole.Weight = scaled(failed)
+	whole.Failure = "a backend is invalid"
 	return append(out, whole)
 }
 
@@ -173,7 +176,8 @@ func (r ruleBuild) forward(to *backend, branch ir.Branch) []ir.Branch {
 
 // toVersions returns a copy of a branch for each version among which the backend's service is split.
 func (r ruleBuild) toVersions(to *backend, branch ir.Branch) (out []ir.Branch) {
-	policy, protocol := to.service.IngressPolicy(r.policy), to.httpProtocol(r.grpc)
+	policy := to.service.IngressPolicy(r.policy)
+	protocol := to.httpProtocol(r.grpc)
 	shares := to.service.SharesOf(to.port, r.observer.Region)
 	if b := policy.LoadBalancer; b != nil && b.ConsistentHash != nil && b.ConsistentHash.Cookie != nil {
 		// Envoy would choose at random for the request that gets the cookie. The whole cluster has the split too.

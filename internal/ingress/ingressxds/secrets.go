@@ -105,7 +105,8 @@ func tlsVersions() *tlsv3.TlsParameters {
 
 // downstreamTLS returns the transport socket of a listener, or nil if it has no certificate.
 func (b *build) downstreamTLS(port *ingress.Port, l *ingress.Listener) *corev3.TransportSocket {
-	common, seen := &tlsv3.CommonTlsContext{TlsParams: tlsVersions()}, map[string]bool{"": true}
+	common := &tlsv3.CommonTlsContext{TlsParams: tlsVersions()}
+	seen := map[string]bool{"": true}
 	for _, c := range l.Certificates {
 		if name := b.addKeyPair(c); !seen[name] {
 			seen[name] = true

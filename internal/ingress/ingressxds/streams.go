@@ -60,7 +60,8 @@ func (b *build) addStream(name, statPrefix string, s *ingress.Stream, protocol s
 		if to, problem := b.use(&p, written, protocol); problem == "" {
 			own := b.copyOf(to, to.service.Cluster(to.port), protocol, protocol, to.service.Policy)
 			b.add(own)
-			cluster, p.clusters = own.Name, append(p.clusters, own.Name)
+			cluster = own.Name
+			p.clusters = append(p.clusters, own.Name)
 			if len(proxy.GetAccessLog()) == 0 {
 				b.observer.RecordConnections(to.service, proxy)
 			}
@@ -72,7 +73,8 @@ func (b *build) addStream(name, statPrefix string, s *ingress.Stream, protocol s
 	}
 	b.observer.CountConnections(proxy, envoy.ClusterAsTarget, passesTLS)
 	r := translate.Encode(name, &corev3.TypedExtensionConfig{Name: name, TypedConfig: translate.Pack(proxy)})
-	r.Clusters, r.Incomplete = sortedSet(p.clusters), p.incomplete
+	r.Clusters = sortedSet(p.clusters)
+	r.Incomplete = p.incomplete
 	b.add(item{translate.ECDS, r})
 	b.addNeeds(&p)
 }

@@ -204,7 +204,8 @@ func (f *Feed) objectHandler(k Kind) cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc: func(object any) { f.set(k, nil, object.(*unstructured.Unstructured)) },
 		UpdateFunc: func(before, after any) {
-			old, next := before.(*unstructured.Unstructured), after.(*unstructured.Unstructured)
+			old := before.(*unstructured.Unstructured)
+			next := after.(*unstructured.Unstructured)
 			// The generation alone would do, unless etcd has been restored.
 			if generationOf(old) == generationOf(next) && reflect.DeepEqual(old.Object["spec"], next.Object["spec"]) {
 				f.Changed(compile.Key{Kind: k.Name, Name: nameOf(next)})

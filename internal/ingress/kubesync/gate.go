@@ -58,7 +58,8 @@ func (g *gate) start() {
 func (g *gate) admit(change kubefeed.Change) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	key, next := change.Key, version{change, time.Now()}
+	key := change.Key
+	next := version{change, time.Now()}
 	if earlier, ok := g.waiting[key]; ok {
 		next.since = earlier.since
 	}

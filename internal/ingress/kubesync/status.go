@@ -164,9 +164,12 @@ func withInvalidParameters(conditions []metav1.Condition, invalid string) []meta
 		switch {
 		case invalid == "":
 		case c.Type == string(gateway.GatewayConditionAccepted) && c.Status == metav1.ConditionTrue:
-			c.Status, c.Reason, c.Message = metav1.ConditionFalse, string(gateway.GatewayReasonInvalidParameters), invalid
+			c.Status = metav1.ConditionFalse
+			c.Reason = string(gateway.GatewayReasonInvalidParameters)
+			c.Message = invalid
 		case c.Type == string(gateway.GatewayConditionProgrammed):
-			c.Status, c.Reason = metav1.ConditionFalse, string(gateway.GatewayReasonInvalid)
+			c.Status = metav1.ConditionFalse
+			c.Reason = string(gateway.GatewayReasonInvalid)
 		}
 	}
 	return conditions
@@ -179,7 +182,8 @@ func policyConditions(verdicts []traffic.Status) []metav1.Condition {
 	for _, v := range verdicts {
 		warnings = append(warnings, v.Shadowed...)
 		if v.Acceptance.Reason != traffic.Accepted {
-			accepted.Status, accepted.Reason = metav1.ConditionFalse, string(v.Acceptance.Reason)
+			accepted.Status = metav1.ConditionFalse
+			accepted.Reason = string(v.Acceptance.Reason)
 			refusals = append(refusals, v.Acceptance.Message)
 		}
 	}

@@ -212,7 +212,8 @@ func (s *Syncer) applyState(key compile.Key) {
 
 // stateOf returns nil if the report knows only an earlier object of that name.
 func (s *Syncer) stateOf(report secretreport.Report, key compile.Key) *secretreport.State {
-	state, object := report.States[key], s.feed.Object(key)
+	state := report.States[key]
+	object := s.feed.Object(key)
 	if state == nil || object == nil || state.UID != object.GetUID() {
 		return nil
 	}

@@ -199,7 +199,8 @@ func (c *Controller) Authenticate(ctx context.Context, token string) error {
 	if err != nil {
 		return fmt.Errorf("review the token: %w", err)
 	}
-	want, status := "system:serviceaccount:"+c.Namespace+":"+replicaAccount, answer.Status
+	want := "system:serviceaccount:" + c.Namespace + ":" + replicaAccount
+	status := answer.Status
 	if !status.Authenticated || status.User.Username != want || !slices.Contains(status.Audiences, ingress.ComponentName) {
 		return fmt.Errorf("expected a token of %s in this cluster, with the audience %s", want, ingress.ComponentName)
 	}

@@ -87,7 +87,8 @@ func (b *blueprint) metadata() metav1.ObjectMeta {
 
 func (b *blueprint) named(name string) metav1.ObjectMeta {
 	meta := b.metadata()
-	meta.Namespace, meta.Name = b.gateway.Namespace, name
+	meta.Namespace = b.gateway.Namespace
+	meta.Name = name
 	meta.OwnerReferences = []metav1.OwnerReference{{
 		APIVersion: gateway.GroupVersion.String(),
 		Kind:       string(compile.Gateway),

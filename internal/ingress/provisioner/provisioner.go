@@ -91,7 +91,8 @@ func isOurs(class *gateway.GatewayClass) bool {
 
 // reconcile makes one pass over all Gateways, and publishes their states.
 func (p *provisioner) reconcile(ctx context.Context) error {
-	states, failures := map[compile.Key]*secretreport.State{}, map[types.UID]failure{}
+	states := map[compile.Key]*secretreport.State{}
+	failures := map[types.UID]failure{}
 	put := func(key compile.Key, state secretreport.State) {
 		states[key] = &state
 		if reflect.DeepEqual(states[key], p.states[key]) {
@@ -221,7 +222,8 @@ func (p *provisioner) configMap(namespace, name string) *corev1.ConfigMap {
 }
 
 func (p *provisioner) classParameters(class *gateway.GatewayClass) (parameters, error) {
-	params, ref := defaultParameters(), class.Spec.ParametersRef
+	params := defaultParameters()
+	ref := class.Spec.ParametersRef
 	if ref == nil {
 		return params, nil
 	}

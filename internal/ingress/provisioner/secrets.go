@@ -94,7 +94,8 @@ func (r *secretReader) refresh(ctx context.Context, name traffic.Name, now time.
 	if err != nil {
 		return fmt.Errorf("read Secret %s: %w", name, err)
 	}
-	entry.secret, entry.version = usablePart(secret), version
+	entry.secret = usablePart(secret)
+	entry.version = version
 	if size := sizeOf(entry.secret); size > secretreport.MaxSecretBytes || r.othersOf(name)+size > maxNamespaceBytes {
 		r.Log.Warn("a Secret counts as missing, because it is too large, alone or with the others that Gateways use in its namespace",
 			"secret", name, "limit", secretreport.MaxSecretBytes, "namespace_limit", maxNamespaceBytes)

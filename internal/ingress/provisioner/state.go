@@ -35,7 +35,8 @@ func stateOf(static []string, service *corev1.Service, deployment *appsv1.Deploy
 	missing := slices.DeleteFunc(slices.Clone(static), func(a string) bool { return slices.Contains(state.Addresses, a) })
 	switch {
 	case len(missing) > 0 && service.Spec.Type != corev1.ServiceTypeLoadBalancer:
-		state.Reason, state.Message = gateway.GatewayReasonAddressNotUsable, "spec.addresses requires a Service of type LoadBalancer"
+		state.Reason = gateway.GatewayReasonAddressNotUsable
+		state.Message = "spec.addresses requires a Service of type LoadBalancer"
 	case len(missing) > 0 && (len(state.Addresses) > 0 || len(static) > 1):
 		state.Reason = gateway.GatewayReasonAddressNotUsable
 		state.Message = fmt.Sprintf("the load balancer of Service %s does not have %s; only the first address is requested, as loadBalancerIP, "+

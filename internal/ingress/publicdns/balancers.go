@@ -29,7 +29,8 @@ func (b *balancers) run(ctx context.Context, directory ingress.Directory) {
 	for wait.Poll(ctx, time.Second) {
 		next := balancerNames(directory.Gateways())
 		if !slices.Equal(names, next) || time.Since(last) >= lookupInterval {
-			names, last = next, time.Now()
+			names = next
+			last = time.Now()
 			b.refresh(ctx, names)
 		}
 	}
@@ -48,7 +49,8 @@ func balancerNames(gateways []*ingress.Gateway) (names []string) {
 
 // refresh looks up each name. One that fails keeps its last addresses.
 func (b *balancers) refresh(ctx context.Context, names []string) {
-	before, next := b.current(), map[string][]netip.Addr{}
+	before := b.current()
+	next := map[string][]netip.Addr{}
 	for _, name := range names {
 		limited, cancel := context.WithTimeout(ctx, lookupTimeout)
 		addresses, err := b.lookup(limited, name)

@@ -209,7 +209,8 @@ func (in *inputs) kept(published []catalog.Backend, next *catalog.EndpointSet, h
 		if slices.ContainsFunc(next.Endpoints, func(known catalog.Endpoint) bool { return known.ID == e.ID }) {
 			continue
 		}
-		e.Health, e.Slot = catalog.Unhealthy, 0
+		e.Health = catalog.Unhealthy
+		e.Slot = 0
 		switch {
 		case in.starting && !in.accounted[e.ID]:
 			e.Health = in.healthWithoutEnvoy(&e, host, own.Health[i])

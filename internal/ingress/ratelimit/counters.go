@@ -160,7 +160,9 @@ func largest[T any](all map[string]T, size func(T) int) (name string, value T) {
 	most := 0
 	for key, candidate := range all {
 		if n := size(candidate); n > most {
-			name, value, most = key, candidate, n
+			name = key
+			value = candidate
+			most = n
 		}
 	}
 	return name, value

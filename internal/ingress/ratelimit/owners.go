@@ -110,7 +110,8 @@ func (o *owners) connect(ctx context.Context, now time.Time, s *sibling) ratelim
 			s.skipUntil = now.Add(skipFailedFor)
 			return nil
 		}
-		s.client, s.closer = ratelimitpb.NewCountersClient(conn), closer
+		s.client = ratelimitpb.NewCountersClient(conn)
+		s.closer = closer
 	}
 	return s.client
 }

@@ -114,7 +114,8 @@ func (c *Client) follow(ctx context.Context) error {
 func (c *Client) read(conn net.Conn) error {
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(nil, maxLine)
-	secrets, states := map[traffic.Name]*compile.Secret{}, map[compile.Key]*State{}
+	secrets := map[traffic.Name]*compile.Secret{}
+	states := map[compile.Key]*State{}
 	for changed := true; lines.Scan(); {
 		var l line
 		if json.Unmarshal(lines.Bytes(), &l) != nil { // its error could quote a key

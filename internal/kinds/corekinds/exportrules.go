@@ -218,7 +218,9 @@ func (s ExportRules) Check(_ context.Context, r *pb.CheckExportRequest) (*pb.Che
 	}
 	out := &pb.CheckExportResponse{Service: name.String(), Cluster: r.GetCluster(), Region: s.regionOf(r.GetCluster())}
 	v := s.Catalog.ExportRules().Verdict(out.GetRegion(), r.GetCluster(), name)
-	out.Allowed, out.Naming, out.Allowing = !v.Refused(), v.Naming, v.Allowing
+	out.Allowed = !v.Refused()
+	out.Naming = v.Naming
+	out.Allowing = v.Allowing
 	out.Exported = s.Catalog.Set(out.GetRegion(), catalog.SetKey{Cluster: r.GetCluster(), Service: name}) != nil
 	return out, nil
 }

@@ -41,7 +41,8 @@ func (s Policies) List(ctx context.Context, r *pb.ListPoliciesRequest) (*pb.List
 	if err != nil {
 		return nil, err
 	}
-	policies, standings := objectapi.Living(objects, catalog.KindPolicy), s.Catalog.ClusterPolicies()
+	policies := objectapi.Living(objects, catalog.KindPolicy)
+	standings := s.Catalog.ClusterPolicies()
 	if r.GetPage() != nil {
 		return policyPage(r.GetPage(), policies, standings)
 	}

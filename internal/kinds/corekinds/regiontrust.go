@@ -28,7 +28,8 @@ func (s RegionTrust) Set(ctx context.Context, r *pb.SetRegionTrustRequest) (*pb.
 	if r.GetAll() && len(r.GetRegions()) > 0 {
 		return nil, apierror.Invalid("expected all regions or a list of them, found both")
 	}
-	trust, known := catalog.RegionTrust{All: r.GetAll()}, s.Known.Regions()
+	trust := catalog.RegionTrust{All: r.GetAll()}
+	known := s.Known.Regions()
 	for _, region := range slices.Compact(slices.Sorted(slices.Values(r.GetRegions()))) {
 		if !slices.Contains(known, region) {
 			return nil, apierror.Missing("region", fmt.Sprintf("%.64s", region), known)

@@ -199,7 +199,8 @@ func (s Services) refusalWarnings(cluster string, desired []catalog.EndpointSet)
 
 // serviceChanges returns the action taken for each service.
 func serviceChanges(previous, desired []catalog.EndpointSet, c source.Changes) []*pb.ServiceChange {
-	existed, upserted := map[catalog.ServiceName]bool{}, map[catalog.ServiceName]bool{}
+	existed := map[catalog.ServiceName]bool{}
+	upserted := map[catalog.ServiceName]bool{}
 	for i := range previous {
 		existed[previous[i].Service] = true
 	}
@@ -258,7 +259,8 @@ func batches(sets []catalog.EndpointSet) [][]catalog.EndpointSet {
 		b := objectapi.EncodeSpec(&sets[i]) // proposing the command reports an error
 		if i > from && (i-from >= maxSetsAtOnce || size+len(b) > maxBytesAtOnce) {
 			out = append(out, sets[from:i])
-			from, size = i, 0
+			from = i
+			size = 0
 		}
 		size += len(b)
 	}

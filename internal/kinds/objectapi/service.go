@@ -120,7 +120,8 @@ func (o *Service) accept(ctx context.Context, r *kindspb.ChangeRequest, withSpec
 	if n := len(r.GetObjects()); n == 0 || n > kinds.MaxObjects {
 		return nil, apierror.Invalid("expected 1 to %d objects, found %d", kinds.MaxObjects, n)
 	}
-	byKind, seen := map[*kinds.Kind][]*Change{}, map[*kinds.Kind]map[ID]bool{}
+	byKind := map[*kinds.Kind][]*Change{}
+	seen := map[*kinds.Kind]map[ID]bool{}
 	for _, given := range r.GetObjects() {
 		k, err := o.kind(given.GetKind())
 		if err != nil {
@@ -179,7 +180,8 @@ func (o *Service) admit(c *Change) error {
 // write checks that all replicas support the kind, raises the region's protocol if the kind
 // requires it, and applies the changes.
 func (b changeBatch) write(ctx context.Context, s *Store, changes []*Change, r *kindspb.ChangeRequest) error {
-	needed, demanding := b.kind.Protocol, changes[0]
+	needed := b.kind.Protocol
+	demanding := changes[0]
 	for _, c := range changes {
 		if p := b.kind.StoredAs.ProtocolFor(c.Spec); p > needed {
 			needed, demanding = p, c

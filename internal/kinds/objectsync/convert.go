@@ -180,7 +180,8 @@ func (c *converter) grpcRoute(it *item) {
 func (c *converter) route(it *item, refs []gateway.ParentReference, result gatewayapi.Result, unreadable error) {
 	field, _, _ := unstructured.NestedFieldNoCopy(it.object.Object, "spec", "parentRefs")
 	written, _ := field.([]any)
-	route, local := traffic.Route{Rules: result.Route.Rules}, traffic.Route{Rules: result.Route.Rules}
+	route := traffic.Route{Rules: result.Route.Rules}
+	local := traffic.Route{Rules: result.Route.Rules}
 	for i, ref := range refs[:min(len(refs), len(written))] {
 		if slices.Contains(result.Foreign, i) {
 			continue
@@ -189,7 +190,8 @@ func (c *converter) route(it *item, refs []gateway.ParentReference, result gatew
 		p.ref, _ = written[i].(map[string]any)
 		refused := slices.IndexFunc(result.Refused, func(r gatewayapi.RefusedParent) bool { return r.Index == i })
 		if service := localParent(&result, i); c.sidecars && service != nil {
-			p.localOnly, p.index = p.foreign || refused >= 0, len(local.Parents)
+			p.localOnly = p.foreign || refused >= 0
+			p.index = len(local.Parents)
 			local.Parents = append(local.Parents, *service)
 		}
 		p.foreign = p.foreign && !c.sidecars

@@ -144,7 +144,8 @@ type localUsage map[string]usage
 
 // admit counts an object, unless it would exceed a limit.
 func (u localUsage) admit(namespace string, size int) bool {
-	all, own := usage{u[""].objects + 1, u[""].bytes + size}, usage{u[namespace].objects + 1, u[namespace].bytes + size}
+	all := usage{u[""].objects + 1, u[""].bytes + size}
+	own := usage{u[namespace].objects + 1, u[namespace].bytes + size}
 	if all.objects > maxPerCluster || all.bytes > maxBytesPerCluster || own.objects > maxPerNamespace || own.bytes > maxBytesPerNamespace {
 		return false
 	}
@@ -153,7 +154,8 @@ func (u localUsage) admit(namespace string, size int) bool {
 }
 
 func combineEgress(byNamespace map[string][]*item) (map[string]sidecar.Egress, map[traffic.Origin]traffic.Condition) {
-	effects, verdicts := map[string]sidecar.Egress{}, map[traffic.Origin]traffic.Condition{}
+	effects := map[string]sidecar.Egress{}
+	verdicts := map[traffic.Origin]traffic.Condition{}
 	for namespace, items := range byNamespace {
 		var objects []*egress.Object
 		for _, it := range items {
@@ -181,7 +183,10 @@ func (s *Syncer) withhold(in *input) {
 			case it.local == nil || k.name.Is(traffic.CategoryGrant) || in.stored[it.key].exists() || scope.concerns(it):
 			default:
 				withheld := *it
-				withheld.spec, withheld.decoded, withheld.problem, withheld.warnings = nil, nil, nil, nil
+				withheld.spec = nil
+				withheld.decoded = nil
+				withheld.problem = nil
+				withheld.warnings = nil
 				in.items[k][i] = &withheld
 			}
 		}

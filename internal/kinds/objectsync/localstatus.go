@@ -21,7 +21,8 @@ type localVerdicts struct {
 }
 
 func (s *Syncer) readLocalVerdicts(into *localVerdicts) {
-	into.traffic, into.access = map[traffic.Origin][]traffic.Status{}, map[traffic.Origin]access.Status{}
+	into.traffic = map[traffic.Origin][]traffic.Status{}
+	into.access = map[traffic.Origin]access.Status{}
 	for _, v := range s.Local.TrafficStatuses() {
 		into.traffic[v.Origin] = append(into.traffic[v.Origin], v)
 	}
@@ -40,7 +41,8 @@ func (in *input) localProblem(d decision) *problem {
 
 // policyVerdicts returns the verdicts on the targets of a traffic policy or a telemetry policy.
 func (in *input) policyVerdicts(d decision) []traffic.Status {
-	federated, local := in.verdicts[d.origin], in.local.traffic[d.origin]
+	federated := in.verdicts[d.origin]
+	local := in.local.traffic[d.origin]
 	if d.claimed() && len(federated) == 0 {
 		return nil // the federation has no verdict yet
 	}

@@ -184,7 +184,8 @@ func (in *input) decide(k *kind, items []*item) []decision {
 			bytes > 0 && (all.bytes+bytes > maxBytesPerCluster || own.bytes+bytes > maxBytesPerNamespace):
 			d.want, d.problem = nil, overLimit(it.kind)
 			if objects == 0 && it.denyAll != nil {
-				d.want, d.problem = it.denyAll, nil
+				d.want = it.denyAll
+				d.problem = nil
 			}
 		default:
 			add(it.origin.Namespace, objects, bytes)

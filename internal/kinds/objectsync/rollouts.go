@@ -76,9 +76,11 @@ func (s *Syncer) reconcileRollouts(ctx context.Context) (updates []statusUpdate)
 	if !current || !s.Services.ExportsCurrent() {
 		return nil
 	}
-	start, attempts := time.Now(), map[types.UID]startAttempt{}
+	start := time.Now()
+	attempts := map[types.UID]startAttempt{}
 	for _, object := range objects {
-		old, generation := readStatus[v1alpha1.RolloutStatus](object), object.GetGeneration()
+		old := readStatus[v1alpha1.RolloutStatus](object)
+		generation := object.GetGeneration()
 		attempt, tried := s.rollouts.attempts[object.GetUID()]
 		if !tried || hasStarted(old, generation) {
 			attempt.status = old
@@ -128,9 +130,11 @@ func (s *Syncer) startRollout(ctx context.Context, object *unstructured.Unstruct
 	case err != nil:
 		status.Phase, status.Message = phaseWaiting, brief.Clip(err.Error(), maxMessage, "...")
 	case plan.Existing != nil:
-		status.ID, status.Phase = plan.Existing.ID, phaseUnknown
+		status.ID = plan.Existing.ID
+		status.Phase = phaseUnknown
 	case plan.Unneeded == "":
-		status.ID, status.Phase = plan.Rollout.ID, phaseUnknown
+		status.ID = plan.Rollout.ID
+		status.Phase = phaseUnknown
 	default:
 		status.ID, status.Phase, status.Percent, status.Message = "", canary.Finished.Phase(), 100, plan.Unneeded
 	}
@@ -193,7 +197,8 @@ func hasFailed(phase string) bool {
 func progress(s v1alpha1.RolloutStatus, v *canary.View) v1alpha1.RolloutStatus {
 	if v == nil {
 		if s.Phase != canary.Finished.Phase() && !hasFailed(s.Phase) {
-			s.Phase, s.Message = phaseUnknown, "the federation has no record of the rollout"
+			s.Phase = phaseUnknown
+			s.Message = "the federation has no record of the rollout"
 		}
 		return s
 	}

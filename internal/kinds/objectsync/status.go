@@ -114,7 +114,8 @@ func (in *input) routeStatus(d decision, p *problem) map[string]any {
 	}
 	raw, _, _ := unstructured.NestedFieldNoCopy(d.object.Object, "status", "parents")
 	old, _ := raw.([]any)
-	entries, changed := []any{}, false
+	entries := []any{}
+	changed := false
 	for i, entry := range d.status.Parents[:min(len(old), len(d.status.Parents))] {
 		if entry.ControllerName != ControllerName {
 			entries = append(entries, old[i])
@@ -127,13 +128,15 @@ func (in *input) routeStatus(d decision, p *problem) map[string]any {
 		}
 		conditions, differ := mergeConditions(entry.Conditions, want[&d.parents[at]], d.object.GetGeneration(), in.now)
 		delete(want, &d.parents[at])
-		entries, changed = append(entries, &parentStatus{entry.ParentRef, ControllerName, conditions}), changed || differ
+		entries = append(entries, &parentStatus{entry.ParentRef, ControllerName, conditions})
+		changed = changed || differ
 	}
 	for i := range d.parents {
 		repeated := slices.ContainsFunc(d.parents[:i], func(p parent) bool { return equality.Semantic.DeepEqual(p.ref, d.parents[i].ref) })
 		if conditions := want[&d.parents[i]]; conditions != nil && !repeated && len(entries) < maxParentStatuses {
 			conditions, _ = mergeConditions(nil, conditions, d.object.GetGeneration(), in.now)
-			entries, changed = append(entries, &parentStatus{d.parents[i].ref, ControllerName, conditions}), true
+			entries = append(entries, &parentStatus{d.parents[i].ref, ControllerName, conditions})
+			changed = true
 		}
 	}
 	if !changed {
@@ -144,7 +147,8 @@ func (in *input) routeStatus(d decision, p *problem) map[string]any {
 
 // parentConditions returns nil if the catalog has no verdict yet.
 func (in *input) parentConditions(d decision, parent *parent, p *problem) []metav1.Condition {
-	verdicts, warnings := in.verdicts[d.origin], d.warnings
+	verdicts := in.verdicts[d.origin]
+	warnings := d.warnings
 	p = cmp.Or(parent.problem, p)
 	if parent.localOnly {
 		verdicts, warnings, p = in.local.traffic[d.origin], d.local.warnings, cmp.Or(d.local.problem, in.local.overLimit[d.origin])

@@ -83,7 +83,8 @@ func (s *Syncer) store(ctx context.Context, writes []write) {
 			others = append(others, w)
 		}
 	}
-	start, delays := time.Now(), map[catalog.ObjectKey]delay{}
+	start := time.Now()
+	delays := map[catalog.ObjectKey]delay{}
 	for _, w := range append(rollbacks, others...) {
 		if ctx.Err() != nil || !s.Leading() {
 			return

@@ -208,7 +208,8 @@ func (s *Syncer) readStored() {
 	for _, k := range s.kinds {
 		kinds[k.Kubernetes.CopiedAs] = k
 	}
-	next, prefix := map[catalog.ObjectKey]*stored{}, s.Cluster+"/"
+	next := map[catalog.ObjectKey]*stored{}
+	prefix := s.Cluster + "/"
 	for _, o := range s.Catalog.Objects() {
 		rest, own := strings.CutPrefix(o.Name, prefix)
 		if !own || kinds[o.Kind] == nil {
@@ -256,7 +257,8 @@ func (s *Syncer) readItems(in *input) {
 }
 
 func (s *Syncer) readVerdicts(in *input) {
-	in.verdicts, in.accessVerdicts = map[traffic.Origin][]traffic.Status{}, map[traffic.Origin]access.Status{}
+	in.verdicts = map[traffic.Origin][]traffic.Status{}
+	in.accessVerdicts = map[traffic.Origin]access.Status{}
 	for _, v := range s.Catalog.TrafficStatuses() {
 		if v.Origin.Cluster == s.Cluster {
 			in.verdicts[v.Origin] = append(in.verdicts[v.Origin], v)

@@ -86,7 +86,8 @@ func (a *Applied) Run(ctx context.Context) error {
 // follow reports whether a change of the catalog concerns a set with host names. It reads the sets from the Raft
 // state, because a catalog that was loaded from its cache has no Hosts.
 func (a *Applied) follow(ch catalog.Changes) (changed bool) {
-	all, known := ch.All || a.behind, a.catalog.Version(a.self.Region)
+	all := ch.All || a.behind
+	known := a.catalog.Version(a.self.Region)
 	a.mu.Lock()
 	a.region.Read(func(stored *state.State) {
 		a.behind = stored.Version().Compare(known) < 0
@@ -135,7 +136,8 @@ func (a *Applied) store(ctx context.Context) (done bool) {
 	done = true
 	for _, set := range a.sets() {
 		for _, name := range hostnames.Names(set) {
-			status, stored := a.names.Status(name), hostnames.Addresses(set, name)
+			status := a.names.Status(name)
+			stored := hostnames.Addresses(set, name)
 			if !status.IsComplete() {
 				status.Addresses = hostnames.Complete(status.Addresses, stored)
 			}
@@ -170,7 +172,8 @@ func (a *Applied) propose(ctx context.Context, cmd state.Command) error {
 func (a *Applied) lease() (term uint64, owner bool) {
 	a.catalog.Records(a.self.Region, catalog.RecordCluster, func(r *catalog.Record) bool {
 		if r.Cluster.Name == a.self.Cluster {
-			term, owner = r.Cluster.HealthTerm, r.Cluster.HealthOwner == a.self.Name
+			term = r.Cluster.HealthTerm
+			owner = r.Cluster.HealthOwner == a.self.Name
 		}
 		return true
 	})

@@ -108,7 +108,8 @@ func (s *Source) resolved(u source.Update) source.Update {
 }
 
 func (s *Source) resolvedSet(written *catalog.EndpointSet) *catalog.EndpointSet {
-	set, complete := *written, map[string]bool{}
+	set := *written
+	complete := map[string]bool{}
 	names := hostnames.Names(written)
 	for _, name := range names {
 		status := s.names.Status(name)

@@ -109,7 +109,8 @@ func WithAddresses(set catalog.EndpointSet, name string, addresses []netip.Addr)
 		}
 		for _, address := range addresses {
 			e := host
-			e.ID, e.Address = address.String()+"@"+host.ID, address
+			e.ID = address.String() + "@" + host.ID
+			e.Address = address
 			named = append(named, e)
 		}
 	}

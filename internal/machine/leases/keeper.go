@@ -130,7 +130,8 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 			k.change(func(now time.Time) { k.follow(t, changes, now) })
 		case <-sweep:
 			sweep = nil
-			hasLeader, replicas := k.HasLeader(), k.addresses(k.Self.Cluster)
+			hasLeader := k.HasLeader()
+			replicas := k.addresses(k.Self.Cluster)
 			k.change(func(now time.Time) { t.sweep(now, hasLeader, replicas) })
 		}
 	}

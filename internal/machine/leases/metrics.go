@@ -42,7 +42,8 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	c.keeper.change(func(time.Time) {
 		counted = counts{ended: maps.Clone(c.keeper.counts.ended), refused: c.keeper.counts.refused}
 		if t := c.keeper.table; t != nil {
-			machines, all = len(t.machines), t.size
+			machines = len(t.machines)
+			all = t.size
 			for _, s := range t.services {
 				held += len(s.held())
 			}

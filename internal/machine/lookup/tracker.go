@@ -159,7 +159,8 @@ func (t *Tracker) follow(ctx context.Context, name string, n *tracked) {
 		if a.Err == nil {
 			retryPause = MinTTL
 		} else {
-			pause, retryPause = retryPause, min(2*retryPause, maxRetryPause)
+			pause = retryPause
+			retryPause = min(2*retryPause, maxRetryPause)
 		}
 		if !wait.For(ctx, pause) {
 			return

@@ -86,7 +86,8 @@ func (c *Catalog) Expire(now time.Time) (out sidecar.Changes) {
 func (c *Catalog) apply(changed catalog.Changes) (out sidecar.Changes) {
 	allListeners := false
 	if changed.All || changed.Conditions {
-		before, now := c.conditions, c.federation.Conditions()
+		before := c.conditions
+		now := c.federation.Conditions()
 		c.conditions = now
 		allListeners = before.Access != now.Access || !reflect.DeepEqual(before.MTLS, now.MTLS)
 		changed.All = changed.All || !maps.Equal(networksOf(before), networksOf(now))

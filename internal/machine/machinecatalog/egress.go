@@ -43,6 +43,7 @@ func (x *egressRules) read(all []*catalog.Object) (changed []string) {
 			changed = append(changed, namespace)
 		}
 	}
-	x.objects, x.byNamespace = slices.Clone(objects), next
+	x.objects = slices.Clone(objects)
+	x.byNamespace = next
 	return changed
 }

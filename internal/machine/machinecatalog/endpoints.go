@@ -47,7 +47,8 @@ func newEndpoints() *endpoints {
 
 // set reads a service, which may be nil.
 func (x *endpoints) set(name catalog.ServiceName, s *catalog.Service, topology *catalog.Topology, force bool) {
-	old, next := x.byService[name], listing{sets: setsOf(s)}
+	old := x.byService[name]
+	next := listing{sets: setsOf(s)}
 	if !force && slices.Equal(old.sets, next.sets) {
 		return
 	}

@@ -31,7 +31,8 @@ func (n *names) set(name catalog.ServiceName, present bool) (added bool) {
 	switch {
 	case present && !known:
 		n.position[name] = len(n.names)
-		n.digests, n.names = append(n.digests, digest(name)), append(n.names, name)
+		n.digests = append(n.digests, digest(name))
+		n.names = append(n.names, name)
 	case !present && known:
 		last := len(n.names) - 1
 		n.digests[i], n.names[i] = n.digests[last], n.names[last]
@@ -58,7 +59,8 @@ func (n *names) address(name catalog.ServiceName, key uint64) netip.Addr {
 // at returns the names that have a virtual address.
 func (n *names) at(address netip.Addr, key uint64) (found []catalog.ServiceName) {
 	bits := binary.BigEndian.Uint32(address.AsSlice())
-	factor, want := multiplier(key, bits>>hashBits%attempts), bits%(1<<hashBits)
+	factor := multiplier(key, bits>>hashBits%attempts)
+	want := bits % (1 << hashBits)
 	for i, d := range n.digests {
 		if hash(factor, d) == want {
 			found = append(found, n.names[i])

@@ -111,9 +111,11 @@ func clustersSelectedBy(entries []*maintenance.Entry, services []*catalog.Servic
 
 // completeCluster fills in the cluster of an entry from those that have its endpoint.
 func completeCluster(c *objectapi.Change, e *maintenance.Entry, having map[string]bool) error {
-	what, list := "no service has the endpoint "+e.Endpoint, "federator endpoints NAMESPACE/NAME"
+	what := "no service has the endpoint " + e.Endpoint
+	list := "federator endpoints NAMESPACE/NAME"
 	if e.Service != "" {
-		what, list = fmt.Sprintf("service %s has no endpoint %s", e.Service, e.Endpoint), "federator endpoints "+e.Service
+		what = fmt.Sprintf("service %s has no endpoint %s", e.Service, e.Endpoint)
+		list = "federator endpoints " + e.Service
 	}
 	switch clusters := slices.Sorted(maps.Keys(having)); {
 	case having[e.Cluster]:

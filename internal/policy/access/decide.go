@@ -113,9 +113,11 @@ func (l layer) allow(port Port, r Request) (Decision, bool) {
 }
 
 func (o *Object) firstMatch(port Port, r Request, deny bool) (Decision, bool) {
-	field, rules := "allow", o.Policy.Allow
+	field := "allow"
+	rules := o.Policy.Allow
 	if deny {
-		field, rules = "deny", o.Policy.Deny
+		field = "deny"
+		rules = o.Policy.Deny
 	}
 	for i, rule := range rules {
 		if !rule.matchesPort(port, deny) || !rule.matchesCaller(r.Caller, r.TrustDomain, deny) ||

@@ -23,7 +23,8 @@ func (p PathParsing) Unambiguous() string {
 	}
 	const plain = `-A-Za-z0-9_~:@!$&'()*+,=\[\]|`
 	first := `(?:[` + plain + `]|` + escapes(func(b byte) bool { return p.isData(b) && !strings.ContainsRune(". ;", rune(b)) }) + `)`
-	others, parameters := plain+".", ""
+	others := plain + "."
+	parameters := ""
 	switch p.Semicolons {
 	case Literal:
 		others += ";"

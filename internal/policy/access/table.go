@@ -91,7 +91,8 @@ func (s *Set) Governs(server Server) bool {
 
 // Compile returns the table of a server. Without policies it has a class for each of server.Callers.
 func (s *Set) Compile(server Server) (t Table) {
-	enforced, withDryRun := s.bind(server, false), s.bind(server, true)
+	enforced := s.bind(server, false)
+	withDryRun := s.bind(server, true)
 	needed := server.classes(enforced)
 	for _, caller := range server.classes(withDryRun) {
 		class := Class{Caller: caller, Grant: server.grant(enforced, caller)}
@@ -175,7 +176,8 @@ func (server *Server) classes(layers []portLayer) []string {
 
 func (server *Server) grant(layers []portLayer, caller string) (g Grant) {
 	for _, l := range layers {
-		denied, allowed := server.matches(l, caller, true), server.matches(l, caller, false)
+		denied := server.matches(l, caller, true)
+		allowed := server.matches(l, caller, false)
 		restricted := slices.ContainsFunc(l.layer, (*Object).restricts)
 		invalid := slices.ContainsFunc(l.layer, func(o *Object) bool { return o.Invalid != "" })
 		if invalid || slices.Contains(denied, Match{}) || restricted && len(allowed) == 0 {
@@ -202,7 +204,8 @@ func (server *Server) matches(l portLayer, caller string, deny bool) (all []Matc
 			if !rule.matchesPort(l.port, deny) || !rule.matchesCaller(caller, server.TrustDomain, deny) || server.GRPC && !rule.matchesMethod(http.MethodPost, deny) {
 				continue
 			}
-			methods, paths := strings.Join(slices.Sorted(slices.Values(rule.Methods)), "|"), rule.allPaths()
+			methods := strings.Join(slices.Sorted(slices.Values(rule.Methods)), "|")
+			paths := rule.allPaths()
 			if server.GRPC {
 				methods = ""
 			}

@@ -92,7 +92,8 @@ func HasServiceParent(parents []gateway.ParentReference) bool {
 func (c *converter) parents(spec *gateway.CommonRouteSpec, hostnames []gateway.Hostname) {
 	for i, ref := range spec.ParentRefs {
 		at := index("parentRefs", i)
-		group, kind := valueOr(ref.Group, gateway.GroupName), valueOr(ref.Kind, "Gateway")
+		group := valueOr(ref.Group, gateway.GroupName)
+		kind := valueOr(ref.Kind, "Gateway")
 		isImport, isService := serviceType(group, kind)
 		var refusal error
 		namespace := string(valueOr(ref.Namespace, gateway.Namespace(c.namespace)))
@@ -163,7 +164,8 @@ func (c *converter) number(at string, n, lowest, highest int) uint32 {
 }
 
 func (c *converter) backendObject(at string, ref gateway.BackendObjectReference) traffic.Backend {
-	group, kind := valueOr(ref.Group, ""), valueOr(ref.Kind, serviceKind)
+	group := valueOr(ref.Group, "")
+	kind := valueOr(ref.Kind, serviceKind)
 	isImport, ok := serviceType(group, kind)
 	name := traffic.Name{Namespace: string(valueOr(ref.Namespace, gateway.Namespace(c.namespace))), Name: string(ref.Name)}
 	b := traffic.Backend{Service: name, Import: isImport, Port: c.port(at+".port", ref.Port)}

@@ -73,7 +73,8 @@ func (c *converter) filters(at string, written []gateway.HTTPRouteFilter) (out t
 	}
 	seen := map[gateway.HTTPRouteFilterType]bool{}
 	for i := range written {
-		f, at := &written[i], index(at, i)
+		f := &written[i]
+		at := index(at, i)
 		if !c.hasItsField(at, f) {
 			continue
 		}
@@ -130,7 +131,8 @@ func (c *converter) headers(at string, written []gateway.HTTPHeader) (out []traf
 			c.warn(index(at, i), "ignored, because only the first entry for %.100q counts", name)
 			continue
 		}
-		seen[name], out = true, append(out, traffic.Header{Name: name, Value: h.Value})
+		seen[name] = true
+		out = append(out, traffic.Header{Name: name, Value: h.Value})
 		if variable := proxyVariable.FindString(h.Value); variable != "" {
 			c.warn(index(at, i)+".value", "%s is sent as it is written, because values have no variables", variable)
 		}

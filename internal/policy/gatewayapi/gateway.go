@@ -74,7 +74,8 @@ func DropIgnored(spec any) {
 	}
 	switch spec := spec.(type) {
 	case *gateway.GatewaySpec:
-		spec.Infrastructure, spec.DefaultScope = nil, ""
+		spec.Infrastructure = nil
+		spec.DefaultScope = ""
 		for _, l := range spec.Listeners {
 			dropOptions(l.TLS)
 		}
@@ -99,7 +100,8 @@ func (c *converter) listeners(listeners []gateway.Listener) {
 		return
 	}
 	for i := range listeners {
-		l, at := &listeners[i], index("listeners", i)
+		l := &listeners[i]
+		at := index("listeners", i)
 		c.listener(at, l)
 		if slices.ContainsFunc(listeners[:i], func(earlier gateway.Listener) bool { return earlier.Name == l.Name }) {
 			c.fail(at+".name", "another listener is already named %.100q", l.Name)

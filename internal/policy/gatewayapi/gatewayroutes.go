@@ -230,7 +230,8 @@ func GrantWithGateways(spec *gateway.ReferenceGrantSpec) (r GrantResult) {
 	}
 	for i, to := range spec.To {
 		isImport, isService := serviceType(to.Group, to.Kind)
-		kind, name := traffic.Kind(to.Kind), string(valueOr(to.Name, ""))
+		kind := traffic.Kind(to.Kind)
+		name := string(valueOr(to.Name, ""))
 		switch {
 		case to.Name != nil && name == "":
 			r.fail(index("to", i)+".name", "the name is empty; name a service, or remove the field to open all services of the namespace")

@@ -267,13 +267,15 @@ func printDuration(d *traffic.Duration) *gateway.Duration {
 	if d == nil {
 		return nil
 	}
-	text, rest := "", time.Duration(*d)
+	text := ""
+	rest := time.Duration(*d)
 	for _, unit := range [...]struct {
 		size time.Duration
 		name string
 	}{{time.Hour, "h"}, {time.Minute, "m"}, {time.Second, "s"}, {time.Millisecond, "ms"}} {
 		if rest >= unit.size {
-			text, rest = text+strconv.FormatInt(int64(rest/unit.size), 10)+unit.name, rest%unit.size
+			text = text + strconv.FormatInt(int64(rest/unit.size), 10) + unit.name
+			rest = rest % unit.size
 		}
 	}
 	return new(gateway.Duration(cmp.Or(text, "0s")))

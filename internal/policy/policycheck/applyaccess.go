@@ -20,7 +20,9 @@ import (
 // applyAccessPolicies writes access policies, and warns where they will not be enforced as written.
 func (o Objects) applyAccessPolicies(ctx context.Context, s *objectapi.Store, changes []*objectapi.Change, r *kindspb.ChangeRequest) error {
 	s.AwaitCatalog(ctx) // the same request may have written the services and their mTLS policies
-	cond, exported, xdsServers := s.Catalog.Conditions(), s.Catalog.Services(), feature.XDSServers(o.XDSClients(ctx))
+	cond := s.Catalog.Conditions()
+	exported := s.Catalog.Services()
+	xdsServers := feature.XDSServers(o.XDSClients(ctx))
 	return objectapi.OneByOne(func(ctx context.Context, s *objectapi.Store, c *objectapi.Change, r *kindspb.ChangeRequest) error {
 		namespace, name, _ := strings.Cut(c.Name, "/")
 		policy := access.Decode(traffic.Origin{Kind: access.AccessPolicy, Namespace: namespace, Name: name}, c.Spec)

@@ -38,7 +38,8 @@ func tryHandshake(ctx context.Context, dial Dialer, address netip.AddrPort) Answ
 		return Inconclusive // health checks report that
 	}
 	defer raw.Close()
-	conn, asked := &recordingConn{Conn: raw}, false
+	conn := &recordingConn{Conn: raw}
+	asked := false
 	err = tls.Client(conn, &tls.Config{
 		InsecureSkipVerify: true, // the server's identity is not what is tested, and nothing is sent to it
 		NextProtos:         []string{"h2", "http/1.1"},

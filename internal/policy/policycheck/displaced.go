@@ -36,7 +36,8 @@ func displacementWarnings(c *catalog.Catalog, objects []*traffic.Object) map[tra
 
 // index finds the services of the objects. A policy may name them only through a route or a namespace.
 func (d *displacements) index(objects []*traffic.Object) {
-	routed, inNamespace := map[traffic.Name][]traffic.Name{}, map[string][]traffic.Name{}
+	routed := map[traffic.Name][]traffic.Name{}
+	inNamespace := map[string][]traffic.Name{}
 	for _, status := range d.catalog.TrafficStatuses() {
 		object := traffic.Name{Namespace: status.Origin.Namespace, Name: status.Origin.Name}
 		if status.Origin.Kind == traffic.TelemetryPolicy {
@@ -62,7 +63,8 @@ func (d *displacements) index(objects []*traffic.Object) {
 
 // examine merges the objects of a service as they are after the request.
 func (d *displacements) examine(name traffic.Name) {
-	service, applied := d.catalog.Service(catalog.ServiceName(name)), d.applied[name]
+	service := d.catalog.Service(catalog.ServiceName(name))
+	applied := d.applied[name]
 	if service == nil {
 		return
 	}

@@ -76,9 +76,11 @@ func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) 
 		base.Subject += " for " + s.Service.String()
 		base.Affects = feature.OfService(catalog.ServiceName(s.Service))
 	}
-	rejected, shadowed := feature.Problem{Code: "route-rejected"}, feature.Problem{Code: "route-shadowed"}
+	rejected := feature.Problem{Code: "route-rejected"}
+	shadowed := feature.Problem{Code: "route-shadowed"}
 	if s.Origin.Kind.Is(traffic.CategoryPolicy) {
-		rejected, shadowed = feature.Problem{Code: "traffic-policy-rejected"}, feature.Problem{Code: "traffic-policy-shadowed"}
+		rejected = feature.Problem{Code: "traffic-policy-rejected"}
+		shadowed = feature.Problem{Code: "traffic-policy-shadowed"}
 	}
 	add := func(kind feature.Problem, expected, found, action string) {
 		p := base
@@ -104,7 +106,8 @@ func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) 
 	}
 	found := s.Backends.Message
 	if failure != "" {
-		base.Severity, found = feature.Error, failure
+		base.Severity = feature.Error
+		found = failure
 	}
 	if found != "" {
 		add(feature.Problem{Code: "route-without-backend"}, "every backend can be used", found,

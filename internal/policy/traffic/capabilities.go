@@ -216,7 +216,8 @@ func (l Limitations) Warnings() (warnings []string) {
 		var clients Client
 		for _, found := range requestLevel {
 			if found.Feature == Feature(feature) {
-				fields, clients = append(fields, found.Field), clients|found.Clients
+				fields = append(fields, found.Field)
+				clients = clients | found.Clients
 			}
 		}
 		if len(fields) > maxFields {

@@ -27,7 +27,8 @@ func Decode(s Stored) *Object {
 		return nil
 	}
 	o := &Object{Origin: Origin{Kind: kind}, Region: s.Region, WrittenAt: s.WrittenAt}
-	name, fromCluster := s.Name, s.Kind != kind.StoredAs()
+	name := s.Name
+	fromCluster := s.Kind != kind.StoredAs()
 	if fromCluster {
 		o.Cluster, name, _ = strings.Cut(name, "/")
 	}

@@ -159,7 +159,8 @@ func (outcomes sectionOutcomes) report(t policyTarget) {
 	}
 	slices.Sort(t.status.Shadowed)
 	if len(sections) > 0 && len(t.status.Shadowed) == len(sections) {
-		t.status.Acceptance, t.status.Shadowed = Condition{Conflicted, strings.Join(t.status.Shadowed, "; ")}, nil
+		t.status.Acceptance = Condition{Conflicted, strings.Join(t.status.Shadowed, "; ")}
+		t.status.Shadowed = nil
 	}
 }
 

@@ -156,7 +156,8 @@ func (m *merger) addSplit(a *attachment, r *Rule) (exact bool) {
 		exact = exact && b.Filters.IsZero()
 		onlyParent = onlyParent && b.Service == m.Name && b.Port == r.Port
 		b.Filters = Filters{}
-		split.Backends, total = append(split.Backends, b), total+uint64(b.Weight)
+		split.Backends = append(split.Backends, b)
+		total = total + uint64(b.Weight)
 	}
 	if total == 0 || r.Filters.Redirect != nil {
 		return false

@@ -18,14 +18,16 @@ func (r *Route) Ignored() (warnings []error) {
 		}
 	}
 	for i := range r.Rules {
-		rule, at := &r.Rules[i], indexed("rules", i)
+		rule := &r.Rules[i]
+		at := indexed("rules", i)
 		warnings = append(warnings, rule.Filters.headerWarnings(at+".filters")...)
 		for j, b := range rule.Backends {
 			field := indexed(at+".backendRefs", j) + ".filters"
 			ignore(b.Filters.Redirect != nil && b.Filters.RequestHeaders != nil, field+".requestHeaderModifier", "the backend redirects, and gets no request")
 			warnings = append(warnings, b.Filters.headerWarnings(field)...)
 		}
-		forwarding, rewrite := rule.forwarding(), rule.Filters.Rewrite
+		forwarding := rule.forwarding()
+		rewrite := rule.Filters.Rewrite
 		if len(forwarding) == 0 {
 			const why = "the rule forwards no request"
 			ignore(rule.Filters.RequestHeaders != nil, at+".filters.requestHeaderModifier", why)

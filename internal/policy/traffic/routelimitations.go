@@ -8,7 +8,8 @@ func (r *Route) Limitations() (l Limitations) {
 		return l // a Gateway obeys all of them
 	}
 	for i := range r.Rules {
-		rule, path := &r.Rules[i], fmt.Sprintf("spec.rules[%d]", i)
+		rule := &r.Rules[i]
+		path := fmt.Sprintf("spec.rules[%d]", i)
 		for j := range rule.Matches {
 			match := rule.Matches[j]
 			if len(match.Query) > 0 {

@@ -50,13 +50,15 @@ func ValidateRegex(expression string) error {
 func unportableSyntax(expression string) string {
 	inClass, afterAssertion := false, false
 	for rest := expression; rest != ""; {
-		size, assertion := 1, false
+		size := 1
+		assertion := false
 		switch c := rest[0]; {
 		case c == '\\':
 			if escaped := rune(rest[1]); (unicode.IsLetter(escaped) || unicode.IsDigit(escaped)) && !strings.ContainsRune("dDsSwWbBfnrtx", escaped) || strings.HasPrefix(rest, `\x{`) {
 				return fmt.Sprintf(`replace \%c with literal characters or a class such as [a-z]`, escaped)
 			}
-			size, assertion = 2, rest[1] == 'b' || rest[1] == 'B'
+			size = 2
+			assertion = rest[1] == 'b' || rest[1] == 'B'
 		case inClass && (c == '[' || strings.HasPrefix(rest, "&&")):
 			return `inside brackets, write \[ and \&, and list the characters of a class such as [:alpha:]`
 		case inClass:
@@ -74,7 +76,8 @@ func unportableSyntax(expression string) string {
 		default:
 			assertion = c == '^' || c == '$'
 		}
-		rest, afterAssertion = rest[size:], assertion
+		rest = rest[size:]
+		afterAssertion = assertion
 	}
 	return ""
 }

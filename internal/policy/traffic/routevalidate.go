@@ -69,7 +69,8 @@ func (r *Route) Validate(kind Kind) []error {
 	}
 	matches := 0
 	for i := range r.Rules {
-		rule, at := &r.Rules[i], indexed("rules", i)
+		rule := &r.Rules[i]
+		at := indexed("rules", i)
 		matches += max(1, len(rule.Matches))
 		if rule.Name != "" && slices.ContainsFunc(r.Rules[:i], func(earlier RouteRule) bool { return earlier.Name == rule.Name }) {
 			c.add(at+".name", "another rule is already named %.100q", rule.Name)

@@ -11,7 +11,8 @@ import (
 func (r *Route) Warnings() (warnings []error) {
 	catchAll := false
 	for i := range r.Rules {
-		rule, at := &r.Rules[i], indexed("rules", i)
+		rule := &r.Rules[i]
+		at := indexed("rules", i)
 		catchAll = catchAll || len(rule.Matches) == 0
 		for j, m := range rule.Matches {
 			if m.PathType == PathRegex && (m.Path == ".*" || m.Path == "/.*") {

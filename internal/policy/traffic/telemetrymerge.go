@@ -24,7 +24,8 @@ func (m *merger) applyTelemetry() {
 		switch {
 		case status.Acceptance.Reason != Accepted:
 		case winner == nil:
-			winner, m.config.Telemetry = o, &EffectiveTelemetry{o.Telemetry.TelemetrySettings, o.Origin}
+			winner = o
+			m.config.Telemetry = &EffectiveTelemetry{o.Telemetry.TelemetrySettings, o.Origin}
 			fallthrough
 		case reflect.DeepEqual(o.Telemetry.TelemetrySettings, winner.Telemetry.TelemetrySettings):
 			status.Shadowed = m.missingCollector(o.Telemetry)

@@ -40,7 +40,8 @@ type AnnounceHooks struct {
 // Announce periodically reports this replica's log index and addresses to the leader, and receives the
 // region's progress.
 func (r *Region) Announce(ctx context.Context, t AnnounceHooks) error {
-	unknown, behind := false, lag{}
+	unknown := false
+	behind := lag{}
 	for round := 0; wait.Poll(ctx, AnnounceEvery); round++ {
 		leader, ok := r.Leader()
 		leads := leader == r.members.Self.RaftID()

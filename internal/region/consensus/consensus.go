@@ -46,7 +46,9 @@ func New(m *membership.Members, p *membership.Peers, log *slog.Logger) *Region {
 // Open starts the Raft node. It finds other replicas at the addresses in their records.
 func (r *Region) Open(o state.Options, l net.Listener) (err error) {
 	listener := &raftListener{Listener: l, done: make(chan struct{})}
-	o.RaftID, o.Stream, o.AddressOf = r.members.Self.RaftID(), raftStream{Listener: listener, peers: r.peers, region: r.members.Self.Region}, r.addressOf
+	o.RaftID = r.members.Self.RaftID()
+	o.Stream = raftStream{Listener: listener, peers: r.peers, region: r.members.Self.Region}
+	o.AddressOf = r.addressOf
 	o.OnHalt = func(err error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -25,7 +25,8 @@ func (r *Region) KeepRecord(ctx context.Context) error {
 			record = r.knownRecord()
 		}
 		want := r.members.Self
-		want.MinProtocol, want.MaxProtocol = state.MinProtocol, state.Protocol
+		want.MinProtocol = state.MinProtocol
+		want.MaxProtocol = state.Protocol
 		if record == nil || record.DiskID != want.DiskID || membership.SameRecord(*record, want) {
 			continue
 		}
@@ -62,7 +63,8 @@ func (r *Region) Readmit(ctx context.Context) bool {
 			return true
 		}
 		self := r.members.Self
-		self.MinProtocol, self.MaxProtocol = state.MinProtocol, state.Protocol
+		self.MinProtocol = state.MinProtocol
+		self.MaxProtocol = state.Protocol
 		short, cancel := context.WithTimeout(ctx, recordTimeout)
 		_, err := r.ProposeWithoutLeader(short, r.Meta(), &state.AdmitReplica{Replica: self})
 		cancel()

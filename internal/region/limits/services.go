@@ -60,11 +60,13 @@ func (s Size) Fit(desired []*catalog.EndpointSet, published map[catalog.ServiceN
 			fitting = append(fitting, set)
 			continue
 		}
-		old, with := published[set.Service], change
+		old := published[set.Service]
+		with := change
 		with.Replace(old, set)
 		err := s.Check(with)
 		if err == nil {
-			fitting, change = append(fitting, set), with
+			fitting = append(fitting, set)
+			change = with
 			continue
 		}
 		refuse(set.Service, err)

@@ -117,7 +117,8 @@ func (m *Members) Siblings() []catalog.Replica {
 func (m *Members) IsRemoved() bool {
 	known, listed := false, false
 	m.Catalog.Records(m.Self.Region, catalog.RecordReplica, func(rec *catalog.Record) bool {
-		known, listed = true, rec.Replica.Name == m.Self.Name
+		known = true
+		listed = rec.Replica.Name == m.Self.Name
 		return !listed
 	})
 	return known && !listed

@@ -123,7 +123,8 @@ func race(ctx context.Context, headStart time.Duration, addresses []string, dial
 	turn := make(chan struct{}) // closed when the next may begin
 	close(turn)
 	for _, address := range addresses {
-		mine, next := turn, make(chan struct{})
+		mine := turn
+		next := make(chan struct{})
 		turn = next
 		go func() {
 			select {

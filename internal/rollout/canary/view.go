@@ -80,7 +80,8 @@ func Merge(region string, active Active, rollouts []*Rollout, ballots []*Ballot)
 	}
 	for _, v := range h.Rollouts {
 		if !v.State.Ended() && v.Base < h.Active.Sequence {
-			v.State, v.Abort = Refused, &Abort{State: Refused, Region: region, Reason: "rollout " + h.Active.Rollout + " has replaced the stable version"}
+			v.State = Refused
+			v.Abort = &Abort{State: Refused, Region: region, Reason: "rollout " + h.Active.Rollout + " has replaced the stable version"}
 		}
 	}
 	return h
@@ -111,7 +112,8 @@ func newView(r *Rollout, ballots []*Ballot) *View {
 		if b.Pause.Serial > v.Pause.Serial || b.Pause.Serial == v.Pause.Serial && b.Pause.Paused {
 			v.Pause = b.Pause
 		}
-		v.Promoted, v.Without = max(v.Promoted, b.Promoted), append(v.Without, b.Without...)
+		v.Promoted = max(v.Promoted, b.Promoted)
+		v.Without = append(v.Without, b.Without...)
 	}
 	slices.Sort(v.Without)
 	v.Without = slices.Compact(v.Without)

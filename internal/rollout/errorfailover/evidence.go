@@ -206,7 +206,8 @@ func (c comparison) alike(rate float64) bool { return c.there.ErrorRate > rate/2
 // standsOut reports whether the error rate is at least twice that of the other locality, and
 // whether the difference is too great to be chance.
 func (c comparison) standsOut() bool {
-	n, m := float64(c.here.Total.Requests), float64(c.there.Total.Requests)
+	n := float64(c.here.Total.Requests)
+	m := float64(c.there.Total.Requests)
 	pooled := (c.here.ErrorRate*n + c.there.ErrorRate*m) / (n + m)
 	deviation := math.Sqrt(pooled * (1 - pooled) * (1/n + 1/m))
 	return !c.alike(c.here.ErrorRate) && c.here.ErrorRate-c.there.ErrorRate > minDeviations*deviation
@@ -224,7 +225,8 @@ func onlyOneCallerFails(rows loadreport.Rows, threshold float64) bool {
 	var sum, worst float64
 	for _, own := range callers {
 		rate := own.Total().ErrorRate()
-		sum, worst = sum+rate, max(worst, rate)
+		sum = sum + rate
+		worst = max(worst, rate)
 	}
 	return len(callers) > 1 && (sum-worst)/float64(len(callers)-1) <= threshold/2
 }

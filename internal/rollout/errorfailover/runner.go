@@ -131,7 +131,8 @@ func (r *Runner) step(ctx context.Context, name catalog.ServiceName, s *State) e
 	if service == nil || service.Traffic.ServicePolicy().ErrorFailover == nil {
 		return nil
 	}
-	key, current := catalog.BreakerKey(r.Region, name), r.decision(name)
+	key := catalog.BreakerKey(r.Region, name)
+	current := r.decision(name)
 	in := Input{Now: now, Service: name, Rule: service.Traffic.ServicePolicy().ErrorFailover.Rule(), Reports: r.reports(name)}
 	recent := in.Reports(now.Add(-in.Rule.Window))
 	if current == nil && recent.Total().Errors == 0 && len(s.closed) == 0 {

@@ -97,7 +97,8 @@ func (s State) Step(in Input) (next State, changes []Change) {
 			continue
 		}
 		h := next.closed[at]
-		h.suspectedAt, h.suspectedRate = s.closed[at].suspectedAt, s.closed[at].suspectedRate
+		h.suspectedAt = s.closed[at].suspectedAt
+		h.suspectedRate = s.closed[at].suspectedRate
 		h.closedAt = later(h.closedAt, next.closed[regionOf(at)].closedAt)
 		if c, opens := e.watch(at, &h, s.Breakers); opens {
 			apply(c)
@@ -139,12 +140,14 @@ func (e *evidence) watch(at catalog.Locality, h *history, others []catalog.Break
 	rows := e.latest(at, later(e.windowStart(), h.closedAt))
 	resting := h.alike && e.Now.Before(h.closedAt.Add(e.pause(h.failures)))
 	if resting || !e.conclusive(rows) || len(e.alternatives(at, rows)) == 0 {
-		h.suspectedAt, h.suspectedRate = time.Time{}, 0
+		h.suspectedAt = time.Time{}
+		h.suspectedRate = 0
 		return c, false
 	}
 	observed := loadreport.EqualWeight(rows, 1)
 	if h.suspectedAt.IsZero() {
-		h.suspectedAt, h.suspectedRate = e.suspectedSince(at, others), observed.ErrorRate
+		h.suspectedAt = e.suspectedSince(at, others)
+		h.suspectedRate = observed.ErrorRate
 	}
 	b := catalog.Breaker{Locality: at, Failures: h.failures, Observed: stored(observed)}
 	confirmAt := h.suspectedAt.Add(confirmAfter)
@@ -160,7 +163,9 @@ func (e *evidence) watch(at catalog.Locality, h *history, others []catalog.Break
 		}
 		return c, false
 	case !known || h.alike: // after the errors have followed the traffic once, only a trial counts
-		b.State, b.Since, b.TrialPercent = catalog.BreakerProbing, e.Now, e.Rule.TrialPercent
+		b.State = catalog.BreakerProbing
+		b.Since = e.Now
+		b.TrialPercent = e.Rule.TrialPercent
 		return Change{b, reasonNoComparison}, true
 	}
 	b.Elsewhere = stored(best.there)
@@ -181,7 +186,10 @@ func (e *evidence) advance(b catalog.Breaker) Change {
 	case e.Now.Before(b.RetryAt):
 		return Change{Breaker: b}
 	}
-	b.State, b.Since, b.RetryAt, b.TrialPercent = catalog.BreakerHalfOpen, e.Now, time.Time{}, e.Rule.TrialPercent
+	b.State = catalog.BreakerHalfOpen
+	b.Since = e.Now
+	b.RetryAt = time.Time{}
+	b.TrialPercent = e.Rule.TrialPercent
 	return Change{b, reasonPauseOver}
 }
 
@@ -211,7 +219,8 @@ func (e *evidence) advanceProbing(b catalog.Breaker) Change {
 }
 
 func (e *evidence) advanceHalfOpen(b catalog.Breaker) Change {
-	rows, age := e.latest(b.Locality, e.trialStart(b)), e.Now.Sub(b.Since)
+	rows := e.latest(b.Locality, e.trialStart(b))
+	age := e.Now.Sub(b.Since)
 	next := b
 	next.Observed = stored(loadreport.EqualWeight(rows, 1))
 	switch {
@@ -265,7 +274,10 @@ func (e *evidence) open(b catalog.Breaker, reason string) Change {
 }
 
 func (e *evidence) close(b catalog.Breaker, reason string) Change {
-	b.State, b.Since, b.RetryAt, b.TrialPercent = Closed, e.Now, time.Time{}, 0
+	b.State = Closed
+	b.Since = e.Now
+	b.RetryAt = time.Time{}
+	b.TrialPercent = 0
 	return Change{b, reason}
 }
 

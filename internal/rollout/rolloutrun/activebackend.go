@@ -31,7 +31,8 @@ func importActiveBackend(
 		return apierror.Invalid("%v", err)
 	}
 	s.AwaitCatalog(ctx)
-	h, backend := s.Catalog.RolloutsOf(service), traffic.Name{Namespace: service.Namespace, Name: spec.Backend}
+	h := s.Catalog.RolloutsOf(service)
+	backend := traffic.Name{Namespace: service.Namespace, Name: spec.Backend}
 	open := slices.ContainsFunc(h.Rollouts, func(v *canary.View) bool { return !v.State.Ended() })
 	switch {
 	case h.Active.Backend == backend:

@@ -88,7 +88,8 @@ func (l *leader) recordActive(ctx context.Context, h canary.History) error {
 	if h.Active.Sequence == 0 {
 		return nil
 	}
-	stored, own := canary.Active{}, l.own(catalog.KindActiveBackend, h.Active.Service.String())
+	stored := canary.Active{}
+	own := l.own(catalog.KindActiveBackend, h.Active.Service.String())
 	if json.Unmarshal(own.Spec, &stored) == nil && stored.Compare(h.Active) >= 0 {
 		return nil
 	}
@@ -151,7 +152,9 @@ func (l *leader) situation(h canary.History, v *canary.View, now time.Time) roll
 	}
 	if b.Current() != nil {
 		o := l.observe(v, now)
-		o.Healthy, o.Endpoints, o.Disrupted = healthy, endpoints, s.Disruption != ""
+		o.Healthy = healthy
+		o.Endpoints = endpoints
+		o.Disrupted = s.Disruption != ""
 		l.silences[v.ID] = cmp.Or(l.silences[v.ID], &silence{})
 		l.measureSilence(l.silences[v.ID], v, &o, l.Region.About().Founded, now)
 		s.Interrupted = l.silences[v.ID].interrupted

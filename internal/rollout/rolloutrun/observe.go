@@ -138,7 +138,8 @@ func stableSince(h canary.History, region string) (since time.Time) {
 // observe reads the reports of this region's current step.
 func (r *Runner) observe(v *canary.View, now time.Time) rollout.Observation {
 	b := v.Ballot(r.self())
-	step, interval := b.Current(), time.Duration(v.Spec.Interval)
+	step := b.Current()
+	interval := time.Duration(v.Spec.Interval)
 	since, timedSince := step.Started, step.Started
 	if v.To() == v.Service && len(b.Steps) == 1 { // earlier reports under this name are about the stable version
 		since = since.Add(reportDelay)
@@ -214,7 +215,9 @@ func (l *latencies) poll(ctx context.Context, v *canary.View, into *latency) {
 		}
 		stable, next := ask(v.From), ask(v.To())
 		l.mu.Lock()
-		into.next, into.stable, into.problem = next, stable, problem
+		into.next = next
+		into.stable = stable
+		into.problem = problem
 		l.mu.Unlock()
 		if !wait.For(ctx, latencyEvery) {
 			return

@@ -113,7 +113,8 @@ func (r *Runner) Do(ctx context.Context, meta state.Meta, id string, c rollout.C
 	const attempts = 10
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	c.Actor, meta.ID = meta.Actor, ""
+	c.Actor = meta.Actor
+	meta.ID = ""
 	for attempt := 1; ; attempt++ {
 		if err := r.Region.CatchUp(ctx); err != nil {
 			return nil, err

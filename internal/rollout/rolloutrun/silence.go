@@ -48,7 +48,8 @@ func (r *Runner) measureSilence(s *silence, v *canary.View, o *rollout.Observati
 	}
 	s.judgedAt = now
 	recent := r.reports(v, now.Add(-heardWithin))
-	answered, confirmed := len(recent.Canary) > 0, r.missed(v, now.Add(-confirmedFor)) > 0
+	answered := len(recent.Canary) > 0
+	confirmed := r.missed(v, now.Add(-confirmedFor)) > 0
 	if o.Disrupted || answered {
 		s.since = now
 	}

@@ -88,9 +88,11 @@ func compareWithHistory(p *canary.Plan, h canary.History, req Request) {
 		declared := req.Document != "" && v.Document == req.Document && (late || !v.Created.Before(req.Since))
 		switch {
 		case same && !v.State.Ended():
-			p.Existing, p.Unneeded = v, "the same rollout is already "+string(v.State)+" as "+v.ID
+			p.Existing = v
+			p.Unneeded = "the same rollout is already " + string(v.State) + " as " + v.ID
 		case same && declared && (i == len(h.Rollouts)-1 || !req.Since.IsZero()):
-			p.Existing, p.Unneeded = v, "the document has already started rollout "+v.ID+", which ended as "+string(v.State)
+			p.Existing = v
+			p.Unneeded = "the document has already started rollout " + v.ID + ", which ended as " + string(v.State)
 		case !v.State.Ended() && !slices.Contains(req.Replaces, v.ID):
 			p.Problems = append(p.Problems, fmt.Sprintf("rollout %s of %s is %s; wait for it, or run \"federator rollout abort %s\"", v.ID, v.Service, v.State, v.ID))
 		}
@@ -109,7 +111,8 @@ func compareWithHistory(p *canary.Plan, h canary.History, req Request) {
 // forecast returns the current traffic and the new version's endpoints in each region.
 func (r *Runner) forecast(ro *canary.Rollout, w rollout.World) (regions []canary.RegionPlan) {
 	summaries := append(r.Load.Summaries(), r.Load.Summarize(r.self()))
-	service, calledAs := catalog.ServiceName(ro.Service), r.calledAs(ro)
+	service := catalog.ServiceName(ro.Service)
+	calledAs := r.calledAs(ro)
 	for _, region := range ro.Spec.Regions {
 		p := canary.RegionPlan{Region: region}
 		if i := slices.IndexFunc(summaries, func(s *loadreport.Summary) bool { return s.Region == region }); i >= 0 {

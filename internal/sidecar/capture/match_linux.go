@@ -53,7 +53,8 @@ func ofFamily(family byte) match {
 func toNetwork(network netip.Prefix) match {
 	family, offset := byte(unix.NFPROTO_IPV6), uint32(24)
 	if network.Addr().Is4() {
-		family, offset = unix.NFPROTO_IPV4, 16
+		family = unix.NFPROTO_IPV4
+		offset = 16
 	}
 	address := network.Masked().Addr().AsSlice()
 	return append(ofFamily(family),

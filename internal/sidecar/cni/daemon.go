@@ -82,7 +82,8 @@ func (d Daemon) Run(ctx context.Context) error {
 // capturePods writes the notes of the pods, and captures those that the plugin has missed. It reports whether the
 // sidecar of any has yet to start.
 func (d Daemon) capturePods(objects []any) (waiting bool, err error) {
-	configs, names := map[string]capture.Config{}, map[string]string{}
+	configs := map[string]capture.Config{}
+	names := map[string]string{}
 	var errs []error
 	for _, object := range objects {
 		pod := object.(*corev1.Pod)

@@ -43,7 +43,8 @@ func (p plugin) run(env func(string) string, in io.Reader, out io.Writer) int {
 	var answer any
 	switch env("CNI_COMMAND") {
 	case "VERSION":
-		answer, err = map[string]any{"cniVersion": request.Version, "supportedVersions": versions}, nil
+		answer = map[string]any{"cniVersion": request.Version, "supportedVersions": versions}
+		err = nil
 	case "ADD":
 		answer = request.Result
 		if request.Result == nil {

@@ -73,7 +73,8 @@ func peakLimit(pod *corev1.PodSpec, name corev1.ResourceName) int64 {
 // The limit is never lowered below viable: admission then refuses the pod and says why, which is better than a sidecar
 // that is killed. To keep a ratio, it is lowered to modest at most, and the request is raised for the rest.
 func (b bounds) fit(r corev1.ResourceRequirements, name corev1.ResourceName, viable, modest int64) {
-	request, limit := milli(r.Requests, name), milli(r.Limits, name)
+	request := milli(r.Requests, name)
+	limit := milli(r.Limits, name)
 	if b.most > 0 {
 		limit = min(limit, max(b.most, viable))
 	}
@@ -90,7 +91,8 @@ func (b bounds) fit(r corev1.ResourceRequirements, name corev1.ResourceName, via
 
 // raiseRequest raises a request until its limit keeps the ratio.
 func (b bounds) raiseRequest(r corev1.ResourceRequirements, name corev1.ResourceName) {
-	request, limit := milli(r.Requests, name), milli(r.Limits, name)
+	request := milli(r.Requests, name)
+	limit := milli(r.Limits, name)
 	if b.ratio < 1000 || request == 0 {
 		return
 	}

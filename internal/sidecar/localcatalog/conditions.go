@@ -27,7 +27,9 @@ func (c *Catalog) setPolicies(o Objects) {
 	p := &c.policies
 	next := slices.SortedFunc(slices.Values(o.Access), func(a, b *access.Object) int { return a.Compare(b.Origin) })
 	if !slices.Equal(p.access, next) || !reflect.DeepEqual(p.mtls, o.MTLS) {
-		p.access, p.mtls, c.stale.conditions = next, o.MTLS, true
+		p.access = next
+		p.mtls = o.MTLS
+		c.stale.conditions = true
 	}
 }
 
@@ -41,8 +43,13 @@ func (c *Catalog) rebuildConditions() {
 	}
 	if len(c.spanning) > 0 {
 		f := p.federated
-		next.Isolated, next.Reach, next.RTT, next.Distances = f.Isolated, f.Reach, f.RTT, f.Distances
-		next.Localities, next.Topology, next.ClusterRegion = f.Localities, f.Topology, f.ClusterRegion
+		next.Isolated = f.Isolated
+		next.Reach = f.Reach
+		next.RTT = f.RTT
+		next.Distances = f.Distances
+		next.Localities = f.Localities
+		next.Topology = f.Topology
+		next.ClusterRegion = f.ClusterRegion
 	}
 	maps.Copy(next.MTLS, p.federated.MTLS)
 
@@ -73,7 +80,8 @@ func (c *Catalog) rebuildConditions() {
 	}
 	c.markStricterServices(p.conditions.MTLS, next.MTLS)
 	c.markStricterServices(next.MTLS, p.conditions.MTLS)
-	p.conditions, c.changes.all = &next, true
+	p.conditions = &next
+	c.changes.all = true
 }
 
 // markStricterServices marks the Services whose mTLS policy in a is not the same in b.

@@ -55,7 +55,8 @@ func (c *Catalog) rebuildAnswers(s *service) {
 // localDestination decides whether the sidecar or kube-proxy chooses the endpoint.
 func (c *Catalog) localDestination(s *service, port Port, ipv6, filtered bool) sidecar.Destination {
 	d := sidecar.Destination{Kind: sidecar.LocalService, Service: s.Name, Port: port.Number}
-	config, endpoints := s.views[""].Traffic, s.reach[familyPort{ipv6, port.Number}]
+	config := s.views[""].Traffic
+	endpoints := s.reach[familyPort{ipv6, port.Number}]
 	switch {
 	case filtered:
 	case len(config.RulesFor(port.Number, c.config.Cluster)) > 0:

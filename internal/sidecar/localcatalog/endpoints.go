@@ -133,7 +133,8 @@ func membersOf(s *service, targets [][]target) (members []*member) {
 	byAddress := map[netip.Addr][]*member{}
 	for i, port := range s.Ports {
 		for _, t := range targets[i] {
-			address, account := t.at.Addr(), ""
+			address := t.at.Addr()
+			account := ""
 			if t.pod != nil && t.pod.Namespace == s.Name.Namespace {
 				account = t.pod.Account
 			}

@@ -59,7 +59,8 @@ func (c *Catalog) Run(ctx context.Context) {
 
 func (c *Catalog) follow(changed catalog.Changes) {
 	if changed.All || changed.Conditions {
-		before, now := c.policies.federated, c.config.Federation.Conditions()
+		before := c.policies.federated
+		now := c.config.Federation.Conditions()
 		c.policies.federated, c.stale.conditions = now, true
 		c.ranges.setClientNetworks(now.Networks)
 		c.readAdminObjects()

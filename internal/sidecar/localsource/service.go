@@ -36,7 +36,8 @@ func convertService(service *corev1.Service, endpointSlices []*discoveryv1.Endpo
 	for _, p := range spec.Ports {
 		if isTCP(p.Protocol) {
 			port := localcatalog.Port{Name: p.Name, AppProtocol: valueOf(p.AppProtocol), Number: uint16(p.Port)}
-			port.Target, port.TargetName = uint16(p.TargetPort.IntVal), p.TargetPort.StrVal
+			port.Target = uint16(p.TargetPort.IntVal)
+			port.TargetName = p.TargetPort.StrVal
 			out.Ports = append(out.Ports, port)
 		}
 	}

@@ -113,7 +113,8 @@ func (p *portCallers) dropOldest() {
 
 // sweep forgets what is older than [Retention].
 func (t *Table) sweep(now time.Time) {
-	t.swept, t.size = now, 0
+	t.swept = now
+	t.size = 0
 	for service, ports := range t.services {
 		for number, p := range ports {
 			maps.DeleteFunc(p.callers, func(_ Source, c Caller) bool { return now.Sub(c.LastSeen) > Retention })

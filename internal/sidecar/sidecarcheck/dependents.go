@@ -68,13 +68,17 @@ func pagesOf[L runtime.Object](list func(context.Context, metav1.ListOptions) (L
 func workloadOf(o runtime.Object) (d dependent, pod *corev1.PodSpec) {
 	switch o := o.(type) {
 	case *appsv1.Deployment:
-		d, pod = dependent{"deployment", o.Namespace, o.Name, true}, &o.Spec.Template.Spec
+		d = dependent{"deployment", o.Namespace, o.Name, true}
+		pod = &o.Spec.Template.Spec
 	case *appsv1.StatefulSet:
-		d, pod = dependent{"statefulset", o.Namespace, o.Name, true}, &o.Spec.Template.Spec
+		d = dependent{"statefulset", o.Namespace, o.Name, true}
+		pod = &o.Spec.Template.Spec
 	case *appsv1.DaemonSet:
-		d, pod = dependent{"daemonset", o.Namespace, o.Name, true}, &o.Spec.Template.Spec
+		d = dependent{"daemonset", o.Namespace, o.Name, true}
+		pod = &o.Spec.Template.Spec
 	case *batchv1.CronJob:
-		d, pod = dependent{"cronjob", o.Namespace, o.Name, false}, &o.Spec.JobTemplate.Spec.Template.Spec
+		d = dependent{"cronjob", o.Namespace, o.Name, false}
+		pod = &o.Spec.JobTemplate.Spec.Template.Spec
 	}
 	d.meshed = d.meshed && slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == sidecarName && hasPodCertificate(v) })
 	return d, pod
@@ -105,7 +109,8 @@ func (s *dependentFacts) Examine(facts *installed.Facts) []feature.Examination {
 		if !d.meshed {
 			step = "remove federator's volume and containers from the manifest of " + d.String()
 		}
-		names, steps = append(names, d.String()), append(steps, step)
+		names = append(names, d.String())
+		steps = append(steps, step)
 	}
 	if len(names) > 0 {
 		e.Note(feature.Warning, "meshed", expected,

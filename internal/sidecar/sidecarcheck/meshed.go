@@ -77,7 +77,8 @@ func sidecarTrouble(at installed.Target, pod string, s *corev1.ContainerStatus, 
 	logs := at.KubectlInNamespace("logs " + pod + " -c " + sidecarName)
 	waiting, ended := s.State.Waiting, s.State.Terminated
 	if waiting != nil && waiting.Reason == "CrashLoopBackOff" {
-		ended, logs = s.LastTerminationState.Terminated, logs+" --previous"
+		ended = s.LastTerminationState.Terminated
+		logs = logs + " --previous"
 	}
 	switch {
 	case ended != nil && ended.Reason == "OOMKilled":

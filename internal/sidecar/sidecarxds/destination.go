@@ -159,7 +159,8 @@ func (b destinationClustersBuilder) withoutService(v *ir.View, found sidecar.Des
 		c.ConnectTimeout = durationpb.New(envoy.HandshakeTimeout)
 	}
 	r := translate.Encode(b.name, c)
-	r.MTLS, r.Servers = servers != nil, servers
+	r.MTLS = servers != nil
+	r.Servers = servers
 	return r
 }
 
@@ -215,7 +216,8 @@ func (b destinationListenerBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 		return nil
 	}
 	l := envoy.InternalListener(b.name, []*listenerv3.FilterChain{{Name: outboundName, Filters: filters}})
-	l.StatPrefix, l.TrafficDirection = destinationStats, corev3.TrafficDirection_OUTBOUND
+	l.StatPrefix = destinationStats
+	l.TrafficDirection = corev3.TrafficDirection_OUTBOUND
 	return []*translate.Resource{translate.Encode(b.name, b.buffers.limit(l, envoy.LocalWindow))}
 }
 

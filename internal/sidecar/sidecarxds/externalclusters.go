@@ -37,7 +37,8 @@ func (x externals) clusters() []*translate.Resource {
 		return nil
 	}
 	others := envoy.CallersCluster(othersName)
-	others.TypedExtensionProtocolOptions, others.ConnectionPoolPerDownstreamConnection = envoy.ExternalHTTPOptions(), true
+	others.TypedExtensionProtocolOptions = envoy.ExternalHTTPOptions()
+	others.ConnectionPoolPerDownstreamConnection = true
 	all := []*translate.Resource{leadingToListener(envoy.CallersCluster(entryName), false), leadingToListener(others, false)}
 	for _, port := range x.numbers() {
 		if len(x.targets(port, external.HTTP, external.TLS)) > 0 {
@@ -111,7 +112,8 @@ func (t target) cluster(name string) *clusterv3.Cluster {
 func (x externals) resolving(c *clusterv3.Cluster, host string, port uint16) {
 	useType := func(name string, config proto.Message) {
 		custom := &clusterv3.Cluster_CustomClusterType{Name: name, TypedConfig: translate.Pack(config)}
-		c.ClusterDiscoveryType, c.CleanupInterval = &clusterv3.Cluster_ClusterType{ClusterType: custom}, nil
+		c.ClusterDiscoveryType = &clusterv3.Cluster_ClusterType{ClusterType: custom}
+		c.CleanupInterval = nil
 	}
 	if external.IsWildcard(host) {
 		cache := &dfpclusterv3.ClusterConfig_DnsCacheConfig{DnsCacheConfig: x.dnsCache()}

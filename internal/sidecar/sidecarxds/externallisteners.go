@@ -79,11 +79,13 @@ func byAddressIfAny(entries []*xdsmatcherv3.IPMatcher_IPRangeMatcher, otherwise 
 // chooseInspection waits without a limit where nothing else could be meant: at the known addresses of the hosts, and
 // where any other connection would be denied. It selects nothing outside the networks that the services declare.
 func (x externals) chooseInspection(port uint16) *choice {
-	hasty, patient := envoy.UseChain(inspectionName(port, false)), envoy.UseChain(inspectionName(port, true))
+	hasty := envoy.UseChain(inspectionName(port, false))
+	patient := envoy.UseChain(inspectionName(port, true))
 	var known, allowed []netip.Prefix
 	anywhere := false
 	for _, t := range x.targets(port, external.HTTP, external.TLS) {
-		known, anywhere = append(known, t.Addresses()...), anywhere || len(t.Within) == 0
+		known = append(known, t.Addresses()...)
+		anywhere = anywhere || len(t.Within) == 0
 	}
 	in := func(c *choice, networks []netip.Prefix, otherwise *choice) *choice {
 		if len(networks) == 0 {
@@ -123,7 +125,8 @@ func hop(listener, dialed string) []*listenerv3.Filter {
 
 func forwardTo(name string) []*listenerv3.Filter {
 	proxy := envoy.TCPProxy(name)
-	proxy.StatPrefix, proxy.MaxConnectAttempts = "external_hop", nil
+	proxy.StatPrefix = "external_hop"
+	proxy.MaxConnectAttempts = nil
 	return envoy.NetworkFilters(proxy)
 }
 
@@ -225,12 +228,14 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 		listenerFilter("http_inspector", &httpinspectorv3.HttpInspector{}),
 		restoreDestination(),
 	}
-	l.ListenerFiltersTimeout, l.ContinueOnListenerFiltersTimeout = durationpb.New(silenceTimeout), true
+	l.ListenerFiltersTimeout = durationpb.New(silenceTimeout)
+	l.ContinueOnListenerFiltersTimeout = true
 	if patient {
 		l.ListenerFiltersTimeout = durationpb.New(0)
 	}
 
-	plaintext, afterSilence := envoy.UseChain(others), envoy.UseChain(others)
+	plaintext := envoy.UseChain(others)
+	afterSilence := envoy.UseChain(others)
 	if len(x.targets(port, external.HTTP)) > 0 {
 		l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{
 			Name: http, Filters: envoy.NetworkFilters(x.observer.ExternalHTTPManager(name)),

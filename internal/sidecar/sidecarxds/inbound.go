@@ -68,7 +68,8 @@ func inboundListener(f families, own uint16, ports []inboundPort, secrets, trust
 	})
 	l.TrafficDirection, l.TcpKeepalive = corev3.TrafficDirection_INBOUND, envoy.TCPKeepalive()
 	l.ListenerFilters = []*listenerv3.ListenerFilter{restoreDestination(), listenerFilter("tls_inspector", &inspectorv3.TlsInspector{})}
-	l.ListenerFiltersTimeout, l.ContinueOnListenerFiltersTimeout = durationpb.New(inspectionTimeout), true
+	l.ListenerFiltersTimeout = durationpb.New(inspectionTimeout)
+	l.ContinueOnListenerFiltersTimeout = true
 	// The direct chain stays while it allows no more than the policy does, so that a dry run or telemetry closes nothing.
 	choose := func(policy envoy.ServedPolicy, direct *listenerv3.FilterChain, checked string) *choice {
 		if policy.AllowsAll(trustDomain) {

@@ -38,7 +38,8 @@ type Translator struct {
 // New returns the translator for a pod in a namespace of a Kubernetes cluster.
 func New(node *sidecar.Node, namespace, cluster string) *Translator {
 	t := &Translator{pod: sidecar.PodName{Namespace: namespace, Name: node.Pod}, cluster: cluster, secrets: node.Secrets}
-	t.ports, t.systemRoots = listenerPorts{outbound: sidecar.OutboundPort, inbound: sidecar.InboundPort}, node.SystemRoots
+	t.ports = listenerPorts{outbound: sidecar.OutboundPort, inbound: sidecar.InboundPort}
+	t.systemRoots = node.SystemRoots
 	t.buffers.small = node.SmallBuffers
 	for _, a := range node.Addresses {
 		t.families.ipv4 = t.families.ipv4 || a.Is4()
@@ -50,7 +51,8 @@ func New(node *sidecar.Node, namespace, cluster string) *Translator {
 // NewMachine returns the translator for a program on a machine. The lookup is the machine's own, and must be comparable.
 func NewMachine(node *sidecar.Node, namespace, cluster string, lookup sidecar.Lookup) *Translator {
 	t := New(node, namespace, cluster)
-	t.pod.Name, t.source = sidecar.MachinePod(node.Machine.Service), source{machine: lookup}
+	t.pod.Name = sidecar.MachinePod(node.Machine.Service)
+	t.source = source{machine: lookup}
 	t.ports = listenerPorts{outbound: node.Machine.OutboundPort, inbound: node.Machine.InboundPort}
 	return t
 }

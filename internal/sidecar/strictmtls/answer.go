@@ -38,7 +38,8 @@ func (s *Surveyor) Survey(ctx context.Context, r *plaintextpb.SurveyRequest) (*p
 	out := &plaintextpb.SurveyResponse{Watched: durationpb.New(time.Since(s.Log.Started))}
 	s.addPods(out, name, wanted)
 	if s.Cluster == nil && !out.HasSidecars { // its servers do not use sidecars at all
-		out.BarePods, out.BarePodCount = nil, 0
+		out.BarePods = nil
+		out.BarePodCount = 0
 	}
 	s.addCallers(ctx, out, name, wanted, r.GetWindow().AsDuration())
 	return out, nil
@@ -66,7 +67,8 @@ func (s *Surveyor) addPods(out *plaintextpb.SurveyResponse, name catalog.Service
 		}
 	}
 	names := slices.Sorted(maps.Keys(bare))
-	out.BarePods, out.BarePodCount = names[:min(len(names), maxListed)], uint32(len(names))
+	out.BarePods = names[:min(len(names), maxListed)]
+	out.BarePodCount = uint32(len(names))
 }
 
 // governedLinks returns the links of an exported service, and then those of the Service of that name. directory may be nil.

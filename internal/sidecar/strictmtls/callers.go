@@ -59,7 +59,8 @@ func (s *Surveyor) ListCallers(context.Context, *plaintextpb.ListCallersRequest)
 
 // ownCallers lists those that sidecars have reported to this replica.
 func (s *Surveyor) ownCallers() *plaintextpb.ListCallersResponse {
-	out, since := &plaintextpb.ListCallersResponse{}, time.Now().Add(-DefaultWindow)
+	out := &plaintextpb.ListCallersResponse{}
+	since := time.Now().Add(-DefaultWindow)
 	services := s.Log.Services()
 	slices.SortFunc(services, catalog.ServiceName.Compare)
 	for _, name := range services {

@@ -33,7 +33,8 @@ func newReport(replies []reply, withSidecars map[string]bool, window time.Durati
 	}
 	report := Report{Obstacles: slices.Concat(describeCallers(replies), describeBarePods(replies))}
 	for _, r := range replies {
-		cluster, watched := r.replica.Cluster, r.GetWatched().AsDuration()
+		cluster := r.replica.Cluster
+		watched := r.GetWatched().AsDuration()
 		who := fmt.Sprintf("replica %s in cluster %s", r.replica.Name, cluster)
 		switch {
 		case len(withSidecars) == 0:
@@ -62,7 +63,8 @@ func describeCallers(replies []reply) (lines []string) {
 		cluster, address, pod string
 		port                  uint32
 	}
-	latest, more := map[key]*plaintextpb.Caller{}, false
+	latest := map[key]*plaintextpb.Caller{}
+	more := false
 	for _, r := range replies {
 		more = more || r.GetMoreCallers()
 		for _, c := range r.GetCallers() {

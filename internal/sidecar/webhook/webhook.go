@@ -157,7 +157,8 @@ func (w *Server) readSettings(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("find the Service %s/%s: %w", w.Namespace, inject.ServiceName, err)
 	}
-	agents, xds := addressOf(service, "peer"), addressOf(service, "xds")
+	agents := addressOf(service, "peer")
+	xds := addressOf(service, "xds")
 	if agents == "" || xds == "" {
 		return fmt.Errorf("the Service %s/%s needs a cluster IP and the ports peer and xds", w.Namespace, inject.ServiceName)
 	}

@@ -100,7 +100,8 @@ func (c *clusterTraffic) divideBytes(rows []signals.Row) {
 	var sent, received uint64
 	for _, p := range c.parts {
 		sum += p.weight
-		sentSoFar, receivedSoFar := uint64(float64(c.sent)*(sum/total)+0.5), uint64(float64(c.received)*(sum/total)+0.5)
+		sentSoFar := uint64(float64(c.sent)*(sum/total) + 0.5)
+		receivedSoFar := uint64(float64(c.received)*(sum/total) + 0.5)
 		rows[p.row].BytesSent += sentSoFar - sent
 		rows[p.row].BytesReceived += receivedSoFar - received
 		sent, received = sentSoFar, receivedSoFar

@@ -113,7 +113,8 @@ func (m *reading) row(s *series, protocol signals.Protocol) (int, bool) {
 	i, exists := m.rows[key]
 	if !exists {
 		i = len(m.Rows)
-		m.rows[key], m.Rows = i, append(m.Rows, signals.Row{Key: key})
+		m.rows[key] = i
+		m.Rows = append(m.Rows, signals.Row{Key: key})
 	}
 	return i, true
 }

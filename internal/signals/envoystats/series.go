@@ -61,7 +61,8 @@ func (s *series) destination() (d destination) {
 	}
 	target := strings.TrimPrefix(s.target, ir.ObservedPrefix)
 	if service, _, ok := ir.ParseLocalCluster(target); ok {
-		d.kind, d.service = signals.Local, service
+		d.kind = signals.Local
+		d.service = service
 	} else {
 		host, _, _ := strings.Cut(target, ":")
 		d.kind = signals.Federated
@@ -120,7 +121,8 @@ func (s *series) countRequests(c *signals.Counts, n uint64) {
 // countAccepted adds requests with a 2xx status, which can still fail afterwards.
 func (s *series) countAccepted(c *signals.Counts, n uint64) {
 	number, err := strconv.ParseUint(s.grpcStatus, 10, 32)
-	code, isGRPC := codes.Code(number), s.grpcStatus != ""
+	code := codes.Code(number)
+	isGRPC := s.grpcStatus != ""
 	// Envoy reports UNKNOWN for a stream that its caller has ended before the status.
 	cancelled := code == codes.Unknown && s.hasFlag("DC", "DR")
 	switch {

@@ -30,7 +30,9 @@ func empty(reason, format string, args ...any) *loadpb.Empty {
 
 // explainEmpty says why a request has no rows.
 func (x *Exchange) explainEmpty(r *loadpb.TopRequest, selected selection, window time.Duration) *loadpb.Empty {
-	filter, service, byZone := r.GetFilter(), selected.service, selected.loadOnly
+	filter := r.GetFilter()
+	service := selected.service
+	byZone := selected.loadOnly
 	selected.loadOnly = true
 	if len(groupRates(x.Store, selected, window, func(Key) bool { return true })) > 0 {
 		return empty("no-signals", "Envoys have reported matching tries, but no golden signals for them. "+

@@ -52,7 +52,8 @@ func (s *series) steadyStart(from, to second) second {
 		return from
 	}
 	interval := seconds(goldenInterval)
-	before, last := s.buckets[first-1].start, s.buckets[end-1].start
+	before := s.buckets[first-1].start
+	last := s.buckets[end-1].start
 	switch excess := (last - before) - (to - from); {
 	case before < from-interval-1 || last < to-interval-1: // the traffic has paused
 	case excess < -interval/2:

@@ -61,7 +61,9 @@ func newGoldenMetrics(r prometheus.Registerer, store *Store) *goldenMetrics {
 
 // goldenLabels returns the label sets under which a row may count, the most detailed first.
 func goldenLabels(k signals.Key) (named, unnamed, rest signals.Key) {
-	k.ClientRegion, k.Locality.Zone, k.Cluster = "", "", ""
+	k.ClientRegion = ""
+	k.Locality.Zone = ""
+	k.Cluster = ""
 	unnamed = k
 	unnamed.Caller = other
 	rest = signals.Key{Caller: other, Kind: other, Locality: catalog.Locality{Region: other}}
@@ -112,7 +114,9 @@ func (m *goldenMetrics) Collect(out chan<- prometheus.Metric) {
 
 func (m *goldenMetrics) collectStore(out chan<- prometheus.Metric) {
 	m.store.mu.RLock()
-	unreported, refused, forgotten := m.store.unreported, m.store.refused, m.store.forgotten
+	unreported := m.store.unreported
+	refused := m.store.refused
+	forgotten := m.store.forgotten
 	series, bytes := m.store.size, m.store.pool.bytes
 	m.store.mu.RUnlock()
 	out <- prometheus.MustNewConstMetric(m.dropped, prometheus.CounterValue, float64(unreported), "envoy")

@@ -62,7 +62,8 @@ func prepare(report signals.Report) (rows []signals.Row, entries []entry[goldenK
 	entries = make([]entry[goldenKey, packed], 0, len(report.Rows))
 	buffer := make(packed, 0, 256)
 	for _, r := range report.Rows {
-		r.Caller, r.ClientRegion = report.Caller, report.ClientRegion
+		r.Caller = report.Caller
+		r.ClientRegion = report.ClientRegion
 		key := goldenKey{r.Key}
 		if !key.valid() || !plausible(&r.Counts) {
 			continue
@@ -93,7 +94,9 @@ func (s *Store) admitGolden(at time.Time, entries []entry[goldenKey, packed]) {
 	if len(entries) == 0 {
 		return
 	}
-	g, now, when := s.golden, time.Now(), s.second(at)
+	g := s.golden
+	now := time.Now()
+	when := s.second(at)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.sweep(s.second(now))

@@ -40,7 +40,8 @@ func (k *goldenKey) valid() bool {
 
 func encodeGoldenRow(k goldenKey, counts packed) *loadpb.GoldenRow {
 	key := encodeKey(loadKeyOf(k.Key))
-	key.ClientKind, key.DestinationKind = "", string(k.Kind)
+	key.ClientKind = ""
+	key.DestinationKind = string(k.Kind)
 	return &loadpb.GoldenRow{
 		Key:        key,
 		Protocol:   string(k.Protocol),

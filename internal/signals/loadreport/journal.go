@@ -82,7 +82,9 @@ func (j *journal[K, C]) seal(now time.Time) {
 		}
 		clear(j.open)
 		j.openRows = 0
-		j.batches, j.rows, j.last = append(j.batches, b), j.rows+b.rows, j.last+1
+		j.batches = append(j.batches, b)
+		j.rows = j.rows + b.rows
+		j.last = j.last + 1
 	}
 	old := 0
 	for ; old < len(j.batches) && (j.rows > maxJournalRows || now.Sub(j.batches[old].at) > journalFor); old++ {

@@ -135,7 +135,9 @@ func (s *series) compact(now second) {
 
 // dropBefore removes the buckets that start before a time.
 func (s *series) dropBefore(cutoff second) {
-	before, old, offset := s.bytes(), 0, 0
+	before := s.bytes()
+	old := 0
+	offset := 0
 	for ; old < len(s.buckets) && s.buckets[old].start < cutoff; old++ {
 		offset += int(s.buckets[old].size)
 	}

@@ -80,7 +80,8 @@ func (sums *callerSums) row(k Key) SummaryRow {
 // does not copy the series as [Store.Read] does.
 func (s *Store) Summarize(region string) *Summary {
 	now := time.Now()
-	current, recentFrom := s.second(now), s.roundUp(now.Add(-RecentWindow))
+	current := s.second(now)
+	recentFrom := s.roundUp(now.Add(-RecentWindow))
 	from := current - seconds(SummaryWindow)
 	groups := map[Key]*callerSums{}
 	s.loads.each(catalog.ServiceName{}, func(k Key, one *series) {

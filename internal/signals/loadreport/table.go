@@ -143,7 +143,8 @@ func (t *table[K]) findLargest() {
 	most := 0
 	for caller, all := range t.byCaller {
 		if len(all) > most {
-			t.largest, most = caller, len(all)
+			t.largest = caller
+			most = len(all)
 		}
 	}
 }

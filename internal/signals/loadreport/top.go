@@ -126,7 +126,8 @@ func groupingOf(by []string) (func(Key) group, error) {
 	var kept group // outside the function, so that it is allocated once
 	var from Key
 	return func(k Key) group {
-		kept, from = group{}, k
+		kept = group{}
+		from = k
 		for _, copyField := range copiers {
 			copyField(&kept.Key, &from)
 		}

@@ -54,7 +54,8 @@ func (p *reportPacer) join(identity string, now time.Time) (leave func()) {
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		c.streams, c.leftAt = c.streams-1, time.Now()
+		c.streams = c.streams - 1
+		c.leftAt = time.Now()
 	}
 }
 
@@ -107,7 +108,8 @@ func (p *reportPacer) review(known *catalog.Catalog, now time.Time) {
 		}
 		if interval != c.interval {
 			close(c.changed)
-			c.interval, c.changed = interval, make(chan struct{})
+			c.interval = interval
+			c.changed = make(chan struct{})
 		}
 	}
 }

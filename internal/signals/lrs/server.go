@@ -187,7 +187,9 @@ func (s *Server) receiveReports(stream lrsv3.LoadReportingService_StreamLoadStat
 		if err != nil {
 			return err
 		}
-		report, clusters, now := c.newReport(), r.GetClusterStats(), time.Now()
+		report := c.newReport()
+		clusters := r.GetClusterStats()
+		now := time.Now()
 		if first {
 			clusters = slices.DeleteFunc(clusters, isLate)
 		}

@@ -47,9 +47,11 @@ func newUnanswered(node *corev3.Node) *unanswered {
 // settle rewrites a report as gRPC would send it: abandoned requests are errors, and only those without
 // an answer are in progress.
 func (u *unanswered) settle(c tcpPorts, clusters []*endpointv3.ClusterStats) {
-	next, remembered := map[string]*unansweredInCluster{}, 0
+	next := map[string]*unansweredInCluster{}
+	remembered := 0
 	for _, cluster := range clusters {
-		name, stats := cluster.GetClusterName(), cluster.GetUpstreamLocalityStats()
+		name := cluster.GetClusterName()
+		stats := cluster.GetUpstreamLocalityStats()
 		known := u.clusters[name]
 		if known == nil && len(stats) == 0 {
 			continue
@@ -64,7 +66,8 @@ func (u *unanswered) settle(c tcpPorts, clusters []*endpointv3.ClusterStats) {
 		}
 		known.unchanged++
 		if known.service != s {
-			known.service, known.unchanged = s, 0
+			known.service = s
+			known.unchanged = 0
 		}
 		cluster.UpstreamLocalityStats = known.settle(stats, u.complete)
 		remembered += len(known.requests)
@@ -80,11 +83,14 @@ const maxRememberedLocalities = 1000
 
 func (u *unansweredInCluster) settle(stats []*endpointv3.UpstreamLocalityStats, complete bool) []*endpointv3.UpstreamLocalityStats {
 	// A removed endpoint takes its requests out of the reports, so older ones may vanish after a change.
-	before, settled := u.requests, u.unchanged >= settledAfter
+	before := u.requests
+	settled := u.unchanged >= settledAfter
 	u.requests = map[reportedLocality]uint64{}
 	for _, one := range stats {
 		at := localityOf(one)
-		successes, errors, issued := one.GetTotalSuccessfulRequests(), one.GetTotalErrorRequests(), one.GetTotalIssuedRequests()
+		successes := one.GetTotalSuccessfulRequests()
+		errors := one.GetTotalErrorRequests()
+		issued := one.GetTotalIssuedRequests()
 		if max(successes, errors, issued) > maxReportedRequests || len(at.region)+len(at.zone)+len(at.subZone) > ir.MaxName {
 			continue
 		}
@@ -96,7 +102,8 @@ func (u *unansweredInCluster) settle(stats []*endpointv3.UpstreamLocalityStats, 
 		if !settled {
 			abandoned -= min(abandoned, before[at])
 		}
-		one.TotalErrorRequests, one.TotalRequestsInProgress = errors+abandoned, waiting
+		one.TotalErrorRequests = errors + abandoned
+		one.TotalRequestsInProgress = waiting
 		delete(before, at)
 		ir.Put(u.requests, at, u.requests[at]+waiting)
 	}

@@ -80,7 +80,8 @@ func (h *Hub) Watch(ctx context.Context, r *tappb.WatchRequest, send func(*tappb
 	if err := send(&tappb.WatchResponse{Start: start}); err != nil {
 		return err
 	}
-	end, told := time.Now().Add(r.GetDuration().AsDuration()+linger), uint32(every)
+	end := time.Now().Add(r.GetDuration().AsDuration() + linger)
+	told := uint32(every)
 	for tick := time.Tick(sendEvery); time.Now().Before(end); {
 		select {
 		case <-ctx.Done():
@@ -90,7 +91,8 @@ func (h *Hub) Watch(ctx context.Context, r *tappb.WatchRequest, send func(*tappb
 		s.refresh()
 		response := s.take()
 		if rate := h.count(0); rate != told {
-			response.SamplePercent, told = 100*float64(rate)/every, rate
+			response.SamplePercent = 100 * float64(rate) / every
+			told = rate
 		}
 		if len(response.Requests) == 0 && response.Omitted == 0 && response.SamplePercent == 0 {
 			continue
@@ -171,7 +173,8 @@ type sampler struct {
 // add counts entries, and reports whether the rate has changed. It falls at once, and doubles at most every second.
 func (s *sampler) add(entries int, now time.Time) (changed bool) {
 	s.entries += entries
-	elapsed, before := now.Sub(s.since), s.rate
+	elapsed := now.Sub(s.since)
+	before := s.rate
 	switch {
 	case s.entries > 2*budget && elapsed >= sendEvery: // Envoys need a moment to follow the previous change
 		s.rate = max(1, uint32(float64(s.rate)*min(1, budget*elapsed.Seconds()/float64(s.entries))))
@@ -180,6 +183,7 @@ func (s *sampler) add(entries int, now time.Time) (changed bool) {
 	case s.entries < budget/2:
 		s.rate = min(every, 2*s.rate)
 	}
-	s.entries, s.since = 0, now
+	s.entries = 0
+	s.since = now
 	return s.rate != before
 }

@@ -108,7 +108,8 @@ func (s *session) refresh() {
 	if current == s.indexed {
 		return
 	}
-	s.indexed, s.servers = current, map[netip.AddrPort]server{}
+	s.indexed = current
+	s.servers = map[netip.AddrPort]server{}
 	for _, service := range current {
 		if service == nil {
 			continue
@@ -168,7 +169,10 @@ func (s *session) readCall(identity string, e *entry) (r *tappb.Request, called 
 		return nil, called, to
 	}
 	r = e.request()
-	r.Side, r.Caller, r.ClientRegion, r.Region = Client, identity, s.region, region
+	r.Side = Client
+	r.Caller = identity
+	r.ClientRegion = s.region
+	r.Region = region
 	return r, called, to
 }
 

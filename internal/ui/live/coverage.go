@@ -81,7 +81,8 @@ func (s *Server) addPlaintext(out *livepb.Coverage) {
 			cmp.Compare(a.Service, b.Service), cmp.Compare(a.Caller, b.Caller), cmp.Compare(a.ClientRegion, b.ClientRegion),
 		)
 	})
-	out.Plaintext, out.TotalPlaintext = slices.Clone(first(calls, shownCoverage)), uint32(len(calls))
+	out.Plaintext = slices.Clone(first(calls, shownCoverage))
+	out.TotalPlaintext = uint32(len(calls))
 	out.Gaps = append(out.Gaps, gaps...)
 }
 

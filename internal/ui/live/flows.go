@@ -37,7 +37,8 @@ func resolvedRoutes(s *catalog.Service, cond *catalog.Conditions, ramp locality.
 
 // flowsOf orders the routes, and scales those of each client region so that they sum to 1.
 func flowsOf(shares map[route]float64, cond *catalog.Conditions) (flows []*livepb.Flow) {
-	totals, regions := map[string]float64{}, cond.Regions()
+	totals := map[string]float64{}
+	regions := cond.Regions()
 	for r, share := range shares {
 		totals[r.from] += share
 	}

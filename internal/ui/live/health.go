@@ -67,7 +67,8 @@ func addHealth(out *livepb.Overview, result *health.Result) {
 	for _, c := range out.Status.GetClusters() {
 		out.ClusterHealth[c.GetName()] = healthProto(result.Cluster(c.GetName()))
 	}
-	out.ServicesByLevel, out.ProblemsBySeverity = map[string]uint32{}, map[string]uint32{}
+	out.ServicesByLevel = map[string]uint32{}
+	out.ProblemsBySeverity = map[string]uint32{}
 	for level, count := range result.ServicesByLevel {
 		out.ServicesByLevel[health.Level(level).String()] = uint32(count)
 	}

@@ -63,7 +63,8 @@ type snapshot struct {
 
 func (x *index) update(c *catalog.Catalog, changes catalog.Changes, now time.Time) {
 	before := x.cond
-	x.cond, x.cached = c.Conditions(), nil
+	x.cond = c.Conditions()
+	x.cached = nil
 	if before != nil {
 		x.history.compareRegions(before, x.cond, now)
 	}
@@ -90,8 +91,10 @@ func sameOutages(a, b *catalog.Conditions) bool {
 
 func (x *index) rebuild(services []*catalog.Service, now time.Time) {
 	old := x.entries
-	x.entries, x.sorted = make(map[catalog.ServiceName]*entry, len(services)), nil
-	x.healthy, x.total = map[string]uint32{}, map[string]uint32{}
+	x.entries = make(map[catalog.ServiceName]*entry, len(services))
+	x.sorted = nil
+	x.healthy = map[string]uint32{}
+	x.total = map[string]uint32{}
 	for _, s := range services {
 		if before := old[s.Name]; before != nil && before.Service != s {
 			x.history.compareEndpoints(before.Service, s, now)

@@ -48,8 +48,10 @@ func (s *Server) ingress(ctx context.Context) *livepb.Ingress {
 	if len(gateways) > 0 {
 		envoys = s.envoys.get(func() envoyList { return s.listEnvoys(context.WithoutCancel(ctx)) }) // other streams use it too
 	}
-	out.Total, out.Gaps = uint32(len(gateways)), append(out.Gaps, envoys.gaps...)
-	problems, shown := result.Examination.Check.GetProblems(), map[*pb.Problem]bool{}
+	out.Total = uint32(len(gateways))
+	out.Gaps = append(out.Gaps, envoys.gaps...)
+	problems := result.Examination.Check.GetProblems()
+	shown := map[*pb.Problem]bool{}
 	budget := shownIngressRules
 	for _, g := range first(gateways, shownGateways) {
 		view := &livepb.Gateway{
@@ -63,7 +65,8 @@ func (s *Server) ingress(ctx context.Context) *livepb.Ingress {
 		}
 		for _, p := range problems {
 			if slices.ContainsFunc(p.GetObjects(), isOwn) {
-				view.Problems, shown[p] = append(view.Problems, problemProto(p)), true
+				view.Problems = append(view.Problems, problemProto(p))
+				shown[p] = true
 			}
 		}
 		h := result.Objects(objects...)
@@ -83,7 +86,8 @@ func (s *Server) ingress(ctx context.Context) *livepb.Ingress {
 
 // objectsOf returns the sorted names of a Gateway, its certificates and its routes, as problems have them.
 func objectsOf(g *ingress.Gateway) []string {
-	names, routes := []string{feature.GatewayName(g.Name)}, map[traffic.Origin]bool{}
+	names := []string{feature.GatewayName(g.Name)}
+	routes := map[traffic.Origin]bool{}
 	for _, port := range g.Ports {
 		for _, l := range port.Listeners {
 			if parts := strings.Split(l.Name, "/"); len(parts) == 3 {

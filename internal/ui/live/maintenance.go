@@ -39,7 +39,8 @@ func maintenanceOf(entries []*maintenance.Entry, latest *snapshot) *livepb.Maint
 		if !e.Until.IsZero() {
 			view.Until = timestamppb.New(e.Until)
 		}
-		out.Entries, byName[e.Name] = append(out.Entries, view), view
+		out.Entries = append(out.Entries, view)
+		byName[e.Name] = view
 	}
 	for _, service := range maintenancerun.WithVersions(latest.services) {
 		for i := range service.Backends {

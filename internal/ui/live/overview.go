@@ -42,7 +42,8 @@ func (s *Server) overview(ctx context.Context, latest *snapshot) *livepb.Overvie
 	addHealth(out, result)
 	out.MaintenanceEntries = uint32(len(s.activeMaintenance()))
 	flows, sampled := s.flows.mean(latest, s.Ramp)
-	out.Flows, out.ServicesInFlows = flows, uint32(sampled)
+	out.Flows = flows
+	out.ServicesInFlows = uint32(sampled)
 	for _, e := range latest.entries {
 		if e.healthy == 0 {
 			out.DownServices++

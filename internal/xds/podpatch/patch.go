@@ -93,7 +93,8 @@ func (w *Workload) patch(a *Addition) (Object, error) {
 		for _, c := range withoutSidecar(w.template.Spec.InitContainers) {
 			ordered = append(ordered, Object{"name": c.Name})
 		}
-		metadata, annotations := Object{"labels": Object{sidecarLabel: "true"}}, Object{}
+		metadata := Object{"labels": Object{sidecarLabel: "true"}}
+		annotations := Object{}
 		if served := a.servedPorts(); len(served) > 0 {
 			annotations[serveAnnotation] = numbers(served)
 		}

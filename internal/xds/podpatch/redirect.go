@@ -83,7 +83,8 @@ func (w *Workload) awaitEnvoys(ctx context.Context, r *routing, progress func(st
 func (w *Workload) sortPods(pods []corev1.Pod, wanted redirects) (old, foreign, accounts []string) {
 	for i := range pods {
 		p := &pods[i]
-		served, lacks := strings.Split(p.Annotations[serveAnnotation], ","), false
+		served := strings.Split(p.Annotations[serveAnnotation], ",")
+		lacks := false
 		for _, r := range wanted {
 			lacks = lacks || !slices.Contains(served, strconv.Itoa(int(r.To)))
 		}

@@ -113,7 +113,8 @@ func (w *Workload) podPort(port int32, target intstr.IntOrString) int32 {
 // strandedPorts are the ports of a Service that lead to the pods' present Envoy without a redirect
 // that could be undone.
 func (w *Workload) strandedPorts(s *corev1.Service) (ports []int32) {
-	served, undone := strings.Split(w.template.Annotations[serveAnnotation], ","), recorded(s)
+	served := strings.Split(w.template.Annotations[serveAnnotation], ",")
+	undone := recorded(s)
 	for _, p := range tcpPorts(s) {
 		if _, ok := undone[p.Port]; !ok && slices.Contains(served, strconv.Itoa(int(w.podPort(p.Port, p.TargetPort)))) {
 			ports = append(ports, p.Port)
@@ -133,7 +134,8 @@ type routing struct {
 // route decides which ports of a Service are redirected to Envoy. A port stays as it is if the
 // Service's owner has given Envoy a port of its own, which is how callers are moved step by step.
 func (w *Workload) route(s *corev1.Service, a *Addition) (*routing, error) {
-	r, before := &routing{service: s, wanted: redirects{}}, recorded(s)
+	r := &routing{service: s, wanted: redirects{}}
+	before := recorded(s)
 	original := func(p *corev1.ServicePort) intstr.IntOrString {
 		if old, ok := before[p.Port]; ok {
 			return old.From

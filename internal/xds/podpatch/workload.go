@@ -40,7 +40,8 @@ type Workload struct {
 func Named(namespace, written string) (*Workload, error) {
 	kind, name, two := strings.Cut(written, "/")
 	if !two {
-		kind, name = "deploy", written
+		kind = "deploy"
+		name = written
 	}
 	kind = strings.TrimSuffix(strings.ToLower(kind), ".apps")
 	for short, full := range map[string]string{"deploy": "Deployment", "sts": "StatefulSet", "ds": "DaemonSet"} {

@@ -115,7 +115,8 @@ func (p *prober) httpGet(ctx context.Context, address string, get corev1.HTTPGet
 	if err != nil {
 		target = &url.URL{Path: get.Path}
 	}
-	target.Scheme, target.Host = strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP))), address
+	target.Scheme = strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP)))
+	target.Host = address
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
 	if err != nil {
 		return 0, err

@@ -80,7 +80,8 @@ func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey) (string, 
 	}
 	var role catalog.Operator
 	o, err := s.Get(key.Kind, key.Name)
-	renewed, credential := err == nil && json.Unmarshal(o.Spec, &role) == nil, provenance.Operator(key.Name)
+	renewed := err == nil && json.Unmarshal(o.Spec, &role) == nil
+	credential := provenance.Operator(key.Name)
 	if renewed && s.Provenance != nil && s.Provenance.IsTainted(credential) {
 		if _, err := s.Write(ctx, key, nil); err != nil {
 			return "", err

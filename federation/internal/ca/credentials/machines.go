@@ -112,7 +112,8 @@ func (s *Service) machineInfo(o *catalog.Object) *pb.MachineTokenInfo {
 		Description: m.Description, UsedFrom: m.From, Meta: objectapi.MetaOf(o)}
 	out.Services, out.Cluster, out.Cidrs = m.Scope.Services, m.Scope.Cluster, m.Scope.CIDRTexts()
 	if m.Group != nil {
-		out.State, out.Machines = "open", uint32(m.Group.Machines)
+		out.State = "open"
+		out.Machines = uint32(m.Group.Machines)
 	}
 	if !m.Key.IsZero() {
 		out.State = "used"

@@ -38,9 +38,9 @@ func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Proble
 	}
 	for _, f := range bundle.ForeignOf(facts.TrustDomain, facts.Objects, facts.Members) {
 		why, since := f.Fault()
-		subject, addAgain := "trust domain "+f.Name,
-			"get the current bundle from the owners of that trust domain, and repeat federator trust-domain add "+f.Name+
-				" --bundle FILE with its other flags"
+		subject := "trust domain " + f.Name
+		addAgain := "get the current bundle from the owners of that trust domain, and repeat federator trust-domain add " + f.Name +
+			" --bundle FILE with its other flags"
 		if why != "" {
 			out = append(out, feature.Problem{Severity: feature.Warning, Code: "bundle-stale", Subject: subject,
 				Expected: "a bundle from " + f.Endpoint.URL,
@@ -56,7 +56,9 @@ func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Proble
 				Found:    "the last root expires in " + brief.Span(end.Sub(facts.Now)) + ", and no newer bundle is being fetched",
 				Action:   addAgain}
 			if facts.Now.After(end) {
-				p.Severity, p.Found, p.Since = feature.Error, "all roots have expired", end
+				p.Severity = feature.Error
+				p.Found = "all roots have expired"
+				p.Since = end
 			}
 			out = append(out, p)
 		}

@@ -82,7 +82,9 @@ func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
 			"read the other problems and the agent's log. The replica retries automatically"}
 	switch {
 	case renewal.NotAfter.IsZero():
-		p.Severity, p.Code, p.Found = feature.Error, "certificate-missing", "the replica has none"
+		p.Severity = feature.Error
+		p.Code = "certificate-missing"
+		p.Found = "the replica has none"
 	case left <= 0:
 		p.Severity = feature.Error
 		p.Code = "certificate-expired"
@@ -109,7 +111,8 @@ func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
 }
 
 func checkCA(facts *feature.Facts, name string, until time.Time, unusual time.Duration) []feature.Problem {
-	left, notice := until.Sub(facts.Now), min(caNotice, cmp.Or(unusual, caNotice))
+	left := until.Sub(facts.Now)
+	notice := min(caNotice, cmp.Or(unusual, caNotice))
 	if left > notice {
 		return nil
 	}

@@ -131,7 +131,8 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 		p.Action = seeRotation + "upgrade federator in these clients. To continue although they will fail, run " +
 			a.inAuthority(rotateCommand(w)+" --without-workloads")
 	case rotation.Clock:
-		p.Subject, p.Expected = "region "+a.CA.GetAuthorityRegion(), "clocks that agree"
+		p.Subject = "region " + a.CA.GetAuthorityRegion()
+		p.Expected = "clocks that agree"
 		p.Action = "synchronize the clocks of all replicas with NTP; the rotation continues automatically after that"
 	case rotation.Unsigned:
 		p.Code = "root-unsigned"
@@ -144,7 +145,8 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 		p.Action = "run " + a.inAuthority("federator ca csr, have the request signed, and pass the answer to federator ca import FILE") +
 			". With an HSM, read the log of the replica that has the signer"
 		if a.trustsStolenCA(w) {
-			p.Severity, p.Found = feature.Error, p.Found+"; workloads accept the stolen CA until the root is replaced"
+			p.Severity = feature.Error
+			p.Found = p.Found + "; workloads accept the stolen CA until the root is replaced"
 		}
 	default:
 		return p, false

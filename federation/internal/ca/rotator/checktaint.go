@@ -77,7 +77,8 @@ func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 	case why == rotation.Outdated:
 		p.Action = seeRotation + "upgrade it. " + skip
 	case why == rotation.Files, why == rotation.OldClient, why == rotation.Caches:
-		p.Severity, p.Subject = feature.Warning, "the root"
+		p.Severity = feature.Warning
+		p.Subject = "the root"
 		p.Action = seeRotation + "wait until they have the new root. " + staysListed +
 			". To finish sooner, renew their certificates, and then run " +
 			a.inAuthority(rotateCommand(w)+" --without-workloads") + ". Workloads that lack the new root then fail until they renew"
