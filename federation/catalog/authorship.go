@@ -94,7 +94,8 @@ func (c *Catalog) Signs(region string) bool {
 }
 
 func (a *acceptedObjects) signs(region string) bool {
-	first, entry := a.signatures[SignatureKey(region, 0)], a.records.registered(region)
+	first := a.signatures[SignatureKey(region, 0)]
+	entry := a.records.registered(region)
 	if first == nil || entry == nil || entry.Removed {
 		return false
 	}

@@ -187,7 +187,9 @@ func (c *Catalog) Forget(region string) {
 		c.replace(region, k, r, nil, dirty)
 	}
 	delete(c.records.regions, region)
-	dirty.conditions, dirty.ownership, dirty.everyObject = true, region == c.records.authority, true
+	dirty.conditions = true
+	dirty.ownership = region == c.records.authority
+	dirty.everyObject = true
 	c.settle(dirty)
 }
 
@@ -199,7 +201,8 @@ func (c *Catalog) SetReachability(r Reachability, now time.Time) {
 	old := c.reach
 	c.reach = Reachability{Regions: maps.Clone(r.Regions), RTT: maps.Clone(r.RTT), Isolated: r.Isolated}
 	dirty := newDirty()
-	dirty.roundTrips, dirty.conditions = true, old.Isolated != r.Isolated
+	dirty.roundTrips = true
+	dirty.conditions = old.Isolated != r.Isolated
 	for name := range c.records.regions {
 		if old.Regions[name] != r.Regions[name] {
 			dirty.conditions = true

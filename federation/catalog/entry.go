@@ -151,7 +151,8 @@ func (c *Catalog) publish(e *serviceEntry) {
 		e.published = serviceOf(e.name, backends)
 	case !slices.EqualFunc(backends, old.Backends, sameState):
 		next := *old // the properties depend only on the sets
-		next.Backends, e.published = backends, &next
+		next.Backends = backends
+		e.published = &next
 	}
 }
 
@@ -167,7 +168,8 @@ func (c *Catalog) mergeBackends(e *serviceEntry, refused []Refusal, old []Backen
 		switch {
 		case isAmong(refused, s.Cluster):
 		case len(old) > 0 && old[0].Set == s.EndpointSet && !s.outdated:
-			backends, old = append(backends, old[0]), old[1:]
+			backends = append(backends, old[0])
+			old = old[1:]
 		default:
 			backends = append(backends, c.backend(s.region, s.EndpointSet))
 		}

@@ -31,7 +31,9 @@ func (c *Catalog) SetAuthority(region string) {
 func (rs *regionRecords) moveAuthority(d *dirty) {
 	if rs.named != rs.authority && (rs.hasRegistry(rs.named) || !rs.hasRegistry(rs.authority)) {
 		rs.authority = rs.named
-		d.conditions, d.ownership, d.everyObject = true, true, true
+		d.conditions = true
+		d.ownership = true
+		d.everyObject = true
 	}
 }
 

@@ -80,7 +80,9 @@ func (m *composer) withRollout(name ServiceName, s *Service) *Service {
 		return s
 	}
 	stable, out := *s, *s
-	stable.Name, stable.Traffic, stable.Versions = ServiceName(v.From), nil, nil
+	stable.Name = ServiceName(v.From)
+	stable.Traffic = nil
+	stable.Versions = nil
 	out.Versions = map[traffic.Target]*Service{{Service: v.From}: &stable, {Service: v.To()}: next}
 	out.Traffic = &traffic.Config{Policy: s.Traffic.ServicePolicy(), Telemetry: s.Traffic.ServiceTelemetry()}
 	var numbers []uint16

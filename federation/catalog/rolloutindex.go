@@ -85,7 +85,8 @@ func ValidateRolloutSpec(s canary.Spec) []error {
 
 // updateRollouts reads the changed objects, and marks the services that they or a changed backend affect.
 func (m *composer) updateRollouts(d *dirty) {
-	x, touched := &m.rollouts, map[ServiceName]struct{}{}
+	x := &m.rollouts
+	touched := map[ServiceName]struct{}{}
 	if d.everyObject {
 		for k := range x.owners {
 			d.objects[k] = struct{}{}
@@ -141,7 +142,8 @@ func (x *rolloutIndex) merge(name ServiceName, region string) bool {
 		}
 	}
 	s.history = canary.Merge(region, active, rollouts, ballots)
-	backends, effect := []traffic.Name{s.history.Active.Backend}, s.history.Active.Backend.String()
+	backends := []traffic.Name{s.history.Active.Backend}
+	effect := s.history.Active.Backend.String()
 	if v := s.history.Open(region); v != nil {
 		backends, effect = append(backends, v.To()), fmt.Sprintln(effect, v.ID, v.Ballot(region).Granted.IsZero())
 		for _, member := range v.Members {

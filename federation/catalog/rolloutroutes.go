@@ -27,7 +27,8 @@ func (m *composer) followRollouts(parent *Service, config *traffic.Config, versi
 		stable, next traffic.Name
 		percent      uint32
 	}
-	divisions, endpoints := map[traffic.Target]division{}, map[traffic.Target]*Service{}
+	divisions := map[traffic.Target]division{}
+	endpoints := map[traffic.Target]*Service{}
 	for _, t := range config.Targets() {
 		name := ServiceName(t.Service)
 		v := m.routedRollout(name)
@@ -55,8 +56,10 @@ func (m *composer) followRollouts(parent *Service, config *traffic.Config, versi
 				continue
 			}
 			stable, next := b, b
-			stable.Service, stable.Weight = d.stable, b.Weight*(100-d.percent)
-			next.Service, next.Weight = d.next, b.Weight*d.percent
+			stable.Service = d.stable
+			stable.Weight = b.Weight * (100 - d.percent)
+			next.Service = d.next
+			next.Weight = b.Weight * d.percent
 			out = append(out, stable, next)
 		}
 		return out

@@ -142,7 +142,8 @@ func (c *client) readNode(node *corev3.Node) error {
 // else the replica's region. If the locality changes, the client gets new endpoints, and if its
 // cluster or region changes, new routes too.
 func (c *client) locate() {
-	cond, before := c.server.view.Follower.Conditions(), c.Place
+	cond := c.server.view.Follower.Conditions()
+	before := c.Place
 	if cond == c.locatedWith {
 		return
 	}
@@ -152,13 +153,17 @@ func (c *client) locate() {
 	plausible := !cond.Topology.Remote(c.declaredLocality.Region)
 	switch at, network, _ := cond.Place(c.Address, c.server.Self.Cluster); {
 	case network.IsValid():
-		c.Place, c.placedBy = at, "address"
+		c.Place = at
+		c.placedBy = "address"
 	case plausible && slices.Contains(cond.Localities, c.declaredLocality):
-		c.Place, c.placedBy = c.declaredLocality, "bootstrap"
+		c.Place = c.declaredLocality
+		c.placedBy = "bootstrap"
 	case plausible && known: // zones in which nothing is resolve alike
-		c.Place, c.placedBy = catalog.Locality{Region: c.declaredLocality.Region}, "bootstrap"
+		c.Place = catalog.Locality{Region: c.declaredLocality.Region}
+		c.placedBy = "bootstrap"
 	default: // without the zone: it is chance which replica a client gets
-		c.Place, c.placedBy = catalog.Locality{Region: c.server.Self.Region}, "replica"
+		c.Place = catalog.Locality{Region: c.server.Self.Region}
+		c.placedBy = "replica"
 	}
 	if home := cond.ClusterOf(c.Address, c.server.Self.Cluster); home != c.HomeCluster || c.Place.Region != before.Region {
 		c.HomeCluster = home
@@ -227,7 +232,8 @@ func (c *client) subscribe(k translate.Kind, added, dropped []string, r request)
 			}
 		}
 		if k.Complete() && s.watched[ir.Wildcard] != nil { // which may or may not cover it
-			s.held[name], s.responseDue = sentVersion{}, true
+			s.held[name] = sentVersion{}
+			s.responseDue = true
 		}
 	}
 	if err := c.charge(weight(k) * len(added)); err != nil {
@@ -311,7 +317,8 @@ func (c *client) responses(k translate.Kind, stale map[string]bool, order *seque
 	for len(out) == 0 || len(changed) > 0 {
 		n := fitting(changed)
 		out = append(out, s.respond(k, changed[:n], removed))
-		changed, removed = changed[n:], nil
+		changed = changed[n:]
+		removed = nil
 	}
 	return out
 }

@@ -52,7 +52,8 @@ func (c *client) becomeIngress(metadata *structpb.Value) (role, translate.Transl
 			"node.metadata.%s: %.300s; \"federator ingress bootstrap NAMESPACE/GATEWAY --ip IP\" writes it", ingress.MetadataKey, err)
 	}
 	_, namespace := ir.WorkloadName(c.Identity)
-	name, account := traffic.Name{Namespace: namespace, Name: node.Gateway}, ingress.Account(node.Gateway)
+	name := traffic.Name{Namespace: namespace, Name: node.Gateway}
+	account := ingress.Account(node.Gateway)
 	switch want := identity.WorkloadID(s.TrustDomain, namespace, account).String(); {
 	case c.Identity != want:
 		return nil, nil, status.Errorf(codes.PermissionDenied,

@@ -217,7 +217,8 @@ func (q *sequencer) beforeRouting(s *subscription, latest *translate.Resource) *
 // usable reports whether the client has replied to a cluster and to its endpoints. It does not
 // ask for the endpoints of a cluster that it rejected.
 func (q *sequencer) usable(cluster string) bool {
-	clusters, endpoints := &q.subscriptions[translate.CDS], &q.subscriptions[translate.EDS]
+	clusters := &q.subscriptions[translate.CDS]
+	endpoints := &q.subscriptions[translate.EDS]
 	if clusters.kept[cluster] {
 		return true
 	}
