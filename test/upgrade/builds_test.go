@@ -93,7 +93,7 @@ func protocolOf(t *testing.T, tree string) int {
 const (
 	envelopeFile = "federation/state/envelope.go"
 	registryFile = "federation/state/registry.go"
-	objectsFile  = "federation/operator/objects.go"
+	objectsFile  = "internal/kinds/objectapi/objects.go"
 )
 
 // edit replaces one text of a source file; it has to be there exactly once.

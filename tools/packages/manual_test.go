@@ -12,7 +12,7 @@ import (
 
 func TestEveryCommandGetsAPageWithItsHelpAsLiteralText(t *testing.T) {
 	help := map[string]string{
-		"--help":           "Does things.\n\nUsage:\n  federator [command]\n\nIdentity:\n  ca     Manage the CA\n  help   Help about any command\n\nFlags:\n  -h, --help   Show help\n",
+		"help --all":       "Does things.\n\nUsage:\n  federator [command]\n\nIdentity:\n  ca     Manage the CA\n  help   Help about any command\n\nFlags:\n  -h, --help   Show help\n",
 		"ca --help":        "Usage:\n  federator ca [command]\n\nExamples:\n  federator ca status\n\nAvailable Commands:\n  status   Show the CA\n",
 		"ca status --help": ".so /etc/passwd\n'quoted' \\n\n\nUsage:\n  federator ca status --watch\n",
 	}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/brief"
@@ -99,7 +100,7 @@ func (s *Snapshot) LookAtKinds(ctx context.Context, c *laptop.Cluster) {
 
 // listGatewayAPI returns the objects of a kind. It returns none if the kind is not installed, or the user may not list it.
 func listGatewayAPI[T any](ctx context.Context, c *laptop.Cluster, resource string) (objects []T) {
-	list, err := c.Dynamic.Resource(gateway.SchemeGroupVersion.WithResource(resource)).List(ctx, metav1.ListOptions{})
+	list, err := c.Dynamic.Resource(schema.GroupVersion(gateway.GroupVersion).WithResource(resource)).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil
 	}
