@@ -17,6 +17,8 @@ const (
 	Local Kind = "local"
 	// External is an external service. Its region and its cluster are "external".
 	External Kind = "external"
+	// Gateway is an ingress gateway, for its answers that belong to no service.
+	Gateway Kind = "gateway"
 )
 
 // Protocol says whether Envoy saw requests or only connections.
@@ -53,6 +55,14 @@ type Key struct {
 	Kind       Kind
 	Protocol   Protocol
 	Encryption Encryption
+	// Proxyless is true for the refused calls of a gRPC client, which a replica has taken from its load reports.
+	Proxyless bool
+
+	Cause Cause
+	// Rule names the policy and the rule that refused the traffic, as far as they are known.
+	Rule string
+	// Route names the rule of a route that matched. Only the rows of [Report.Routes] have it.
+	Route string
 }
 
 // Compare orders keys by service, version, caller, client and destination.
@@ -62,6 +72,7 @@ func (k Key) Compare(o Key) int {
 		strings.Compare(k.Caller, o.Caller), strings.Compare(k.ClientRegion, o.ClientRegion),
 		k.Locality.Compare(o.Locality), strings.Compare(k.Cluster, o.Cluster),
 		cmp.Compare(k.Protocol, o.Protocol), cmp.Compare(k.Encryption, o.Encryption),
+		cmp.Compare(k.Cause, o.Cause), strings.Compare(k.Rule, o.Rule), strings.Compare(k.Route, o.Route),
 	)
 }
 
@@ -74,11 +85,11 @@ type Counts struct {
 	// GRPCErrors is the number of requests with a gRPC status that means a failure of the server.
 	// They are also in the class of their HTTP status, which usually is 200.
 	GRPCErrors uint64
-	// Errors is the number of requests that failed: with 5xx, without a response, or with such a gRPC status.
+	// Errors is the number of requests that failed; see [Cause.IsError].
 	Errors  uint64
 	Latency Histogram
 
-	// Connections counts TCP connections, and includes the Failures, which could not be established.
+	// Connections counts TCP connections, and includes the Failures, which could not be established or were closed at once.
 	Connections, Failures uint64
 	// BytesSent went from the client to the server, and BytesReceived came back.
 	BytesSent, BytesReceived uint64
@@ -133,6 +144,8 @@ type Report struct {
 	Caller       string
 	ClientRegion string
 	Rows         []Row
+	// Routes count some of the same requests again, by the rule of their route.
+	Routes []Row
 	// Ignored counts the entries with an unknown destination or an impossible value.
 	Ignored int
 	// Dropped counts the requests and connections for which the Envoy itself had no series left.

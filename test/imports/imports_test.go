@@ -20,7 +20,7 @@ const (
 		internal/signals/... internal/rollout/... internal/drillrun internal/explain/... internal/ui/... `
 	// values are the types and pure functions of policies and features that the stages of the core work with.
 	values = ` internal/policy/... internal/rollout/canary internal/machine/maintenance internal/machine/hostnames
-		internal/ingress/publiczone internal/kinds/kindindex `
+		internal/ingress/publiczone internal/kinds/kindindex internal/signals `
 	// serving answers clients from the catalog.
 	serving = " dns kube/imports internal/follow internal/xds/... "
 	// writing decides what the catalog holds.

@@ -1,6 +1,9 @@
 package diagnose
 
-import "github.com/federator/federator/internal/feature/health"
+import (
+	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals"
+)
 
 func withTraffic(external bool, t health.Traffic) func(*View) {
 	return func(v *View) {
@@ -8,7 +11,19 @@ func withTraffic(external bool, t health.Traffic) func(*View) {
 	}
 }
 
+func refusing(cause signals.Cause) func(*View) {
+	refused := health.Outcome{Cause: cause, Rule: "the rule", Caller: "shop/web", Count: 40, Steady: true}
+	t := health.Traffic{Requests: 40, Refused: 40}
+	t.Recent = &health.Recent{Traffic: t, Outcomes: []health.Outcome{refused}}
+	return withTraffic(false, t)
+}
+
 var _ = provoke(
+	problemCase{"a caller is denied steadily", refusing(signals.Denied),
+		"warning calls-denied service shop/checkout", "40 recent requests from shop/web were denied by an access policy: the rule"},
+	problemCase{"a caller is limited steadily", refusing(signals.RateLimited),
+		"warning calls-rate-limited service shop/checkout", "from shop/web were over a rate limit"},
+	problemCase{"a gateway refuses a scanner", refusing(signals.EdgeUnauthenticated), "", ""},
 	problemCase{"more than a percent of the requests fail", withTraffic(false, health.Traffic{Requests: 1000, Errors: 11}),
 		"warning requests-failing service shop/checkout", "1.1% of its requests failed recently (11 of 1000)"},
 	problemCase{"a percent of the requests fail", withTraffic(false, health.Traffic{Requests: 1000, Errors: 10}), "", ""},
@@ -17,7 +32,7 @@ var _ = provoke(
 		withTraffic(false, health.Traffic{Requests: 1000, Errors: 200, ProxylessRequests: 900, ProxylessErrors: 200}), "", ""},
 	problemCase{"most requests of gRPC clients fail",
 		withTraffic(false, health.Traffic{Requests: 1000, Errors: 60, ProxylessRequests: 100, ProxylessErrors: 60}),
-		"warning requests-failing service shop/checkout", "6.0%"},
+		"warning requests-failing service shop/checkout", "60.0% of its calls from proxyless gRPC clients failed recently (60 of 100)"},
 	problemCase{"connections fail", withTraffic(false, health.Traffic{Connections: 10, Failures: 10}),
 		"warning connections-failing service shop/checkout", "federator top shop/checkout"},
 	problemCase{"the requests to an external service fail", withTraffic(true, health.Traffic{Requests: 50, Errors: 25}),

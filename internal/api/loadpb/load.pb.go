@@ -32,7 +32,7 @@ type Key struct {
 	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// A SPIFFE ID. A filter may be NAMESPACE/SERVICEACCOUNT.
 	Caller string `protobuf:"bytes,3,opt,name=caller,proto3" json:"caller,omitempty"`
-	// "grpc", "envoy", "mirror", "local" or "external".
+	// "grpc", "envoy", "mirror", "local", "external" or "gateway".
 	ClientKind   string `protobuf:"bytes,4,opt,name=client_kind,json=clientKind,proto3" json:"client_kind,omitempty"`
 	ClientRegion string `protobuf:"bytes,5,opt,name=client_region,json=clientRegion,proto3" json:"client_region,omitempty"`
 	// The region, zone and cluster of the endpoints.
@@ -42,8 +42,15 @@ type Key struct {
 	// What the service is: "federated", "local" to the caller's cluster, or "external". Destinations of
 	// different kinds may share a name, so rows that are grouped by service or version always have it.
 	DestinationKind string `protobuf:"bytes,9,opt,name=destination_kind,json=destinationKind,proto3" json:"destination_kind,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Why the traffic failed or was refused, such as "connection-refused" or "denied". It is empty for ordinary answers,
+	// and for the errors that only load reports have. A filter ignores it, and the rule.
+	Cause string `protobuf:"bytes,10,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The policy and its rule that refused the traffic.
+	Rule string `protobuf:"bytes,11,opt,name=rule,proto3" json:"rule,omitempty"`
+	// The rule of a route that matched.
+	Route         string `protobuf:"bytes,12,opt,name=route,proto3" json:"route,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Key) Reset() {
@@ -139,6 +146,27 @@ func (x *Key) GetDestinationKind() string {
 	return ""
 }
 
+func (x *Key) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Key) GetRule() string {
+	if x != nil {
+		return x.Rule
+	}
+	return ""
+}
+
+func (x *Key) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
 type Counts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Finished requests, including the errors.
@@ -230,12 +258,14 @@ type TopRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Filter *Key                   `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
 	// The fields that tell rows apart: service, version, caller, client-kind, client-region, region,
-	// zone or cluster. The default is service, caller, client-region and region.
+	// zone, cluster, cause, rule or route. The default is service, caller, client-region and region.
 	By []string `protobuf:"bytes,2,rep,name=by,proto3" json:"by,omitempty"`
-	// From 2s to 1h. The default is 10s. Other regions always contribute their last 10 seconds.
+	// From 2s to 1h. The default is 10s. The response says what each region covers.
 	Window *durationpb.Duration `protobuf:"bytes,3,opt,name=window,proto3" json:"window,omitempty"`
 	// The greatest number of rows, up to the default of 5000.
-	Limit         uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Also returns the rows that have only saturation, and puts the fullest first.
+	Saturation    bool `protobuf:"varint,5,opt,name=saturation,proto3" json:"saturation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -298,6 +328,13 @@ func (x *TopRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *TopRequest) GetSaturation() bool {
+	if x != nil {
+		return x.Saturation
+	}
+	return false
+}
+
 type TopResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The region of the replica. Only the callers that report to it are known by name.
@@ -316,8 +353,14 @@ type TopResponse struct {
 	Empty *Empty `protobuf:"bytes,7,opt,name=empty,proto3" json:"empty,omitempty"`
 	// The request groups or filters by zone, which only load reports know. Each retry then counts.
 	LoadReportsOnly bool `protobuf:"varint,8,opt,name=load_reports_only,json=loadReportsOnly,proto3" json:"load_reports_only,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The 20 most frequent errors and refusals among everything that matched the filter, by service, caller, cause and rule.
+	Causes []*TopRow `protobuf:"bytes,9,rep,name=causes,proto3" json:"causes,omitempty"`
+	// The period that the figures of each region cover, this region first.
+	Periods []*Period `protobuf:"bytes,10,rep,name=periods,proto3" json:"periods,omitempty"`
+	// The services whose saturation needs attention, at most five. Their keys have only the service and its kind.
+	Saturated     []*TopRow `protobuf:"bytes,11,rep,name=saturated,proto3" json:"saturated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopResponse) Reset() {
@@ -406,6 +449,89 @@ func (x *TopResponse) GetLoadReportsOnly() bool {
 	return false
 }
 
+func (x *TopResponse) GetCauses() []*TopRow {
+	if x != nil {
+		return x.Causes
+	}
+	return nil
+}
+
+func (x *TopResponse) GetPeriods() []*Period {
+	if x != nil {
+		return x.Periods
+	}
+	return nil
+}
+
+func (x *TopResponse) GetSaturated() []*TopRow {
+	if x != nil {
+		return x.Saturated
+	}
+	return nil
+}
+
+// Period is the time up to now that the figures of a region's clients cover.
+type Period struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Region  string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Covered *durationpb.Duration   `protobuf:"bytes,2,opt,name=covered,proto3" json:"covered,omitempty"`
+	// Why that is not the window of the request, or empty.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Period) Reset() {
+	*x = Period{}
+	mi := &file_federator_load_v1_load_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Period) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Period) ProtoMessage() {}
+
+func (x *Period) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_load_v1_load_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Period.ProtoReflect.Descriptor instead.
+func (*Period) Descriptor() ([]byte, []int) {
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Period) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Period) GetCovered() *durationpb.Duration {
+	if x != nil {
+		return x.Covered
+	}
+	return nil
+}
+
+func (x *Period) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type Dropped struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Region string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
@@ -417,7 +543,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[4]
+	mi := &file_federator_load_v1_load_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -429,7 +555,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[4]
+	mi := &file_federator_load_v1_load_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -442,7 +568,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{4}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Dropped) GetRegion() string {
@@ -472,7 +598,7 @@ type Empty struct {
 
 func (x *Empty) Reset() {
 	*x = Empty{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[5]
+	mi := &file_federator_load_v1_load_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -484,7 +610,7 @@ func (x *Empty) String() string {
 func (*Empty) ProtoMessage() {}
 
 func (x *Empty) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[5]
+	mi := &file_federator_load_v1_load_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -497,7 +623,7 @@ func (x *Empty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Empty.ProtoReflect.Descriptor instead.
 func (*Empty) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{5}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Empty) GetReason() string {
@@ -529,15 +655,22 @@ type TopRow struct {
 	Percentiles *Percentiles `protobuf:"bytes,6,opt,name=percentiles,proto3" json:"percentiles,omitempty"`
 	Statuses    *StatusRates `protobuf:"bytes,7,opt,name=statuses,proto3" json:"statuses,omitempty"`
 	// That of the requests. The connections of TCP have their own.
-	Encryption    *Encryption `protobuf:"bytes,8,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	Tcp           *TCPRates   `protobuf:"bytes,9,opt,name=tcp,proto3" json:"tcp,omitempty"`
+	Encryption *Encryption `protobuf:"bytes,8,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Tcp        *TCPRates   `protobuf:"bytes,9,opt,name=tcp,proto3" json:"tcp,omitempty"`
+	// The requests that a policy of the mesh refused. They are among the requests, and not among the errors.
+	RefusedPerSecond float64 `protobuf:"fixed64,10,opt,name=refused_per_second,json=refusedPerSecond,proto3" json:"refused_per_second,omitempty"`
+	RefusedPercent   float64 `protobuf:"fixed64,11,opt,name=refused_percent,json=refusedPercent,proto3" json:"refused_percent,omitempty"`
+	// Absent if it is unknown.
+	Saturation *Saturation `protobuf:"bytes,12,opt,name=saturation,proto3" json:"saturation,omitempty"`
+	// The numbers on which the rates rest.
+	Counted       *Counted `protobuf:"bytes,13,opt,name=counted,proto3" json:"counted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopRow) Reset() {
 	*x = TopRow{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[6]
+	mi := &file_federator_load_v1_load_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -549,7 +682,7 @@ func (x *TopRow) String() string {
 func (*TopRow) ProtoMessage() {}
 
 func (x *TopRow) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[6]
+	mi := &file_federator_load_v1_load_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -562,7 +695,7 @@ func (x *TopRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopRow.ProtoReflect.Descriptor instead.
 func (*TopRow) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{6}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TopRow) GetKey() *Key {
@@ -628,6 +761,325 @@ func (x *TopRow) GetTcp() *TCPRates {
 	return nil
 }
 
+func (x *TopRow) GetRefusedPerSecond() float64 {
+	if x != nil {
+		return x.RefusedPerSecond
+	}
+	return 0
+}
+
+func (x *TopRow) GetRefusedPercent() float64 {
+	if x != nil {
+		return x.RefusedPercent
+	}
+	return 0
+}
+
+func (x *TopRow) GetSaturation() *Saturation {
+	if x != nil {
+		return x.Saturation
+	}
+	return nil
+}
+
+func (x *TopRow) GetCounted() *Counted {
+	if x != nil {
+		return x.Counted
+	}
+	return nil
+}
+
+// Counted has what clients have counted within the periods. Nothing in it is extrapolated.
+type Counted struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Including the errors, the refused and the abandoned ones.
+	Requests  uint64 `protobuf:"varint,1,opt,name=requests,proto3" json:"requests,omitempty"`
+	Errors    uint64 `protobuf:"varint,2,opt,name=errors,proto3" json:"errors,omitempty"`
+	Refused   uint64 `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`
+	Abandoned uint64 `protobuf:"varint,4,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
+	// Including the failures and the refused ones.
+	Connections        uint64 `protobuf:"varint,5,opt,name=connections,proto3" json:"connections,omitempty"`
+	Failures           uint64 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`
+	RefusedConnections uint64 `protobuf:"varint,7,opt,name=refused_connections,json=refusedConnections,proto3" json:"refused_connections,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *Counted) Reset() {
+	*x = Counted{}
+	mi := &file_federator_load_v1_load_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Counted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Counted) ProtoMessage() {}
+
+func (x *Counted) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_load_v1_load_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Counted.ProtoReflect.Descriptor instead.
+func (*Counted) Descriptor() ([]byte, []int) {
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Counted) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *Counted) GetErrors() uint64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *Counted) GetRefused() uint64 {
+	if x != nil {
+		return x.Refused
+	}
+	return 0
+}
+
+func (x *Counted) GetAbandoned() uint64 {
+	if x != nil {
+		return x.Abandoned
+	}
+	return 0
+}
+
+func (x *Counted) GetConnections() uint64 {
+	if x != nil {
+		return x.Connections
+	}
+	return 0
+}
+
+func (x *Counted) GetFailures() uint64 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+func (x *Counted) GetRefusedConnections() uint64 {
+	if x != nil {
+		return x.RefusedConnections
+	}
+	return 0
+}
+
+// Saturation says how much clients have in progress. Numbers of requests and connections are means, summed over the clients.
+type Saturation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Requests that have reached an endpoint and have not ended, including streams.
+	OpenRequests float64 `protobuf:"fixed64,1,opt,name=open_requests,json=openRequests,proto3" json:"open_requests,omitempty"`
+	// Those without a response. A gRPC call waits until its status.
+	WaitingRequests float64 `protobuf:"fixed64,2,opt,name=waiting_requests,json=waitingRequests,proto3" json:"waiting_requests,omitempty"`
+	// Some request has waited at least this long.
+	LongestWaitSeconds float64 `protobuf:"fixed64,3,opt,name=longest_wait_seconds,json=longestWaitSeconds,proto3" json:"longest_wait_seconds,omitempty"`
+	// The waiting requests whose servers have stopped answering.
+	HangingRequests float64 `protobuf:"fixed64,4,opt,name=hanging_requests,json=hangingRequests,proto3" json:"hanging_requests,omitempty"`
+	// Connections to the endpoints. For HTTP, these and the queue are known only under a circuit breaker that limits one of them.
+	OpenConnections *float64 `protobuf:"fixed64,5,opt,name=open_connections,json=openConnections,proto3,oneof" json:"open_connections,omitempty"`
+	QueuedRequests  *float64 `protobuf:"fixed64,6,opt,name=queued_requests,json=queuedRequests,proto3,oneof" json:"queued_requests,omitempty"`
+	// The highest use of a limit by any one client. Absent without a circuit breaker.
+	Breaker *BreakerUse `protobuf:"bytes,7,opt,name=breaker,proto3" json:"breaker,omitempty"`
+	// Requests and connections that a circuit breaker refused.
+	OverflowsPerSecond float64 `protobuf:"fixed64,8,opt,name=overflows_per_second,json=overflowsPerSecond,proto3" json:"overflows_per_second,omitempty"`
+	// These are absent for proxyless gRPC clients, and for Envoys with an older bootstrap.
+	RetriesPerSecond *float64 `protobuf:"fixed64,9,opt,name=retries_per_second,json=retriesPerSecond,proto3,oneof" json:"retries_per_second,omitempty"`
+	// The most that one client had ejected.
+	EjectedEndpoints *uint32 `protobuf:"varint,10,opt,name=ejected_endpoints,json=ejectedEndpoints,proto3,oneof" json:"ejected_endpoints,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Saturation) Reset() {
+	*x = Saturation{}
+	mi := &file_federator_load_v1_load_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Saturation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Saturation) ProtoMessage() {}
+
+func (x *Saturation) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_load_v1_load_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Saturation.ProtoReflect.Descriptor instead.
+func (*Saturation) Descriptor() ([]byte, []int) {
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Saturation) GetOpenRequests() float64 {
+	if x != nil {
+		return x.OpenRequests
+	}
+	return 0
+}
+
+func (x *Saturation) GetWaitingRequests() float64 {
+	if x != nil {
+		return x.WaitingRequests
+	}
+	return 0
+}
+
+func (x *Saturation) GetLongestWaitSeconds() float64 {
+	if x != nil {
+		return x.LongestWaitSeconds
+	}
+	return 0
+}
+
+func (x *Saturation) GetHangingRequests() float64 {
+	if x != nil {
+		return x.HangingRequests
+	}
+	return 0
+}
+
+func (x *Saturation) GetOpenConnections() float64 {
+	if x != nil && x.OpenConnections != nil {
+		return *x.OpenConnections
+	}
+	return 0
+}
+
+func (x *Saturation) GetQueuedRequests() float64 {
+	if x != nil && x.QueuedRequests != nil {
+		return *x.QueuedRequests
+	}
+	return 0
+}
+
+func (x *Saturation) GetBreaker() *BreakerUse {
+	if x != nil {
+		return x.Breaker
+	}
+	return nil
+}
+
+func (x *Saturation) GetOverflowsPerSecond() float64 {
+	if x != nil {
+		return x.OverflowsPerSecond
+	}
+	return 0
+}
+
+func (x *Saturation) GetRetriesPerSecond() float64 {
+	if x != nil && x.RetriesPerSecond != nil {
+		return *x.RetriesPerSecond
+	}
+	return 0
+}
+
+func (x *Saturation) GetEjectedEndpoints() uint32 {
+	if x != nil && x.EjectedEndpoints != nil {
+		return *x.EjectedEndpoints
+	}
+	return 0
+}
+
+type BreakerUse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "maxRequests", "maxConnections" or "maxPendingRequests".
+	Limit   string `protobuf:"bytes,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	Used    uint32 `protobuf:"varint,2,opt,name=used,proto3" json:"used,omitempty"`
+	Allowed uint32 `protobuf:"varint,3,opt,name=allowed,proto3" json:"allowed,omitempty"`
+	// From 0 to 100.
+	Percent       float64 `protobuf:"fixed64,4,opt,name=percent,proto3" json:"percent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BreakerUse) Reset() {
+	*x = BreakerUse{}
+	mi := &file_federator_load_v1_load_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BreakerUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BreakerUse) ProtoMessage() {}
+
+func (x *BreakerUse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_load_v1_load_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BreakerUse.ProtoReflect.Descriptor instead.
+func (*BreakerUse) Descriptor() ([]byte, []int) {
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *BreakerUse) GetLimit() string {
+	if x != nil {
+		return x.Limit
+	}
+	return ""
+}
+
+func (x *BreakerUse) GetUsed() uint32 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *BreakerUse) GetAllowed() uint32 {
+	if x != nil {
+		return x.Allowed
+	}
+	return 0
+}
+
+func (x *BreakerUse) GetPercent() float64 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
 // Percentiles are read from the merged histograms of all clients.
 type Percentiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -640,7 +1092,7 @@ type Percentiles struct {
 
 func (x *Percentiles) Reset() {
 	*x = Percentiles{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[7]
+	mi := &file_federator_load_v1_load_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +1104,7 @@ func (x *Percentiles) String() string {
 func (*Percentiles) ProtoMessage() {}
 
 func (x *Percentiles) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[7]
+	mi := &file_federator_load_v1_load_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +1117,7 @@ func (x *Percentiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Percentiles.ProtoReflect.Descriptor instead.
 func (*Percentiles) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{7}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Percentiles) GetP50Seconds() float64 {
@@ -689,7 +1141,7 @@ func (x *Percentiles) GetP99Seconds() float64 {
 	return 0
 }
 
-// StatusRates are requests a second. The first six add up to the row's requests_per_second.
+// StatusRates are requests a second. All but grpc_errors add up to the row's requests_per_second.
 type StatusRates struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Http_2Xx   float64                `protobuf:"fixed64,1,opt,name=http_2xx,json=http2xx,proto3" json:"http_2xx,omitempty"`
@@ -700,14 +1152,20 @@ type StatusRates struct {
 	// The requests of clients that send only load reports. The percentiles leave them out too.
 	Unknown float64 `protobuf:"fixed64,6,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	// Requests whose gRPC status is a failure of the server. They are also in the class of their HTTP status.
-	GrpcErrors    float64 `protobuf:"fixed64,7,opt,name=grpc_errors,json=grpcErrors,proto3" json:"grpc_errors,omitempty"`
+	GrpcErrors float64 `protobuf:"fixed64,7,opt,name=grpc_errors,json=grpcErrors,proto3" json:"grpc_errors,omitempty"`
+	// Responses that began with a 2xx status, and broke off.
+	Broken float64 `protobuf:"fixed64,8,opt,name=broken,proto3" json:"broken,omitempty"`
+	// Requests that the mesh refused, whatever their status.
+	Refused float64 `protobuf:"fixed64,9,opt,name=refused,proto3" json:"refused,omitempty"`
+	// Requests whose caller left soon, before any answer. They are not errors.
+	Abandoned     float64 `protobuf:"fixed64,10,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusRates) Reset() {
 	*x = StatusRates{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[8]
+	mi := &file_federator_load_v1_load_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +1177,7 @@ func (x *StatusRates) String() string {
 func (*StatusRates) ProtoMessage() {}
 
 func (x *StatusRates) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[8]
+	mi := &file_federator_load_v1_load_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +1190,7 @@ func (x *StatusRates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRates.ProtoReflect.Descriptor instead.
 func (*StatusRates) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{8}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StatusRates) GetHttp_2Xx() float64 {
@@ -784,6 +1242,27 @@ func (x *StatusRates) GetGrpcErrors() float64 {
 	return 0
 }
 
+func (x *StatusRates) GetBroken() float64 {
+	if x != nil {
+		return x.Broken
+	}
+	return 0
+}
+
+func (x *StatusRates) GetRefused() float64 {
+	if x != nil {
+		return x.Refused
+	}
+	return 0
+}
+
+func (x *StatusRates) GetAbandoned() float64 {
+	if x != nil {
+		return x.Abandoned
+	}
+	return 0
+}
+
 // Encryption divides traffic by what Envoy observed. The shares add up to 100.
 type Encryption struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -796,7 +1275,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[9]
+	mi := &file_federator_load_v1_load_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +1287,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[9]
+	mi := &file_federator_load_v1_load_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +1300,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{9}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Encryption) GetEncryptedPercent() float64 {
@@ -858,13 +1337,15 @@ type TCPRates struct {
 	Encryption             *Encryption `protobuf:"bytes,6,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// The mean number of connections that were open.
 	OpenConnections float64 `protobuf:"fixed64,7,opt,name=open_connections,json=openConnections,proto3" json:"open_connections,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The connections that a policy of the mesh refused. They are among the connections, and not among the failures.
+	RefusedPerSecond float64 `protobuf:"fixed64,8,opt,name=refused_per_second,json=refusedPerSecond,proto3" json:"refused_per_second,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *TCPRates) Reset() {
 	*x = TCPRates{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[10]
+	mi := &file_federator_load_v1_load_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -876,7 +1357,7 @@ func (x *TCPRates) String() string {
 func (*TCPRates) ProtoMessage() {}
 
 func (x *TCPRates) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[10]
+	mi := &file_federator_load_v1_load_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -889,7 +1370,7 @@ func (x *TCPRates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TCPRates.ProtoReflect.Descriptor instead.
 func (*TCPRates) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{10}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TCPRates) GetConnectionsPerSecond() float64 {
@@ -941,6 +1422,13 @@ func (x *TCPRates) GetOpenConnections() float64 {
 	return 0
 }
 
+func (x *TCPRates) GetRefusedPerSecond() float64 {
+	if x != nil {
+		return x.RefusedPerSecond
+	}
+	return 0
+}
+
 type Gap struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Region string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
@@ -955,7 +1443,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[11]
+	mi := &file_federator_load_v1_load_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1455,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[11]
+	mi := &file_federator_load_v1_load_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -980,7 +1468,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{11}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Gap) GetRegion() string {
@@ -1022,7 +1510,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[12]
+	mi := &file_federator_load_v1_load_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1034,7 +1522,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[12]
+	mi := &file_federator_load_v1_load_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1047,7 +1535,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{12}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HistoryRequest) GetFilter() *Key {
@@ -1075,7 +1563,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[13]
+	mi := &file_federator_load_v1_load_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1087,7 +1575,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[13]
+	mi := &file_federator_load_v1_load_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1100,7 +1588,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{13}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HistoryResponse) GetStep() *durationpb.Duration {
@@ -1130,7 +1618,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[14]
+	mi := &file_federator_load_v1_load_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1630,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[14]
+	mi := &file_federator_load_v1_load_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1643,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{14}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Point) GetTime() *timestamppb.Timestamp {
@@ -1184,14 +1672,16 @@ type ReportsRequest struct {
 	// The cursor of the previous response, if any.
 	After *Cursor `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
 	// Asks for golden signals too. It is empty in the first request, and absent in those of earlier releases.
-	GoldenAfter   *Cursor `protobuf:"bytes,2,opt,name=golden_after,json=goldenAfter,proto3" json:"golden_after,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	GoldenAfter *Cursor `protobuf:"bytes,2,opt,name=golden_after,json=goldenAfter,proto3" json:"golden_after,omitempty"`
+	// Asks for saturation too, like golden_after.
+	SaturationAfter *Cursor `protobuf:"bytes,3,opt,name=saturation_after,json=saturationAfter,proto3" json:"saturation_after,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReportsRequest) Reset() {
 	*x = ReportsRequest{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[15]
+	mi := &file_federator_load_v1_load_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1693,7 @@ func (x *ReportsRequest) String() string {
 func (*ReportsRequest) ProtoMessage() {}
 
 func (x *ReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[15]
+	mi := &file_federator_load_v1_load_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1706,7 @@ func (x *ReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportsRequest.ProtoReflect.Descriptor instead.
 func (*ReportsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{15}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReportsRequest) GetAfter() *Cursor {
@@ -1233,6 +1723,13 @@ func (x *ReportsRequest) GetGoldenAfter() *Cursor {
 	return nil
 }
 
+func (x *ReportsRequest) GetSaturationAfter() *Cursor {
+	if x != nil {
+		return x.SaturationAfter
+	}
+	return nil
+}
+
 type Cursor struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Changes when the replica restarts.
@@ -1244,7 +1741,7 @@ type Cursor struct {
 
 func (x *Cursor) Reset() {
 	*x = Cursor{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[16]
+	mi := &file_federator_load_v1_load_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1753,7 @@ func (x *Cursor) String() string {
 func (*Cursor) ProtoMessage() {}
 
 func (x *Cursor) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[16]
+	mi := &file_federator_load_v1_load_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1766,7 @@ func (x *Cursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cursor.ProtoReflect.Descriptor instead.
 func (*Cursor) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{16}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Cursor) GetRun() uint64 {
@@ -1293,14 +1790,16 @@ type ReportsResponse struct {
 	// More batches are waiting.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	// Absent unless it was asked for, and the release has golden signals.
-	Golden        *GoldenReports `protobuf:"bytes,4,opt,name=golden,proto3" json:"golden,omitempty"`
+	Golden *GoldenReports `protobuf:"bytes,4,opt,name=golden,proto3" json:"golden,omitempty"`
+	// Its rows have a client_kind, and the packed form of package internal/signals/saturation.
+	Saturation    *GoldenReports `protobuf:"bytes,5,opt,name=saturation,proto3" json:"saturation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportsResponse) Reset() {
 	*x = ReportsResponse{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[17]
+	mi := &file_federator_load_v1_load_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1811,7 @@ func (x *ReportsResponse) String() string {
 func (*ReportsResponse) ProtoMessage() {}
 
 func (x *ReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[17]
+	mi := &file_federator_load_v1_load_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1824,7 @@ func (x *ReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportsResponse.ProtoReflect.Descriptor instead.
 func (*ReportsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{17}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReportsResponse) GetBatches() []*Batch {
@@ -1356,6 +1855,13 @@ func (x *ReportsResponse) GetGolden() *GoldenReports {
 	return nil
 }
 
+func (x *ReportsResponse) GetSaturation() *GoldenReports {
+	if x != nil {
+		return x.Saturation
+	}
+	return nil
+}
+
 type GoldenReports struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Batches       []*GoldenBatch         `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
@@ -1367,7 +1873,7 @@ type GoldenReports struct {
 
 func (x *GoldenReports) Reset() {
 	*x = GoldenReports{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[18]
+	mi := &file_federator_load_v1_load_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1885,7 @@ func (x *GoldenReports) String() string {
 func (*GoldenReports) ProtoMessage() {}
 
 func (x *GoldenReports) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[18]
+	mi := &file_federator_load_v1_load_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1898,7 @@ func (x *GoldenReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GoldenReports.ProtoReflect.Descriptor instead.
 func (*GoldenReports) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{18}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GoldenReports) GetBatches() []*GoldenBatch {
@@ -1417,16 +1923,18 @@ func (x *GoldenReports) GetMore() bool {
 }
 
 type GoldenBatch struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Age           *durationpb.Duration   `protobuf:"bytes,1,opt,name=age,proto3" json:"age,omitempty"`
-	Rows          []*GoldenRow           `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Age   *durationpb.Duration   `protobuf:"bytes,1,opt,name=age,proto3" json:"age,omitempty"`
+	Rows  []*GoldenRow           `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`
+	// Some of the same requests again, by route.
+	RouteRows     []*GoldenRow `protobuf:"bytes,3,rep,name=route_rows,json=routeRows,proto3" json:"route_rows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GoldenBatch) Reset() {
 	*x = GoldenBatch{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[19]
+	mi := &file_federator_load_v1_load_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1438,7 +1946,7 @@ func (x *GoldenBatch) String() string {
 func (*GoldenBatch) ProtoMessage() {}
 
 func (x *GoldenBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[19]
+	mi := &file_federator_load_v1_load_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,7 +1959,7 @@ func (x *GoldenBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GoldenBatch.ProtoReflect.Descriptor instead.
 func (*GoldenBatch) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{19}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GoldenBatch) GetAge() *durationpb.Duration {
@@ -1468,10 +1976,17 @@ func (x *GoldenBatch) GetRows() []*GoldenRow {
 	return nil
 }
 
+func (x *GoldenBatch) GetRouteRows() []*GoldenRow {
+	if x != nil {
+		return x.RouteRows
+	}
+	return nil
+}
+
 // GoldenRow is a row of package internal/signals.
 type GoldenRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// It has no client_kind. With an empty key, the connections are the number that Envoys have dropped.
+	// Its client_kind is empty or "grpc". With an empty key, the connections are the number that Envoys have dropped.
 	Key        *Key   `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Protocol   string `protobuf:"bytes,2,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	Encryption string `protobuf:"bytes,3,opt,name=encryption,proto3" json:"encryption,omitempty"`
@@ -1483,7 +1998,7 @@ type GoldenRow struct {
 
 func (x *GoldenRow) Reset() {
 	*x = GoldenRow{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[20]
+	mi := &file_federator_load_v1_load_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +2010,7 @@ func (x *GoldenRow) String() string {
 func (*GoldenRow) ProtoMessage() {}
 
 func (x *GoldenRow) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[20]
+	mi := &file_federator_load_v1_load_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +2023,7 @@ func (x *GoldenRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GoldenRow.ProtoReflect.Descriptor instead.
 func (*GoldenRow) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{20}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GoldenRow) GetKey() *Key {
@@ -1550,7 +2065,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[21]
+	mi := &file_federator_load_v1_load_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +2077,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[21]
+	mi := &file_federator_load_v1_load_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +2090,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{21}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Batch) GetAge() *durationpb.Duration {
@@ -1602,7 +2117,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[22]
+	mi := &file_federator_load_v1_load_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1614,7 +2129,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[22]
+	mi := &file_federator_load_v1_load_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1627,7 +2142,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{22}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Row) GetKey() *Key {
@@ -1648,13 +2163,17 @@ type SummaryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Asks for golden signals too. It has the version of the previous answer, or 0.
 	GoldenVersion *uint64 `protobuf:"fixed64,1,opt,name=golden_version,json=goldenVersion,proto3,oneof" json:"golden_version,omitempty"`
+	// Asks for this period in place of the last 10 seconds. Earlier releases ignore it.
+	Window *durationpb.Duration `protobuf:"bytes,2,opt,name=window,proto3" json:"window,omitempty"`
+	// With a window: only this service is needed, as NAMESPACE/NAME.
+	Service       string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SummaryRequest) Reset() {
 	*x = SummaryRequest{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[23]
+	mi := &file_federator_load_v1_load_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1666,7 +2185,7 @@ func (x *SummaryRequest) String() string {
 func (*SummaryRequest) ProtoMessage() {}
 
 func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[23]
+	mi := &file_federator_load_v1_load_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1679,7 +2198,7 @@ func (x *SummaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryRequest.ProtoReflect.Descriptor instead.
 func (*SummaryRequest) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{23}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SummaryRequest) GetGoldenVersion() uint64 {
@@ -1689,19 +2208,35 @@ func (x *SummaryRequest) GetGoldenVersion() uint64 {
 	return 0
 }
 
+func (x *SummaryRequest) GetWindow() *durationpb.Duration {
+	if x != nil {
+		return x.Window
+	}
+	return nil
+}
+
+func (x *SummaryRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
 type SummaryResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Window *durationpb.Duration   `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
 	Rows   []*SummaryRow          `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`
 	// Absent unless it was asked for, and the release has golden signals.
-	Golden        *GoldenSummary `protobuf:"bytes,3,opt,name=golden,proto3" json:"golden,omitempty"`
+	Golden *GoldenSummary `protobuf:"bytes,3,opt,name=golden,proto3" json:"golden,omitempty"`
+	// The answer is for the window of the request. It is shorter only if the replica has started since.
+	OfWindow      bool `protobuf:"varint,4,opt,name=of_window,json=ofWindow,proto3" json:"of_window,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SummaryResponse) Reset() {
 	*x = SummaryResponse{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[24]
+	mi := &file_federator_load_v1_load_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +2248,7 @@ func (x *SummaryResponse) String() string {
 func (*SummaryResponse) ProtoMessage() {}
 
 func (x *SummaryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[24]
+	mi := &file_federator_load_v1_load_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +2261,7 @@ func (x *SummaryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryResponse.ProtoReflect.Descriptor instead.
 func (*SummaryResponse) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{24}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SummaryResponse) GetWindow() *durationpb.Duration {
@@ -1750,6 +2285,13 @@ func (x *SummaryResponse) GetGolden() *GoldenSummary {
 	return nil
 }
 
+func (x *SummaryResponse) GetOfWindow() bool {
+	if x != nil {
+		return x.OfWindow
+	}
+	return false
+}
+
 type GoldenSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// If it is the version in the request, only idle is set besides.
@@ -1759,14 +2301,18 @@ type GoldenSummary struct {
 	Window *durationpb.Duration `protobuf:"bytes,3,opt,name=window,proto3" json:"window,omitempty"`
 	Rows   []*GoldenRow         `protobuf:"bytes,4,rep,name=rows,proto3" json:"rows,omitempty"`
 	// The requests and connections of the window that were dropped at a limit.
-	Dropped       uint64 `protobuf:"varint,5,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	Dropped uint64 `protobuf:"varint,5,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	// Some of the same requests again, by route.
+	RouteRows []*GoldenRow `protobuf:"bytes,6,rep,name=route_rows,json=routeRows,proto3" json:"route_rows,omitempty"`
+	// Absent in earlier releases, and if the version is that of the request.
+	Saturation    *SaturationSummary `protobuf:"bytes,7,opt,name=saturation,proto3" json:"saturation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GoldenSummary) Reset() {
 	*x = GoldenSummary{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[25]
+	mi := &file_federator_load_v1_load_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +2324,7 @@ func (x *GoldenSummary) String() string {
 func (*GoldenSummary) ProtoMessage() {}
 
 func (x *GoldenSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[25]
+	mi := &file_federator_load_v1_load_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +2337,7 @@ func (x *GoldenSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GoldenSummary.ProtoReflect.Descriptor instead.
 func (*GoldenSummary) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{25}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GoldenSummary) GetVersion() uint64 {
@@ -1829,6 +2375,64 @@ func (x *GoldenSummary) GetDropped() uint64 {
 	return 0
 }
 
+func (x *GoldenSummary) GetRouteRows() []*GoldenRow {
+	if x != nil {
+		return x.RouteRows
+	}
+	return nil
+}
+
+func (x *GoldenSummary) GetSaturation() *SaturationSummary {
+	if x != nil {
+		return x.Saturation
+	}
+	return nil
+}
+
+type SaturationSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rows          []*GoldenRow           `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SaturationSummary) Reset() {
+	*x = SaturationSummary{}
+	mi := &file_federator_load_v1_load_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SaturationSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SaturationSummary) ProtoMessage() {}
+
+func (x *SaturationSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_load_v1_load_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SaturationSummary.ProtoReflect.Descriptor instead.
+func (*SaturationSummary) Descriptor() ([]byte, []int) {
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *SaturationSummary) GetRows() []*GoldenRow {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
 type SummaryRow struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Key     *Key                   `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1844,7 +2448,7 @@ type SummaryRow struct {
 
 func (x *SummaryRow) Reset() {
 	*x = SummaryRow{}
-	mi := &file_federator_load_v1_load_proto_msgTypes[26]
+	mi := &file_federator_load_v1_load_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +2460,7 @@ func (x *SummaryRow) String() string {
 func (*SummaryRow) ProtoMessage() {}
 
 func (x *SummaryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_load_v1_load_proto_msgTypes[26]
+	mi := &file_federator_load_v1_load_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +2473,7 @@ func (x *SummaryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryRow.ProtoReflect.Descriptor instead.
 func (*SummaryRow) Descriptor() ([]byte, []int) {
-	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{26}
+	return file_federator_load_v1_load_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SummaryRow) GetKey() *Key {
@@ -1918,7 +2522,7 @@ var File_federator_load_v1_load_proto protoreflect.FileDescriptor
 
 const file_federator_load_v1_load_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfederator/load/v1/load.proto\x12\x11federator.load.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x88\x02\n" +
+	"\x1cfederator/load/v1/load.proto\x12\x11federator.load.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc8\x02\n" +
 	"\x03Key\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -1929,20 +2533,27 @@ const file_federator_load_v1_load_proto_rawDesc = "" +
 	"\x06region\x18\x06 \x01(\tR\x06region\x12\x12\n" +
 	"\x04zone\x18\a \x01(\tR\x04zone\x12\x18\n" +
 	"\acluster\x18\b \x01(\tR\acluster\x12)\n" +
-	"\x10destination_kind\x18\t \x01(\tR\x0fdestinationKind\"\xbe\x01\n" +
+	"\x10destination_kind\x18\t \x01(\tR\x0fdestinationKind\x12\x14\n" +
+	"\x05cause\x18\n" +
+	" \x01(\tR\x05cause\x12\x12\n" +
+	"\x04rule\x18\v \x01(\tR\x04rule\x12\x14\n" +
+	"\x05route\x18\f \x01(\tR\x05route\"\xbe\x01\n" +
 	"\x06Counts\x12\x1a\n" +
 	"\brequests\x18\x01 \x01(\x04R\brequests\x12\x16\n" +
 	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x14\n" +
 	"\x05timed\x18\x03 \x01(\x04R\x05timed\x12\x18\n" +
 	"\aseconds\x18\x04 \x01(\x01R\aseconds\x12)\n" +
 	"\x10covered_requests\x18\x05 \x01(\x04R\x0fcoveredRequests\x12%\n" +
-	"\x0ecovered_errors\x18\x06 \x01(\x04R\rcoveredErrors\"\x95\x01\n" +
+	"\x0ecovered_errors\x18\x06 \x01(\x04R\rcoveredErrors\"\xb5\x01\n" +
 	"\n" +
 	"TopRequest\x12.\n" +
 	"\x06filter\x18\x01 \x01(\v2\x16.federator.load.v1.KeyR\x06filter\x12\x0e\n" +
 	"\x02by\x18\x02 \x03(\tR\x02by\x121\n" +
 	"\x06window\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xdd\x02\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\x12\x1e\n" +
+	"\n" +
+	"saturation\x18\x05 \x01(\bR\n" +
+	"saturation\"\xfe\x03\n" +
 	"\vTopResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12-\n" +
 	"\x04rows\x18\x02 \x03(\v2\x19.federator.load.v1.TopRowR\x04rows\x12\x18\n" +
@@ -1951,14 +2562,22 @@ const file_federator_load_v1_load_proto_rawDesc = "" +
 	"\x05total\x18\x05 \x01(\v2\x19.federator.load.v1.TopRowR\x05total\x124\n" +
 	"\adropped\x18\x06 \x03(\v2\x1a.federator.load.v1.DroppedR\adropped\x12.\n" +
 	"\x05empty\x18\a \x01(\v2\x18.federator.load.v1.EmptyR\x05empty\x12*\n" +
-	"\x11load_reports_only\x18\b \x01(\bR\x0floadReportsOnly\"@\n" +
+	"\x11load_reports_only\x18\b \x01(\bR\x0floadReportsOnly\x121\n" +
+	"\x06causes\x18\t \x03(\v2\x19.federator.load.v1.TopRowR\x06causes\x123\n" +
+	"\aperiods\x18\n" +
+	" \x03(\v2\x19.federator.load.v1.PeriodR\aperiods\x127\n" +
+	"\tsaturated\x18\v \x03(\v2\x19.federator.load.v1.TopRowR\tsaturated\"m\n" +
+	"\x06Period\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x123\n" +
+	"\acovered\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\acovered\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"@\n" +
 	"\aDropped\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1d\n" +
 	"\n" +
 	"per_second\x18\x02 \x01(\x01R\tperSecond\"9\n" +
 	"\x05Empty\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xe1\x03\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xad\x05\n" +
 	"\x06TopRow\x12(\n" +
 	"\x03key\x18\x01 \x01(\v2\x16.federator.load.v1.KeyR\x03key\x12.\n" +
 	"\x13requests_per_second\x18\x02 \x01(\x01R\x11requestsPerSecond\x12*\n" +
@@ -1970,15 +2589,53 @@ const file_federator_load_v1_load_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\b \x01(\v2\x1d.federator.load.v1.EncryptionR\n" +
 	"encryption\x12-\n" +
-	"\x03tcp\x18\t \x01(\v2\x1b.federator.load.v1.TCPRatesR\x03tcpB\x12\n" +
-	"\x10_latency_seconds\"p\n" +
+	"\x03tcp\x18\t \x01(\v2\x1b.federator.load.v1.TCPRatesR\x03tcp\x12,\n" +
+	"\x12refused_per_second\x18\n" +
+	" \x01(\x01R\x10refusedPerSecond\x12'\n" +
+	"\x0frefused_percent\x18\v \x01(\x01R\x0erefusedPercent\x12=\n" +
+	"\n" +
+	"saturation\x18\f \x01(\v2\x1d.federator.load.v1.SaturationR\n" +
+	"saturation\x124\n" +
+	"\acounted\x18\r \x01(\v2\x1a.federator.load.v1.CountedR\acountedB\x12\n" +
+	"\x10_latency_seconds\"\xe4\x01\n" +
+	"\aCounted\x12\x1a\n" +
+	"\brequests\x18\x01 \x01(\x04R\brequests\x12\x16\n" +
+	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x18\n" +
+	"\arefused\x18\x03 \x01(\x04R\arefused\x12\x1c\n" +
+	"\tabandoned\x18\x04 \x01(\x04R\tabandoned\x12 \n" +
+	"\vconnections\x18\x05 \x01(\x04R\vconnections\x12\x1a\n" +
+	"\bfailures\x18\x06 \x01(\x04R\bfailures\x12/\n" +
+	"\x13refused_connections\x18\a \x01(\x04R\x12refusedConnections\"\xbd\x04\n" +
+	"\n" +
+	"Saturation\x12#\n" +
+	"\ropen_requests\x18\x01 \x01(\x01R\fopenRequests\x12)\n" +
+	"\x10waiting_requests\x18\x02 \x01(\x01R\x0fwaitingRequests\x120\n" +
+	"\x14longest_wait_seconds\x18\x03 \x01(\x01R\x12longestWaitSeconds\x12)\n" +
+	"\x10hanging_requests\x18\x04 \x01(\x01R\x0fhangingRequests\x12.\n" +
+	"\x10open_connections\x18\x05 \x01(\x01H\x00R\x0fopenConnections\x88\x01\x01\x12,\n" +
+	"\x0fqueued_requests\x18\x06 \x01(\x01H\x01R\x0equeuedRequests\x88\x01\x01\x127\n" +
+	"\abreaker\x18\a \x01(\v2\x1d.federator.load.v1.BreakerUseR\abreaker\x120\n" +
+	"\x14overflows_per_second\x18\b \x01(\x01R\x12overflowsPerSecond\x121\n" +
+	"\x12retries_per_second\x18\t \x01(\x01H\x02R\x10retriesPerSecond\x88\x01\x01\x120\n" +
+	"\x11ejected_endpoints\x18\n" +
+	" \x01(\rH\x03R\x10ejectedEndpoints\x88\x01\x01B\x13\n" +
+	"\x11_open_connectionsB\x12\n" +
+	"\x10_queued_requestsB\x15\n" +
+	"\x13_retries_per_secondB\x14\n" +
+	"\x12_ejected_endpoints\"j\n" +
+	"\n" +
+	"BreakerUse\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\tR\x05limit\x12\x12\n" +
+	"\x04used\x18\x02 \x01(\rR\x04used\x12\x18\n" +
+	"\aallowed\x18\x03 \x01(\rR\aallowed\x12\x18\n" +
+	"\apercent\x18\x04 \x01(\x01R\apercent\"p\n" +
 	"\vPercentiles\x12\x1f\n" +
 	"\vp50_seconds\x18\x01 \x01(\x01R\n" +
 	"p50Seconds\x12\x1f\n" +
 	"\vp95_seconds\x18\x02 \x01(\x01R\n" +
 	"p95Seconds\x12\x1f\n" +
 	"\vp99_seconds\x18\x03 \x01(\x01R\n" +
-	"p99Seconds\"\xd5\x01\n" +
+	"p99Seconds\"\xa5\x02\n" +
 	"\vStatusRates\x12\x19\n" +
 	"\bhttp_2xx\x18\x01 \x01(\x01R\ahttp2xx\x12\x19\n" +
 	"\bhttp_3xx\x18\x02 \x01(\x01R\ahttp3xx\x12\x19\n" +
@@ -1988,12 +2645,16 @@ const file_federator_load_v1_load_proto_rawDesc = "" +
 	"noResponse\x12\x18\n" +
 	"\aunknown\x18\x06 \x01(\x01R\aunknown\x12\x1f\n" +
 	"\vgrpc_errors\x18\a \x01(\x01R\n" +
-	"grpcErrors\"\x8f\x01\n" +
+	"grpcErrors\x12\x16\n" +
+	"\x06broken\x18\b \x01(\x01R\x06broken\x12\x18\n" +
+	"\arefused\x18\t \x01(\x01R\arefused\x12\x1c\n" +
+	"\tabandoned\x18\n" +
+	" \x01(\x01R\tabandoned\"\x8f\x01\n" +
 	"\n" +
 	"Encryption\x12+\n" +
 	"\x11encrypted_percent\x18\x01 \x01(\x01R\x10encryptedPercent\x12+\n" +
 	"\x11plaintext_percent\x18\x02 \x01(\x01R\x10plaintextPercent\x12'\n" +
-	"\x0funknown_percent\x18\x03 \x01(\x01R\x0eunknownPercent\"\xf1\x02\n" +
+	"\x0funknown_percent\x18\x03 \x01(\x01R\x0eunknownPercent\"\x9f\x03\n" +
 	"\bTCPRates\x124\n" +
 	"\x16connections_per_second\x18\x01 \x01(\x01R\x14connectionsPerSecond\x12.\n" +
 	"\x13failures_per_second\x18\x02 \x01(\x01R\x11failuresPerSecond\x12'\n" +
@@ -2003,7 +2664,8 @@ const file_federator_load_v1_load_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\x06 \x01(\v2\x1d.federator.load.v1.EncryptionR\n" +
 	"encryption\x12)\n" +
-	"\x10open_connections\x18\a \x01(\x01R\x0fopenConnections\"i\n" +
+	"\x10open_connections\x18\a \x01(\x01R\x0fopenConnections\x12,\n" +
+	"\x12refused_per_second\x18\b \x01(\x01R\x10refusedPerSecond\"i\n" +
 	"\x03Gap\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x16\n" +
@@ -2018,25 +2680,31 @@ const file_federator_load_v1_load_proto_rawDesc = "" +
 	"\x05Point\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x121\n" +
 	"\x06counts\x18\x02 \x01(\v2\x19.federator.load.v1.CountsR\x06counts\x12/\n" +
-	"\x05rates\x18\x03 \x01(\v2\x19.federator.load.v1.TopRowR\x05rates\"\x7f\n" +
+	"\x05rates\x18\x03 \x01(\v2\x19.federator.load.v1.TopRowR\x05rates\"\xc5\x01\n" +
 	"\x0eReportsRequest\x12/\n" +
 	"\x05after\x18\x01 \x01(\v2\x19.federator.load.v1.CursorR\x05after\x12<\n" +
-	"\fgolden_after\x18\x02 \x01(\v2\x19.federator.load.v1.CursorR\vgoldenAfter\"6\n" +
+	"\fgolden_after\x18\x02 \x01(\v2\x19.federator.load.v1.CursorR\vgoldenAfter\x12D\n" +
+	"\x10saturation_after\x18\x03 \x01(\v2\x19.federator.load.v1.CursorR\x0fsaturationAfter\"6\n" +
 	"\x06Cursor\x12\x10\n" +
 	"\x03run\x18\x01 \x01(\x06R\x03run\x12\x1a\n" +
-	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\xc6\x01\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\x88\x02\n" +
 	"\x0fReportsResponse\x122\n" +
 	"\abatches\x18\x01 \x03(\v2\x18.federator.load.v1.BatchR\abatches\x121\n" +
 	"\x06cursor\x18\x02 \x01(\v2\x19.federator.load.v1.CursorR\x06cursor\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x128\n" +
-	"\x06golden\x18\x04 \x01(\v2 .federator.load.v1.GoldenReportsR\x06golden\"\x90\x01\n" +
+	"\x06golden\x18\x04 \x01(\v2 .federator.load.v1.GoldenReportsR\x06golden\x12@\n" +
+	"\n" +
+	"saturation\x18\x05 \x01(\v2 .federator.load.v1.GoldenReportsR\n" +
+	"saturation\"\x90\x01\n" +
 	"\rGoldenReports\x128\n" +
 	"\abatches\x18\x01 \x03(\v2\x1e.federator.load.v1.GoldenBatchR\abatches\x121\n" +
 	"\x06cursor\x18\x02 \x01(\v2\x19.federator.load.v1.CursorR\x06cursor\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"l\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xa9\x01\n" +
 	"\vGoldenBatch\x12+\n" +
 	"\x03age\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03age\x120\n" +
-	"\x04rows\x18\x02 \x03(\v2\x1c.federator.load.v1.GoldenRowR\x04rows\"\x89\x01\n" +
+	"\x04rows\x18\x02 \x03(\v2\x1c.federator.load.v1.GoldenRowR\x04rows\x12;\n" +
+	"\n" +
+	"route_rows\x18\x03 \x03(\v2\x1c.federator.load.v1.GoldenRowR\trouteRows\"\x89\x01\n" +
 	"\tGoldenRow\x12(\n" +
 	"\x03key\x18\x01 \x01(\v2\x16.federator.load.v1.KeyR\x03key\x12\x1a\n" +
 	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x12\x1e\n" +
@@ -2049,20 +2717,30 @@ const file_federator_load_v1_load_proto_rawDesc = "" +
 	"\x04rows\x18\x02 \x03(\v2\x16.federator.load.v1.RowR\x04rows\"b\n" +
 	"\x03Row\x12(\n" +
 	"\x03key\x18\x01 \x01(\v2\x16.federator.load.v1.KeyR\x03key\x121\n" +
-	"\x06counts\x18\x02 \x01(\v2\x19.federator.load.v1.CountsR\x06counts\"O\n" +
+	"\x06counts\x18\x02 \x01(\v2\x19.federator.load.v1.CountsR\x06counts\"\x9c\x01\n" +
 	"\x0eSummaryRequest\x12*\n" +
-	"\x0egolden_version\x18\x01 \x01(\x06H\x00R\rgoldenVersion\x88\x01\x01B\x11\n" +
-	"\x0f_golden_version\"\xb1\x01\n" +
+	"\x0egolden_version\x18\x01 \x01(\x06H\x00R\rgoldenVersion\x88\x01\x01\x121\n" +
+	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aserviceB\x11\n" +
+	"\x0f_golden_version\"\xce\x01\n" +
 	"\x0fSummaryResponse\x121\n" +
 	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x121\n" +
 	"\x04rows\x18\x02 \x03(\v2\x1d.federator.load.v1.SummaryRowR\x04rows\x128\n" +
-	"\x06golden\x18\x03 \x01(\v2 .federator.load.v1.GoldenSummaryR\x06golden\"\xbc\x01\n" +
+	"\x06golden\x18\x03 \x01(\v2 .federator.load.v1.GoldenSummaryR\x06golden\x12\x1b\n" +
+	"\tof_window\x18\x04 \x01(\bR\bofWindow\"\xbf\x02\n" +
 	"\rGoldenSummary\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x12\n" +
 	"\x04idle\x18\x02 \x01(\bR\x04idle\x121\n" +
 	"\x06window\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06window\x120\n" +
 	"\x04rows\x18\x04 \x03(\v2\x1c.federator.load.v1.GoldenRowR\x04rows\x12\x18\n" +
-	"\adropped\x18\x05 \x01(\x04R\adropped\"\xf7\x01\n" +
+	"\adropped\x18\x05 \x01(\x04R\adropped\x12;\n" +
+	"\n" +
+	"route_rows\x18\x06 \x03(\v2\x1c.federator.load.v1.GoldenRowR\trouteRows\x12D\n" +
+	"\n" +
+	"saturation\x18\a \x01(\v2$.federator.load.v1.SaturationSummaryR\n" +
+	"saturation\"E\n" +
+	"\x11SaturationSummary\x120\n" +
+	"\x04rows\x18\x01 \x03(\v2\x1c.federator.load.v1.GoldenRowR\x04rows\"\xf7\x01\n" +
 	"\n" +
 	"SummaryRow\x12(\n" +
 	"\x03key\x18\x01 \x01(\v2\x16.federator.load.v1.KeyR\x03key\x121\n" +
@@ -2091,93 +2769,112 @@ func file_federator_load_v1_load_proto_rawDescGZIP() []byte {
 	return file_federator_load_v1_load_proto_rawDescData
 }
 
-var file_federator_load_v1_load_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_federator_load_v1_load_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_federator_load_v1_load_proto_goTypes = []any{
 	(*Key)(nil),                   // 0: federator.load.v1.Key
 	(*Counts)(nil),                // 1: federator.load.v1.Counts
 	(*TopRequest)(nil),            // 2: federator.load.v1.TopRequest
 	(*TopResponse)(nil),           // 3: federator.load.v1.TopResponse
-	(*Dropped)(nil),               // 4: federator.load.v1.Dropped
-	(*Empty)(nil),                 // 5: federator.load.v1.Empty
-	(*TopRow)(nil),                // 6: federator.load.v1.TopRow
-	(*Percentiles)(nil),           // 7: federator.load.v1.Percentiles
-	(*StatusRates)(nil),           // 8: federator.load.v1.StatusRates
-	(*Encryption)(nil),            // 9: federator.load.v1.Encryption
-	(*TCPRates)(nil),              // 10: federator.load.v1.TCPRates
-	(*Gap)(nil),                   // 11: federator.load.v1.Gap
-	(*HistoryRequest)(nil),        // 12: federator.load.v1.HistoryRequest
-	(*HistoryResponse)(nil),       // 13: federator.load.v1.HistoryResponse
-	(*Point)(nil),                 // 14: federator.load.v1.Point
-	(*ReportsRequest)(nil),        // 15: federator.load.v1.ReportsRequest
-	(*Cursor)(nil),                // 16: federator.load.v1.Cursor
-	(*ReportsResponse)(nil),       // 17: federator.load.v1.ReportsResponse
-	(*GoldenReports)(nil),         // 18: federator.load.v1.GoldenReports
-	(*GoldenBatch)(nil),           // 19: federator.load.v1.GoldenBatch
-	(*GoldenRow)(nil),             // 20: federator.load.v1.GoldenRow
-	(*Batch)(nil),                 // 21: federator.load.v1.Batch
-	(*Row)(nil),                   // 22: federator.load.v1.Row
-	(*SummaryRequest)(nil),        // 23: federator.load.v1.SummaryRequest
-	(*SummaryResponse)(nil),       // 24: federator.load.v1.SummaryResponse
-	(*GoldenSummary)(nil),         // 25: federator.load.v1.GoldenSummary
-	(*SummaryRow)(nil),            // 26: federator.load.v1.SummaryRow
-	(*durationpb.Duration)(nil),   // 27: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
+	(*Period)(nil),                // 4: federator.load.v1.Period
+	(*Dropped)(nil),               // 5: federator.load.v1.Dropped
+	(*Empty)(nil),                 // 6: federator.load.v1.Empty
+	(*TopRow)(nil),                // 7: federator.load.v1.TopRow
+	(*Counted)(nil),               // 8: federator.load.v1.Counted
+	(*Saturation)(nil),            // 9: federator.load.v1.Saturation
+	(*BreakerUse)(nil),            // 10: federator.load.v1.BreakerUse
+	(*Percentiles)(nil),           // 11: federator.load.v1.Percentiles
+	(*StatusRates)(nil),           // 12: federator.load.v1.StatusRates
+	(*Encryption)(nil),            // 13: federator.load.v1.Encryption
+	(*TCPRates)(nil),              // 14: federator.load.v1.TCPRates
+	(*Gap)(nil),                   // 15: federator.load.v1.Gap
+	(*HistoryRequest)(nil),        // 16: federator.load.v1.HistoryRequest
+	(*HistoryResponse)(nil),       // 17: federator.load.v1.HistoryResponse
+	(*Point)(nil),                 // 18: federator.load.v1.Point
+	(*ReportsRequest)(nil),        // 19: federator.load.v1.ReportsRequest
+	(*Cursor)(nil),                // 20: federator.load.v1.Cursor
+	(*ReportsResponse)(nil),       // 21: federator.load.v1.ReportsResponse
+	(*GoldenReports)(nil),         // 22: federator.load.v1.GoldenReports
+	(*GoldenBatch)(nil),           // 23: federator.load.v1.GoldenBatch
+	(*GoldenRow)(nil),             // 24: federator.load.v1.GoldenRow
+	(*Batch)(nil),                 // 25: federator.load.v1.Batch
+	(*Row)(nil),                   // 26: federator.load.v1.Row
+	(*SummaryRequest)(nil),        // 27: federator.load.v1.SummaryRequest
+	(*SummaryResponse)(nil),       // 28: federator.load.v1.SummaryResponse
+	(*GoldenSummary)(nil),         // 29: federator.load.v1.GoldenSummary
+	(*SaturationSummary)(nil),     // 30: federator.load.v1.SaturationSummary
+	(*SummaryRow)(nil),            // 31: federator.load.v1.SummaryRow
+	(*durationpb.Duration)(nil),   // 32: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 33: google.protobuf.Timestamp
 }
 var file_federator_load_v1_load_proto_depIdxs = []int32{
 	0,  // 0: federator.load.v1.TopRequest.filter:type_name -> federator.load.v1.Key
-	27, // 1: federator.load.v1.TopRequest.window:type_name -> google.protobuf.Duration
-	6,  // 2: federator.load.v1.TopResponse.rows:type_name -> federator.load.v1.TopRow
-	11, // 3: federator.load.v1.TopResponse.gaps:type_name -> federator.load.v1.Gap
-	6,  // 4: federator.load.v1.TopResponse.total:type_name -> federator.load.v1.TopRow
-	4,  // 5: federator.load.v1.TopResponse.dropped:type_name -> federator.load.v1.Dropped
-	5,  // 6: federator.load.v1.TopResponse.empty:type_name -> federator.load.v1.Empty
-	0,  // 7: federator.load.v1.TopRow.key:type_name -> federator.load.v1.Key
-	7,  // 8: federator.load.v1.TopRow.percentiles:type_name -> federator.load.v1.Percentiles
-	8,  // 9: federator.load.v1.TopRow.statuses:type_name -> federator.load.v1.StatusRates
-	9,  // 10: federator.load.v1.TopRow.encryption:type_name -> federator.load.v1.Encryption
-	10, // 11: federator.load.v1.TopRow.tcp:type_name -> federator.load.v1.TCPRates
-	9,  // 12: federator.load.v1.TCPRates.encryption:type_name -> federator.load.v1.Encryption
-	0,  // 13: federator.load.v1.HistoryRequest.filter:type_name -> federator.load.v1.Key
-	27, // 14: federator.load.v1.HistoryRequest.length:type_name -> google.protobuf.Duration
-	27, // 15: federator.load.v1.HistoryResponse.step:type_name -> google.protobuf.Duration
-	14, // 16: federator.load.v1.HistoryResponse.points:type_name -> federator.load.v1.Point
-	28, // 17: federator.load.v1.Point.time:type_name -> google.protobuf.Timestamp
-	1,  // 18: federator.load.v1.Point.counts:type_name -> federator.load.v1.Counts
-	6,  // 19: federator.load.v1.Point.rates:type_name -> federator.load.v1.TopRow
-	16, // 20: federator.load.v1.ReportsRequest.after:type_name -> federator.load.v1.Cursor
-	16, // 21: federator.load.v1.ReportsRequest.golden_after:type_name -> federator.load.v1.Cursor
-	21, // 22: federator.load.v1.ReportsResponse.batches:type_name -> federator.load.v1.Batch
-	16, // 23: federator.load.v1.ReportsResponse.cursor:type_name -> federator.load.v1.Cursor
-	18, // 24: federator.load.v1.ReportsResponse.golden:type_name -> federator.load.v1.GoldenReports
-	19, // 25: federator.load.v1.GoldenReports.batches:type_name -> federator.load.v1.GoldenBatch
-	16, // 26: federator.load.v1.GoldenReports.cursor:type_name -> federator.load.v1.Cursor
-	27, // 27: federator.load.v1.GoldenBatch.age:type_name -> google.protobuf.Duration
-	20, // 28: federator.load.v1.GoldenBatch.rows:type_name -> federator.load.v1.GoldenRow
-	0,  // 29: federator.load.v1.GoldenRow.key:type_name -> federator.load.v1.Key
-	27, // 30: federator.load.v1.Batch.age:type_name -> google.protobuf.Duration
-	22, // 31: federator.load.v1.Batch.rows:type_name -> federator.load.v1.Row
-	0,  // 32: federator.load.v1.Row.key:type_name -> federator.load.v1.Key
-	1,  // 33: federator.load.v1.Row.counts:type_name -> federator.load.v1.Counts
-	27, // 34: federator.load.v1.SummaryResponse.window:type_name -> google.protobuf.Duration
-	26, // 35: federator.load.v1.SummaryResponse.rows:type_name -> federator.load.v1.SummaryRow
-	25, // 36: federator.load.v1.SummaryResponse.golden:type_name -> federator.load.v1.GoldenSummary
-	27, // 37: federator.load.v1.GoldenSummary.window:type_name -> google.protobuf.Duration
-	20, // 38: federator.load.v1.GoldenSummary.rows:type_name -> federator.load.v1.GoldenRow
-	0,  // 39: federator.load.v1.SummaryRow.key:type_name -> federator.load.v1.Key
-	1,  // 40: federator.load.v1.SummaryRow.counts:type_name -> federator.load.v1.Counts
-	2,  // 41: federator.load.v1.Load.Top:input_type -> federator.load.v1.TopRequest
-	12, // 42: federator.load.v1.Load.History:input_type -> federator.load.v1.HistoryRequest
-	15, // 43: federator.load.v1.LoadExchange.Reports:input_type -> federator.load.v1.ReportsRequest
-	23, // 44: federator.load.v1.LoadExchange.Summary:input_type -> federator.load.v1.SummaryRequest
-	3,  // 45: federator.load.v1.Load.Top:output_type -> federator.load.v1.TopResponse
-	13, // 46: federator.load.v1.Load.History:output_type -> federator.load.v1.HistoryResponse
-	17, // 47: federator.load.v1.LoadExchange.Reports:output_type -> federator.load.v1.ReportsResponse
-	24, // 48: federator.load.v1.LoadExchange.Summary:output_type -> federator.load.v1.SummaryResponse
-	45, // [45:49] is the sub-list for method output_type
-	41, // [41:45] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	32, // 1: federator.load.v1.TopRequest.window:type_name -> google.protobuf.Duration
+	7,  // 2: federator.load.v1.TopResponse.rows:type_name -> federator.load.v1.TopRow
+	15, // 3: federator.load.v1.TopResponse.gaps:type_name -> federator.load.v1.Gap
+	7,  // 4: federator.load.v1.TopResponse.total:type_name -> federator.load.v1.TopRow
+	5,  // 5: federator.load.v1.TopResponse.dropped:type_name -> federator.load.v1.Dropped
+	6,  // 6: federator.load.v1.TopResponse.empty:type_name -> federator.load.v1.Empty
+	7,  // 7: federator.load.v1.TopResponse.causes:type_name -> federator.load.v1.TopRow
+	4,  // 8: federator.load.v1.TopResponse.periods:type_name -> federator.load.v1.Period
+	7,  // 9: federator.load.v1.TopResponse.saturated:type_name -> federator.load.v1.TopRow
+	32, // 10: federator.load.v1.Period.covered:type_name -> google.protobuf.Duration
+	0,  // 11: federator.load.v1.TopRow.key:type_name -> federator.load.v1.Key
+	11, // 12: federator.load.v1.TopRow.percentiles:type_name -> federator.load.v1.Percentiles
+	12, // 13: federator.load.v1.TopRow.statuses:type_name -> federator.load.v1.StatusRates
+	13, // 14: federator.load.v1.TopRow.encryption:type_name -> federator.load.v1.Encryption
+	14, // 15: federator.load.v1.TopRow.tcp:type_name -> federator.load.v1.TCPRates
+	9,  // 16: federator.load.v1.TopRow.saturation:type_name -> federator.load.v1.Saturation
+	8,  // 17: federator.load.v1.TopRow.counted:type_name -> federator.load.v1.Counted
+	10, // 18: federator.load.v1.Saturation.breaker:type_name -> federator.load.v1.BreakerUse
+	13, // 19: federator.load.v1.TCPRates.encryption:type_name -> federator.load.v1.Encryption
+	0,  // 20: federator.load.v1.HistoryRequest.filter:type_name -> federator.load.v1.Key
+	32, // 21: federator.load.v1.HistoryRequest.length:type_name -> google.protobuf.Duration
+	32, // 22: federator.load.v1.HistoryResponse.step:type_name -> google.protobuf.Duration
+	18, // 23: federator.load.v1.HistoryResponse.points:type_name -> federator.load.v1.Point
+	33, // 24: federator.load.v1.Point.time:type_name -> google.protobuf.Timestamp
+	1,  // 25: federator.load.v1.Point.counts:type_name -> federator.load.v1.Counts
+	7,  // 26: federator.load.v1.Point.rates:type_name -> federator.load.v1.TopRow
+	20, // 27: federator.load.v1.ReportsRequest.after:type_name -> federator.load.v1.Cursor
+	20, // 28: federator.load.v1.ReportsRequest.golden_after:type_name -> federator.load.v1.Cursor
+	20, // 29: federator.load.v1.ReportsRequest.saturation_after:type_name -> federator.load.v1.Cursor
+	25, // 30: federator.load.v1.ReportsResponse.batches:type_name -> federator.load.v1.Batch
+	20, // 31: federator.load.v1.ReportsResponse.cursor:type_name -> federator.load.v1.Cursor
+	22, // 32: federator.load.v1.ReportsResponse.golden:type_name -> federator.load.v1.GoldenReports
+	22, // 33: federator.load.v1.ReportsResponse.saturation:type_name -> federator.load.v1.GoldenReports
+	23, // 34: federator.load.v1.GoldenReports.batches:type_name -> federator.load.v1.GoldenBatch
+	20, // 35: federator.load.v1.GoldenReports.cursor:type_name -> federator.load.v1.Cursor
+	32, // 36: federator.load.v1.GoldenBatch.age:type_name -> google.protobuf.Duration
+	24, // 37: federator.load.v1.GoldenBatch.rows:type_name -> federator.load.v1.GoldenRow
+	24, // 38: federator.load.v1.GoldenBatch.route_rows:type_name -> federator.load.v1.GoldenRow
+	0,  // 39: federator.load.v1.GoldenRow.key:type_name -> federator.load.v1.Key
+	32, // 40: federator.load.v1.Batch.age:type_name -> google.protobuf.Duration
+	26, // 41: federator.load.v1.Batch.rows:type_name -> federator.load.v1.Row
+	0,  // 42: federator.load.v1.Row.key:type_name -> federator.load.v1.Key
+	1,  // 43: federator.load.v1.Row.counts:type_name -> federator.load.v1.Counts
+	32, // 44: federator.load.v1.SummaryRequest.window:type_name -> google.protobuf.Duration
+	32, // 45: federator.load.v1.SummaryResponse.window:type_name -> google.protobuf.Duration
+	31, // 46: federator.load.v1.SummaryResponse.rows:type_name -> federator.load.v1.SummaryRow
+	29, // 47: federator.load.v1.SummaryResponse.golden:type_name -> federator.load.v1.GoldenSummary
+	32, // 48: federator.load.v1.GoldenSummary.window:type_name -> google.protobuf.Duration
+	24, // 49: federator.load.v1.GoldenSummary.rows:type_name -> federator.load.v1.GoldenRow
+	24, // 50: federator.load.v1.GoldenSummary.route_rows:type_name -> federator.load.v1.GoldenRow
+	30, // 51: federator.load.v1.GoldenSummary.saturation:type_name -> federator.load.v1.SaturationSummary
+	24, // 52: federator.load.v1.SaturationSummary.rows:type_name -> federator.load.v1.GoldenRow
+	0,  // 53: federator.load.v1.SummaryRow.key:type_name -> federator.load.v1.Key
+	1,  // 54: federator.load.v1.SummaryRow.counts:type_name -> federator.load.v1.Counts
+	2,  // 55: federator.load.v1.Load.Top:input_type -> federator.load.v1.TopRequest
+	16, // 56: federator.load.v1.Load.History:input_type -> federator.load.v1.HistoryRequest
+	19, // 57: federator.load.v1.LoadExchange.Reports:input_type -> federator.load.v1.ReportsRequest
+	27, // 58: federator.load.v1.LoadExchange.Summary:input_type -> federator.load.v1.SummaryRequest
+	3,  // 59: federator.load.v1.Load.Top:output_type -> federator.load.v1.TopResponse
+	17, // 60: federator.load.v1.Load.History:output_type -> federator.load.v1.HistoryResponse
+	21, // 61: federator.load.v1.LoadExchange.Reports:output_type -> federator.load.v1.ReportsResponse
+	28, // 62: federator.load.v1.LoadExchange.Summary:output_type -> federator.load.v1.SummaryResponse
+	59, // [59:63] is the sub-list for method output_type
+	55, // [55:59] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_federator_load_v1_load_proto_init() }
@@ -2185,15 +2882,16 @@ func file_federator_load_v1_load_proto_init() {
 	if File_federator_load_v1_load_proto != nil {
 		return
 	}
-	file_federator_load_v1_load_proto_msgTypes[6].OneofWrappers = []any{}
-	file_federator_load_v1_load_proto_msgTypes[23].OneofWrappers = []any{}
+	file_federator_load_v1_load_proto_msgTypes[7].OneofWrappers = []any{}
+	file_federator_load_v1_load_proto_msgTypes[9].OneofWrappers = []any{}
+	file_federator_load_v1_load_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_load_v1_load_proto_rawDesc), len(file_federator_load_v1_load_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

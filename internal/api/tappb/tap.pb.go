@@ -25,7 +25,7 @@ const (
 
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// NAMESPACE/NAME.
+	// NAMESPACE/NAME, or NAMESPACE/* for all services of a namespace.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// The filters. An empty one matches everything.
 	// A SPIFFE ID, or NAMESPACE/SERVICEACCOUNT.
@@ -34,7 +34,7 @@ type WatchRequest struct {
 	PathPrefix string `protobuf:"bytes,4,opt,name=path_prefix,json=pathPrefix,proto3" json:"path_prefix,omitempty"`
 	// "client" or "server".
 	Side string `protobuf:"bytes,5,opt,name=side,proto3" json:"side,omitempty"`
-	// Only requests without a response, with a status from 400 up, or with a gRPC status other than OK.
+	// Only requests without a response, with a response that broke off, with a status from 400 up, or with a gRPC status other than OK.
 	OnlyFailed bool                 `protobuf:"varint,6,opt,name=only_failed,json=onlyFailed,proto3" json:"only_failed,omitempty"`
 	Duration   *durationpb.Duration `protobuf:"bytes,7,opt,name=duration,proto3" json:"duration,omitempty"`
 	// The most requests in a second.
@@ -303,9 +303,13 @@ type Request struct {
 	// The policy and the rule that refused the request.
 	DeniedBy string `protobuf:"bytes,13,opt,name=denied_by,json=deniedBy,proto3" json:"denied_by,omitempty"`
 	// Why Envoy answered or ended the request itself.
-	Failure       string `protobuf:"bytes,14,opt,name=failure,proto3" json:"failure,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Failure string `protobuf:"bytes,14,opt,name=failure,proto3" json:"failure,omitempty"`
+	// The cause under which "federator top" counts the request, such as "tls-expired". It is empty for an ordinary answer.
+	Cause string `protobuf:"bytes,15,opt,name=cause,proto3" json:"cause,omitempty"`
+	// Why Envoy could not connect or complete the TLS handshake, in the words of its libraries.
+	TransportFailure string `protobuf:"bytes,16,opt,name=transport_failure,json=transportFailure,proto3" json:"transport_failure,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
@@ -436,6 +440,20 @@ func (x *Request) GetFailure() string {
 	return ""
 }
 
+func (x *Request) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Request) GetTransportFailure() string {
+	if x != nil {
+		return x.TransportFailure
+	}
+	return ""
+}
+
 var File_federator_tap_v1_tap_proto protoreflect.FileDescriptor
 
 const file_federator_tap_v1_tap_proto_rawDesc = "" +
@@ -463,7 +481,7 @@ const file_federator_tap_v1_tap_proto_rawDesc = "" +
 	"\n" +
 	"old_envoys\x18\x02 \x01(\rR\toldEnvoys\x12\x16\n" +
 	"\x06exists\x18\x03 \x01(\bR\x06exists\x12!\n" +
-	"\fcarries_http\x18\x04 \x01(\bR\vcarriesHttp\"\x9d\x03\n" +
+	"\fcarries_http\x18\x04 \x01(\bR\vcarriesHttp\"\xe0\x03\n" +
 	"\aRequest\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
 	"\x04side\x18\x02 \x01(\tR\x04side\x12\x16\n" +
@@ -480,7 +498,9 @@ const file_federator_tap_v1_tap_proto_rawDesc = "" +
 	"grpcStatus\x12)\n" +
 	"\x10duration_seconds\x18\f \x01(\x01R\x0fdurationSeconds\x12\x1b\n" +
 	"\tdenied_by\x18\r \x01(\tR\bdeniedBy\x12\x18\n" +
-	"\afailure\x18\x0e \x01(\tR\afailure2\x9d\x01\n" +
+	"\afailure\x18\x0e \x01(\tR\afailure\x12\x14\n" +
+	"\x05cause\x18\x0f \x01(\tR\x05cause\x12+\n" +
+	"\x11transport_failure\x18\x10 \x01(\tR\x10transportFailure2\x9d\x01\n" +
 	"\x03Tap\x12J\n" +
 	"\x05Watch\x12\x1e.federator.tap.v1.WatchRequest\x1a\x1f.federator.tap.v1.WatchResponse0\x01\x12J\n" +
 	"\x05Relay\x12\x1e.federator.tap.v1.WatchRequest\x1a\x1f.federator.tap.v1.WatchResponse0\x01B3Z1github.com/federator/federator/internal/api/tappbb\x06proto3"

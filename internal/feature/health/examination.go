@@ -35,8 +35,12 @@ type Traffic struct {
 	// Requests include the Errors, and Connections include the Failures.
 	Requests, Errors      uint64
 	Connections, Failures uint64
+	// They also include what the mesh has refused, and what callers have Abandoned early. Neither is an error or a failure.
+	Refused, RefusedConnections, Abandoned uint64
 	// ProxylessRequests and ProxylessErrors are the part of gRPC clients, whose errors include routine ones such as NOT_FOUND.
 	ProxylessRequests, ProxylessErrors uint64
 	// The percentiles of the latency are zero if none was measured.
 	P50, P95, P99 time.Duration
+	// Recent is nil if all traffic of the period got an ordinary answer.
+	Recent *Recent
 }

@@ -36,7 +36,8 @@ func (r *Result) External(name catalog.ServiceName) Health {
 
 // byTraffic adds a reason unless a call to the destination has succeeded.
 func (r *Result) byTraffic(h Health, to Destination) Health {
-	if t := r.Examination.Traffic[to]; h.Level > Healthy || t.Requests > t.Errors || t.Connections > t.Failures {
+	t := r.Examination.Traffic[to]
+	if h.Level > Healthy || t.Requests > t.Errors+t.Refused+t.Abandoned || t.Connections > t.Failures+t.RefusedConnections {
 		return h
 	}
 	return h.With(Reason{Level: Unknown, Text: "its endpoints are not checked, and no client has reported a successful call to it"})

@@ -1,57 +1,127 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/signals"
 )
 
 // Problems requests-failing, connections-failing (warning): Clients report that [more than 1 % of the requests, or of the TCP
-// connections](observe.md#health), to a service or an external service fail.
+// connections](observe.md#health), to a service or an external service fail. The message has the leading [cause](observe.md#causes).
 
-// A destination fails if more than one in failureOneIn of its requests or connections fail. The minimums keep
-// a single failure of a service with little traffic from being reported.
+// The minimums keep a single failure of a service with little traffic from being reported.
 const (
-	failureOneIn = 100
-	minAttempts  = 10
-	minFailures  = 3
+	defaultFailurePercent = 1
+	minAttempts           = 10
+	minFailures           = 3
+	// mostPercent applies where some failures are routine.
+	mostPercent = 50
 )
 
-func fails(failures, attempts uint64) bool {
-	return attempts >= minAttempts && failures >= minFailures && failures > attempts/failureOneIn
+// measure is one way in which the traffic to a destination can fail.
+type measure struct {
+	code, what string
+	// percent is the share of the attempts that may fail.
+	percent float64
+	count   func(Recent) (failures, attempts uint64)
+	// includes selects the outcomes that are among those failures.
+	includes func(Outcome) bool
 }
 
-// requestsFail ignores the errors of proxyless clients unless most of their requests fail, as rollouts do by default.
-func requestsFail(t Traffic) bool {
-	mostlyFail := t.ProxylessErrors > t.ProxylessRequests/2 && fails(t.ProxylessErrors, t.ProxylessRequests)
-	return mostlyFail || fails(t.Errors-min(t.Errors, t.ProxylessErrors), t.Requests-min(t.Requests, t.ProxylessRequests))
+// measures returns the measures for a share of failures that is allowed. Of those with one code, the first that fails is reported.
+//
+// The errors of proxyless clients count only if most of their requests fail, as in rollouts. So do the callers that leave
+// early. An overflowing circuit breaker has a problem of its own.
+func measures(percent float64) []measure {
+	isError := func(o Outcome) bool { return o.Cause.IsError() && o.Cause != signals.CircuitBreaker }
+	overflows := func(t Recent, tcp bool) uint64 {
+		return total(t.where(func(o Outcome) bool { return o.Cause == signals.CircuitBreaker && o.TCP == tcp }))
+	}
+	return []measure{{
+		code: "requests-failing", what: "requests", percent: percent,
+		count: func(t Recent) (uint64, uint64) {
+			return minus(t.Errors, t.ProxylessErrors+overflows(t, false)), minus(t.Requests, t.ProxylessRequests)
+		},
+		includes: func(o Outcome) bool { return !o.TCP && !o.Proxyless && isError(o) },
+	}, {
+		code: "requests-failing", what: "calls from proxyless gRPC clients", percent: max(percent, mostPercent),
+		count:    func(t Recent) (uint64, uint64) { return t.ProxylessErrors, t.ProxylessRequests },
+		includes: func(o Outcome) bool { return o.Proxyless && o.Cause == signals.GRPCError },
+	}, {
+		code: "requests-failing", what: "requests", percent: max(percent, mostPercent),
+		count:    func(t Recent) (uint64, uint64) { return t.Abandoned, t.Requests },
+		includes: func(o Outcome) bool { return o.Cause == signals.CallerLeft },
+	}, {
+		code: "connections-failing", what: "TCP connections", percent: percent,
+		count:    func(t Recent) (uint64, uint64) { return minus(t.Failures, overflows(t, true)), t.Connections },
+		includes: func(o Outcome) bool { return o.TCP && isError(o) },
+	}}
 }
 
-// CheckTraffic reports the destinations whose requests or connections fail. These are never errors, because any
+func minus(a, b uint64) uint64 { return a - min(a, b) }
+
+// failingPeriod returns the traffic in which too much fails, or false. The recent period decides, so that a problem begins and
+// ends with the failures. The whole one only supplies the minimums for a service with little traffic.
+func (m measure) failingPeriod(whole Traffic) (Recent, bool) {
+	exceeds := func(t Recent) bool {
+		failures, attempts := m.count(t)
+		return 100*float64(failures) > m.percent*float64(attempts)
+	}
+	fails := func(t Recent) bool {
+		failures, attempts := m.count(t)
+		return attempts >= minAttempts && failures >= minFailures && exceeds(t)
+	}
+	recent := whole.recent()
+	if fails(recent) {
+		return recent, true
+	}
+	period := Recent{whole, recent.Outcomes}
+	return period, exceeds(recent) && fails(period)
+}
+
+// CheckTraffic reports the destinations whose requests or connections fail, or are refused. These are never errors, because any
 // workload can lie in its reports.
 func CheckTraffic(reported map[Destination]Traffic) (out []feature.Problem) {
+	all := measures(defaultFailurePercent)
 	for to, t := range reported {
-		if requestsFail(t) {
-			out = append(out, failing(to, "requests", t.Errors, t.Requests))
+		found := refusals(to, t.recent())
+		for _, m := range all {
+			period, fails := m.failingPeriod(t)
+			if fails && !slices.ContainsFunc(found, func(p feature.Problem) bool { return p.Code == m.code }) {
+				found = append(found, m.problem(to, period, t.recent().where(m.includes)))
+			}
 		}
-		if fails(t.Failures, t.Connections) {
-			p := failing(to, "TCP connections", t.Failures, t.Connections)
-			p.Code = "connections-failing"
-			out = append(out, p)
-		}
+		out = append(out, found...)
 	}
 	return out
 }
 
-func failing(to Destination, what string, failures, attempts uint64) feature.Problem {
-	p := feature.Problem{Severity: feature.Warning, Code: "requests-failing", Subject: "service " + to.Name.String(),
-		Expected: "at most 1% of its " + what + " fail",
-		Found: fmt.Sprintf("%.1f%% of its %s failed recently (%d of %d), as clients report",
-			100*float64(failures)/float64(attempts), what, failures, attempts),
-		Action: "ignore this if a drill or a policy injects the failures; otherwise see which callers and regions have them: " +
-			"federator top " +
-			to.Name.String() + " --window 1m",
-		Affects: feature.OfService(to.Name)}
+// problem describes the failures of a period. The outcomes are the recent ones among them.
+func (m measure) problem(to Destination, period Recent, outcomes []Outcome) feature.Problem {
+	failures, attempts := m.count(period)
+	p := problemOf(to, m.code)
+	p.Expected = fmt.Sprintf("at most %g%% of its %s fail", m.percent, m.what)
+	p.Found = fmt.Sprintf("%.1f%% of its %s failed recently (%d of %d)", 100*float64(failures)/float64(attempts), m.what, failures, attempts)
+	if len(outcomes) == 0 {
+		p.Found += ", as clients report"
+		p.Action = "see which callers and regions have the failures: federator top " + to.Name.String() + " --window 1m"
+		return p
+	}
+	leading := mostFrequent(outcomes, func(o Outcome) signals.Cause { return o.Cause })
+	if len(leading) < len(outcomes) {
+		p.Found += "; the leading cause"
+	}
+	shared := common(leading)
+	p.Found += ": " + cmp.Or(shared.Cause.Meaning(), string(shared.Cause)) + shared.place(to)
+	p.Action = nextStep(to, shared)
+	return p
+}
+
+func problemOf(to Destination, code string) feature.Problem {
+	p := feature.Problem{Severity: feature.Warning, Code: code, Subject: "service " + to.Name.String(), Affects: feature.OfService(to.Name)}
 	if to.External {
 		p.Subject = "external " + p.Subject
 		p.Affects = feature.Scope{Objects: []string{feature.ExternalName(to.Name)}}

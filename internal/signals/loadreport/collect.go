@@ -109,13 +109,13 @@ func (s *Store) goldenHistory(selected selection, points []Point) []Rates {
 		return rates
 	}
 	step, from := seconds(HistoryStep), s.second(points[0].Time)
-	// Only the protocol and the encryption of a key affect rates, so the series are added up by those first.
+	// Only the protocol, the encryption and the cause of a key affect rates, so the series are added up by those first.
 	sums := map[signals.Key][]signals.Counts{}
 	s.golden.each(selected.service, func(k goldenKey, one *series) {
 		if !selected.acceptsGolden(&k.Key) {
 			return
 		}
-		class := signals.Key{Protocol: k.Protocol, Encryption: k.Encryption}
+		class := signals.Key{Protocol: k.Protocol, Encryption: k.Encryption, Cause: k.Cause}
 		if sums[class] == nil {
 			sums[class] = make([]signals.Counts, len(points))
 		}

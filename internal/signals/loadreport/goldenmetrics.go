@@ -64,6 +64,9 @@ func goldenLabels(k signals.Key) (named, unnamed, rest signals.Key) {
 	k.ClientRegion = ""
 	k.Locality.Zone = ""
 	k.Cluster = ""
+	k.Proxyless = false
+	k.Cause = ""
+	k.Rule = ""
 	unnamed = k
 	unnamed.Caller = other
 	rest = signals.Key{Caller: other, Kind: other, Locality: catalog.Locality{Region: other}}
@@ -79,7 +82,7 @@ func (m *goldenMetrics) count(now time.Time, reporter string, rows []signals.Row
 	defer m.mu.Unlock()
 	m.totals.sweep(now)
 	for i := range rows {
-		if !rows[i].IsZero() {
+		if !rows[i].IsZero() && rows[i].Cause != signals.PlaintextRefused { // these metrics are those of callers
 			m.totals.of(rows[i].Key, reporter, now).Add(rows[i].Counts)
 		}
 	}

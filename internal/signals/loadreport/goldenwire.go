@@ -1,6 +1,7 @@
 package loadreport
 
 import (
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -19,13 +20,27 @@ func clientKindOf(destination signals.Kind) ClientKind {
 		return Local
 	case signals.External:
 		return External
+	case signals.Gateway:
+		return Gateway
 	}
 	return ""
 }
 
 // loadKeyOf returns the key that an Envoy's load reports have for the same traffic.
 func loadKeyOf(k signals.Key) Key {
-	return Key{k.Caller, clientKindOf(k.Kind), k.ClientRegion, k.Service, k.Version, k.Locality, k.Cluster}
+	key := Key{k.Caller, clientKindOf(k.Kind), k.ClientRegion, k.Service, k.Version, k.Locality, k.Cluster, k.Cause, k.Rule, k.Route}
+	if k.Proxyless {
+		key.Kind = GRPC
+	}
+	if k.Cause == signals.PlaintextRefused { // the server has reported it, and the caller has no identity
+		key.Caller = ""
+	}
+	return key
+}
+
+// isPlainText reports whether a rule or a route is short, and safe to print.
+func isPlainText(s string) bool {
+	return len(s) <= signals.MaxRuleBytes && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
 func (k *goldenKey) valid() bool {
@@ -33,14 +48,18 @@ func (k *goldenKey) valid() bool {
 	names := k.Service.Validate() == nil && k.Version.Validate() == nil && len(k.Caller) <= maxCallerBytes
 	places := emptyOrLabel(k.ClientRegion) && emptyOrLabel(k.Locality.Region) && emptyOrLabel(k.Locality.Zone) &&
 		(k.Cluster == "" || isCluster(k.Cluster))
-	return names && places && clientKindOf(k.Kind) != "" &&
+	outcome := emptyOrLabel(string(k.Cause)) && isPlainText(k.Rule) && isPlainText(k.Route)
+	return names && places && outcome && clientKindOf(k.Kind) != "" &&
 		(k.Protocol == signals.HTTP || k.Protocol == signals.TCP) &&
 		(k.Encryption == "" || k.Encryption == signals.Encrypted || k.Encryption == signals.Plaintext)
 }
 
 func encodeGoldenRow(k goldenKey, counts packed) *loadpb.GoldenRow {
 	key := encodeKey(loadKeyOf(k.Key))
-	key.ClientKind = ""
+	key.Caller = k.Caller
+	if !k.Proxyless {
+		key.ClientKind = ""
+	}
 	key.DestinationKind = string(k.Kind)
 	return &loadpb.GoldenRow{
 		Key:        key,
@@ -66,6 +85,10 @@ func decodeGoldenRow(r *loadpb.GoldenRow, c *signals.Counts) (e entry[goldenKey,
 		Kind:         signals.Kind(k.GetDestinationKind()),
 		Protocol:     signals.Protocol(r.GetProtocol()),
 		Encryption:   signals.Encryption(r.GetEncryption()),
+		Proxyless:    k.GetClientKind() == string(GRPC),
+		Cause:        signals.Cause(k.GetCause()),
+		Rule:         k.GetRule(),
+		Route:        k.GetRoute(),
 	}
 	c.Reset()
 	validKey := serviceErr == nil && versionErr == nil && e.key.valid() || e.key == droppedByEnvoy

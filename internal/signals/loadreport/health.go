@@ -1,7 +1,6 @@
 package loadreport
 
 import (
-	"math"
 	"time"
 
 	"github.com/federator/federator/identity"
@@ -15,6 +14,9 @@ import (
 func (s *Store) Traffic() map[health.Destination]health.Traffic {
 	merged := map[health.Destination]*Rates{}
 	for to, rates := range s.Totals() {
+		if to.Kind == signals.Gateway {
+			continue
+		}
 		key := health.Destination{Name: to.Service, External: to.Kind == signals.External}
 		if other := merged[key]; other != nil {
 			sum := &Rates{} // the totals are shared
@@ -26,24 +28,36 @@ func (s *Store) Traffic() map[health.Destination]health.Traffic {
 	}
 	all := make(map[health.Destination]health.Traffic, len(merged))
 	for to, rates := range merged {
-		seconds := TotalsWindow.Seconds()
-		if rates.Counted > 0 { // the periods of regions differ
-			seconds = float64(rates.Counted) / (rates.Requests + rates.Connections)
+		t := trafficOf(rates)
+		if t.Errors+t.Refused+t.Abandoned+t.Failures+t.RefusedConnections > 0 {
+			t.Recent = s.recentTraffic(to)
 		}
-		count := func(perSecond float64) uint64 { return uint64(math.Round(perSecond * seconds)) }
-		t := health.Traffic{
-			Period:   time.Duration(seconds * float64(time.Second)),
-			Requests: count(rates.Requests), Errors: count(rates.Errors),
-			Connections: count(rates.Connections), Failures: count(rates.Failures),
-		}
-		t.ProxylessRequests = count(rates.ProxylessRequests)
-		t.ProxylessErrors = count(rates.ProxylessErrors)
-		t.P50, _ = rates.Quantile(0.5)
-		t.P95, _ = rates.Quantile(0.95)
-		t.P99, _ = rates.Quantile(0.99)
 		all[to] = t
 	}
 	return all
+}
+
+func trafficOf(rates *Rates) health.Traffic {
+	c := rates.counts
+	t := health.Traffic{
+		Period:             TotalsWindow,
+		Requests:           c.requests,
+		Errors:             c.errors,
+		Refused:            c.refused,
+		Abandoned:          c.abandoned,
+		Connections:        c.connections,
+		Failures:           c.failures,
+		RefusedConnections: c.refusedConnections,
+		ProxylessRequests:  c.proxylessRequests,
+		ProxylessErrors:    c.proxylessErrors,
+	}
+	if rates.Counted > 0 { // the periods of regions differ
+		t.Period = time.Duration(float64(rates.Counted) / (rates.Requests + rates.Connections) * float64(time.Second))
+	}
+	t.P50, _ = rates.Quantile(0.5)
+	t.P95, _ = rates.Quantile(0.95)
+	t.P99, _ = rates.Quantile(0.99)
+	return t
 }
 
 // PlaintextCalls returns the calls that Envoys have made in plaintext, and which reports are missing.

@@ -10,17 +10,20 @@ import (
 // Rates describe traffic per second. They combine golden signals with the load reports of the clients
 // that send none, so each request counts once.
 type Rates struct {
-	// Requests includes the Errors.
-	Requests, Errors float64
-	// Connections are those of TCP, and include the Failures.
-	Connections, Failures float64
+	// Requests includes the Errors, those that the mesh has Refused, and those that their caller has Abandoned.
+	// No request is in two of these.
+	Requests, Errors, Refused, Abandoned float64
+	// Connections are those of TCP, and include the Failures and the RefusedConnections.
+	Connections, Failures, RefusedConnections float64
 	// Counted is the number of requests and connections on which the rates rest.
 	Counted uint64
 	// ProxylessRequests and ProxylessErrors are the part of gRPC clients, which count every status but OK as an error.
 	ProxylessRequests, ProxylessErrors float64
 
+	counts tally
+
 	// The remaining fields are known only from golden signals, except timed and seconds.
-	status2xx, status3xx, status4xx, status5xx, noResponse, grpcErrors float64
+	status2xx, status3xx, status4xx, status5xx, noResponse, broken, grpcErrors float64
 	// unclassified are the requests that only load reports have.
 	unclassified                    float64
 	sent, received, open            float64
@@ -38,6 +41,7 @@ func perSecond(period time.Duration) float64 { return 1 / max(1, min(period, Ret
 // addLoad adds the load reports of a period.
 func (r *Rates) addLoad(kind ClientKind, c Counts, period time.Duration) {
 	scale := perSecond(period)
+	r.counts.addLoad(kind, c)
 	if kind == GRPC {
 		r.ProxylessRequests += float64(c.Requests) * scale
 		r.ProxylessErrors += float64(c.Errors) * scale
@@ -55,9 +59,13 @@ func (r *Rates) addLoad(kind ClientKind, c Counts, period time.Duration) {
 func (r *Rates) addGolden(k *signals.Key, c *signals.Counts, period time.Duration) {
 	scale := perSecond(period)
 	rate := func(n uint64) float64 { return float64(n) * scale }
+	r.counts.addGolden(k.Cause, c)
 	if k.Protocol == signals.TCP {
 		r.Connections += rate(c.Connections)
 		r.Failures += rate(c.Failures)
+		if k.Cause.IsRefusal() {
+			r.RefusedConnections += rate(c.Connections)
+		}
 		r.open += rate(c.OpenSeconds)
 		r.Counted += c.Connections
 		r.sent += rate(c.BytesSent)
@@ -68,20 +76,35 @@ func (r *Rates) addGolden(k *signals.Key, c *signals.Counts, period time.Duratio
 	r.Requests += rate(c.Requests())
 	r.Errors += rate(c.Errors)
 	r.Counted += c.Requests()
-	r.status2xx += rate(c.Status2xx)
-	r.status3xx += rate(c.Status3xx)
-	r.status4xx += rate(c.Status4xx)
-	r.status5xx += rate(c.Status5xx)
-	r.noResponse += rate(c.NoResponse)
-	r.grpcErrors += rate(c.GRPCErrors)
+	switch {
+	case k.Cause.IsRefusal():
+		r.Refused += rate(c.Requests())
+	case k.Cause == signals.CallerLeft:
+		r.Abandoned += rate(c.Requests())
+	default:
+		// The errors that nothing else accounts for had a 2xx status, and broke off afterwards.
+		broken := min(c.Status2xx, c.Errors-min(c.Errors, c.Status5xx+c.NoResponse+c.GRPCErrors))
+		r.broken += rate(broken)
+		r.status2xx += rate(c.Status2xx - broken)
+		r.status3xx += rate(c.Status3xx)
+		r.status4xx += rate(c.Status4xx)
+		r.status5xx += rate(c.Status5xx)
+		r.noResponse += rate(c.NoResponse)
+		r.grpcErrors += rate(c.GRPCErrors)
+	}
 	r.requestsByTLS.count(k.Encryption, rate(c.Requests()))
 	r.latency.MergeWeighted(c.Latency, uint64(latencyScale*scale))
 }
 
 // Add adds other rates to r, and merges their latencies.
 func (r *Rates) Add(o *Rates) {
+	r.counts.add(o.counts)
 	r.Requests += o.Requests
 	r.Errors += o.Errors
+	r.Refused += o.Refused
+	r.Abandoned += o.Abandoned
+	r.RefusedConnections += o.RefusedConnections
+	r.broken += o.broken
 	r.ProxylessRequests += o.ProxylessRequests
 	r.ProxylessErrors += o.ProxylessErrors
 	r.Connections += o.Connections
@@ -132,6 +155,9 @@ func (r *Rates) Encode() *loadpb.TopRow {
 		RequestsPerSecond: r.Requests,
 		ErrorsPerSecond:   r.Errors,
 		ErrorPercent:      100 * r.ErrorRate(),
+		Counted:           r.counts.encode(),
+		RefusedPerSecond:  r.Refused,
+		RefusedPercent:    100 * share(r.Refused, r.Requests),
 		Encryption:        r.requestsByTLS.encode(),
 	}
 	if r.timed > 0 {
@@ -144,7 +170,7 @@ func (r *Rates) Encode() *loadpb.TopRow {
 			P99Seconds: r.latency.Quantile(0.99).Seconds(),
 		}
 	}
-	if r.status2xx+r.status3xx+r.status4xx+r.status5xx+r.noResponse > 0 {
+	if r.status2xx+r.status3xx+r.status4xx+r.status5xx+r.noResponse+r.broken+r.Refused+r.Abandoned > 0 {
 		row.Statuses = &loadpb.StatusRates{
 			Http_2Xx:   r.status2xx,
 			Http_3Xx:   r.status3xx,
@@ -153,6 +179,9 @@ func (r *Rates) Encode() *loadpb.TopRow {
 			NoResponse: r.noResponse,
 			Unknown:    r.unclassified,
 			GrpcErrors: r.grpcErrors,
+			Broken:     r.broken,
+			Refused:    r.Refused,
+			Abandoned:  r.Abandoned,
 		}
 	}
 	if r.hasTCP() {
@@ -160,6 +189,7 @@ func (r *Rates) Encode() *loadpb.TopRow {
 			ConnectionsPerSecond:   r.Connections,
 			FailuresPerSecond:      r.Failures,
 			FailurePercent:         100 * r.FailureRate(),
+			RefusedPerSecond:       r.RefusedConnections,
 			OpenConnections:        r.open,
 			SentBytesPerSecond:     r.sent,
 			ReceivedBytesPerSecond: r.received,

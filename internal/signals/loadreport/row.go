@@ -28,13 +28,17 @@ const (
 	Local ClientKind = "local"
 	// External is a sidecar that calls an external service. It counts a connection of TLS or TCP as one request.
 	External ClientKind = "external"
+	// Gateway is an ingress gateway that answers by itself, for no service.
+	Gateway ClientKind = "gateway"
 )
 
 // CallsFederation reports whether the kind's requests are those of real callers to federated services.
-func (k ClientKind) CallsFederation() bool { return k != Mirror && k != Local && k != External }
+func (k ClientKind) CallsFederation() bool {
+	return k != Mirror && k != Local && k != External && k != Gateway
+}
 
 func (k ClientKind) countsRequests() bool {
-	return k == GRPC || k == Envoy || k == Mirror || k == Local || k == External
+	return k == GRPC || k == Envoy || k == Mirror || k == Local || k == External || k == Gateway
 }
 
 // destination returns what the services are that clients of this kind call.
@@ -44,6 +48,8 @@ func (k ClientKind) destination() signals.Kind {
 		return signals.Local
 	case External:
 		return signals.External
+	case Gateway:
+		return signals.Gateway
 	}
 	return signals.Federated
 }
@@ -60,6 +66,9 @@ type Key struct {
 	// Locality and Cluster are those of the endpoints.
 	Locality catalog.Locality
 	Cluster  string
+	// Only golden signals have these; see [signals.Key].
+	Cause       signals.Cause
+	Rule, Route string
 }
 
 func (k Key) owner() string                { return k.Caller }
@@ -68,7 +77,8 @@ func (k Key) service() catalog.ServiceName { return k.Service }
 // Compare orders keys by service, version, caller, client and destination.
 func (k Key) Compare(o Key) int {
 	return cmp.Or(k.Service.Compare(o.Service), k.Version.Compare(o.Version), strings.Compare(k.Caller, o.Caller), cmp.Compare(k.Kind, o.Kind),
-		strings.Compare(k.ClientRegion, o.ClientRegion), k.Locality.Compare(o.Locality), strings.Compare(k.Cluster, o.Cluster))
+		strings.Compare(k.ClientRegion, o.ClientRegion), k.Locality.Compare(o.Locality), strings.Compare(k.Cluster, o.Cluster),
+		cmp.Compare(k.Cause, o.Cause), strings.Compare(k.Rule, o.Rule), strings.Compare(k.Route, o.Route))
 }
 
 // Counts describe finished requests. Each retry counts as a request.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -17,7 +18,7 @@ import (
 	"github.com/federator/federator/internal/signals"
 )
 
-const maxTopRows = 5_000
+const maxTopRows, maxCauseRows = 5_000, 20
 
 // keyFields copy one field of a key, by its name in [loadpb.TopRequest].
 var keyFields = map[string]func(to, from *Key){
@@ -29,6 +30,9 @@ var keyFields = map[string]func(to, from *Key){
 	"region":        func(to, from *Key) { to.Locality.Region = from.Locality.Region },
 	"zone":          func(to, from *Key) { to.Locality.Zone = from.Locality.Zone },
 	"cluster":       func(to, from *Key) { to.Cluster = from.Cluster },
+	"cause":         func(to, from *Key) { to.Cause = from.Cause },
+	"rule":          func(to, from *Key) { to.Rule = from.Rule },
+	"route":         func(to, from *Key) { to.Route = from.Route },
 }
 
 // selectionOf returns the traffic that a filter selects.
@@ -101,10 +105,22 @@ func (x *Exchange) Top(_ context.Context, r *loadpb.TopRequest) (*loadpb.TopResp
 		Dropped:         x.Store.dropped(x.Region, window),
 	}
 	out.Rows, out.Omitted = busiest(groups, int(min(cmp.Or(r.GetLimit(), maxTopRows), maxTopRows)))
+	if total.Errors+total.Refused+total.Failures+total.RefusedConnections > 0 {
+		out.Causes = x.causes(selected, window)
+	}
 	if len(groups) == 0 {
 		out.Empty = x.explainEmpty(r, selected, window)
 	}
 	return out, nil
+}
+
+// causes returns the most frequent errors and refusals among the selected traffic.
+func (x *Exchange) causes(selected selection, window time.Duration) []*loadpb.TopRow {
+	accept := selected.accept
+	selected.accept = func(k Key) bool { return (k.Cause.IsError() || k.Cause.IsRefusal()) && accept(k) }
+	groupOf, _ := groupingOf([]string{"service", "caller", "cause", "rule"})
+	rows, _ := busiest(groupRates(x.Store, selected, window, groupOf), maxCauseRows)
+	return rows
 }
 
 // groupingOf returns a function that keeps the named fields of a key.

@@ -26,6 +26,7 @@ func encodeKey(k Key) *loadpb.Key {
 	return &loadpb.Key{
 		Service: name(k.Service), Version: name(k.Version), Caller: k.Caller, ClientKind: string(k.Kind), ClientRegion: k.ClientRegion,
 		Region: k.Locality.Region, Zone: k.Locality.Zone, Cluster: k.Cluster,
+		Cause: string(k.Cause), Rule: k.Rule, Route: k.Route,
 	}
 }
 
@@ -40,7 +41,15 @@ func decodeRow(k *loadpb.Key, c *loadpb.Counts) (Row, bool) {
 	service, serviceErr := catalog.ParseServiceName(k.GetService())
 	version, versionErr := catalog.ParseServiceName(k.GetVersion())
 	r := Row{
-		Key{k.GetCaller(), ClientKind(k.GetClientKind()), k.GetClientRegion(), service, version, catalog.Locality{Region: k.GetRegion(), Zone: k.GetZone()}, k.GetCluster()},
+		Key{
+			Caller:       k.GetCaller(),
+			Kind:         ClientKind(k.GetClientKind()),
+			ClientRegion: k.GetClientRegion(),
+			Service:      service,
+			Version:      version,
+			Locality:     catalog.Locality{Region: k.GetRegion(), Zone: k.GetZone()},
+			Cluster:      k.GetCluster(),
+		},
 		Counts{c.GetRequests(), c.GetErrors(), c.GetTimed(), c.GetSeconds(), c.GetCoveredRequests(), c.GetCoveredErrors()},
 	}
 	isCount := r.Kind.countsRequests() && isLabel(r.Locality.Region) && isCluster(r.Cluster) && (r.Locality.Zone == "" || isLabel(r.Locality.Zone))

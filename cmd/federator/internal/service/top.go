@@ -39,13 +39,15 @@ func (a *app) topCmd() *cobra.Command {
 is refreshed every second until you press Ctrl-C. Otherwise it is printed once.
 
 Envoy clients also report percentiles of the latency, status classes, TCP connections, and
-whether their traffic was encrypted. A "-" means unknown.
+whether their traffic was encrypted. A "-" means unknown. What a policy refuses is counted
+apart from the errors, and the most frequent causes of both follow the table.
 
 Callers are named only for the region of the agent. Other regions share a summary of their
 last 10 seconds, without callers. DNS and kube-proxy clients report nothing.`,
 		Example: `  federator top
   federator top shop/checkout --by version,region
   federator top shop/checkout --statuses
+  federator top shop/checkout --by caller,cause,rule
   federator top --gateway shop/edge
   federator top --caller shop/frontend --window 5m --output json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -145,7 +147,7 @@ const (
 	cursorHome               = "\x1b[H"
 	clearLine, clearBelow    = "\x1b[K", "\x1b[J"
 	// topMargin is the number of screen lines that are kept free for the title, the headings and the notes.
-	topMargin = 11
+	topMargin = 15
 )
 
 // watchTop redraws the table every second until ctx ends. It outlasts a restart of the agent.

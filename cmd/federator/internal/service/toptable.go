@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/signals"
 )
 
 // topColumn is a field that "top --by" accepts.
@@ -19,19 +21,22 @@ type topColumn struct {
 var topColumns = []topColumn{
 	{"service", "SERVICE", func(k *loadpb.Key) string { return withKind(k.GetService(), k) }},
 	{"version", "VERSION", versionCell},
-	{"caller", "CALLER", func(k *loadpb.Key) string { return shortIdentity(k.GetCaller()) }},
+	{"caller", "CALLER", callerCell},
 	{"client-kind", "CLIENT", (*loadpb.Key).GetClientKind},
 	{"client-region", "FROM", (*loadpb.Key).GetClientRegion},
 	{"region", "TO", (*loadpb.Key).GetRegion},
 	{"zone", "ZONE", (*loadpb.Key).GetZone},
 	{"cluster", "CLUSTER", (*loadpb.Key).GetCluster},
+	{"route", "ROUTE", (*loadpb.Key).GetRoute},
+	{"cause", "CAUSE", (*loadpb.Key).GetCause},
+	{"rule", "RULE", (*loadpb.Key).GetRule},
 }
 
 // withKind marks the name of a destination that is not federated, because a federated service may
 // have the same name. It adds no space, so that the cell stays one word.
 func withKind(name string, k *loadpb.Key) string {
 	switch kind := k.GetDestinationKind(); {
-	case kind == "local", kind == "external" && k.GetRegion() != "external":
+	case kind == "local", kind == "gateway", kind == "external" && k.GetRegion() != "external":
 		return name + "(" + kind + ")"
 	}
 	return name
@@ -42,6 +47,13 @@ func versionCell(k *loadpb.Key) string {
 		return withKind(k.GetVersion(), k)
 	}
 	return k.GetVersion()
+}
+
+func callerCell(k *loadpb.Key) string {
+	if signals.Cause(k.GetCause()) == signals.PlaintextRefused {
+		return "(plaintext)"
+	}
+	return shortIdentity(k.GetCaller())
 }
 
 // shortIdentity returns NAMESPACE/SERVICEACCOUNT for the SPIFFE ID of a workload.
@@ -71,28 +83,85 @@ var (
 		return []any{latencyCell(p.GetP50Seconds()), latencyCell(p.GetP95Seconds()), latencyCell(p.GetP99Seconds()), tlsCell(r.GetEncryption())}
 	}}
 	statusFigures = figures{[]any{"REQUESTS/S", "2XX", "3XX", "4XX", "5XX", "NO RESP", "GRPC ERR"}, statusCells}
-	tcpFigures    = figures{[]any{"OPEN", "CONNECTS/S", "FAILURES/S", "SENT/S", "RECEIVED/S", "TLS"}, func(r *loadpb.TopRow) []any {
+	tcpFigures    = figures{[]any{"OPEN", "CONNECTS/S", "FAILURES/S"}, func(r *loadpb.TopRow) []any {
 		t := r.GetTcp()
-		return []any{
-			rateCell(t.GetOpenConnections()), rateCell(t.GetConnectionsPerSecond()), rateCell(t.GetFailuresPerSecond()),
-			bytesCell(t.GetSentBytesPerSecond()), bytesCell(t.GetReceivedBytesPerSecond()), tlsCell(t.GetEncryption()),
-		}
+		return []any{rateCell(t.GetOpenConnections()), rateCell(t.GetConnectionsPerSecond()), rateCell(t.GetFailuresPerSecond())}
+	}}
+	byteFigures = figures{[]any{"SENT/S", "RECEIVED/S", "TLS"}, func(r *loadpb.TopRow) []any {
+		t := r.GetTcp()
+		return []any{bytesCell(t.GetSentBytesPerSecond()), bytesCell(t.GetReceivedBytesPerSecond()), tlsCell(t.GetEncryption())}
 	}}
 )
 
-// statusCells has the shares of the requests whose status is known.
 func statusCells(r *loadpb.TopRow) []any {
 	s := r.GetStatuses()
-	known := s.GetHttp_2Xx() + s.GetHttp_3Xx() + s.GetHttp_4Xx() + s.GetHttp_5Xx() + s.GetNoResponse()
 	cells := []any{rateCell(r.GetRequestsPerSecond())}
 	for _, rate := range []float64{s.GetHttp_2Xx(), s.GetHttp_3Xx(), s.GetHttp_4Xx(), s.GetHttp_5Xx(), s.GetNoResponse(), s.GetGrpcErrors()} {
-		if known == 0 {
-			cells = append(cells, "")
-		} else {
-			cells = append(cells, percentCell(100*rate/known))
-		}
+		cells = append(cells, shareCell(s, rate))
 	}
 	return cells
+}
+
+// shareCell has the share of a rate among the requests whose status is known.
+func shareCell(s *loadpb.StatusRates, rate float64) string {
+	known := s.GetHttp_2Xx() + s.GetHttp_3Xx() + s.GetHttp_4Xx() + s.GetHttp_5Xx() + s.GetNoResponse() +
+		s.GetBroken() + s.GetRefused() + s.GetAbandoned()
+	if known == 0 {
+		return ""
+	}
+	return percentCell(100 * rate / known)
+}
+
+// statusFiguresOf returns the columns of --statuses. The rare classes appear only if a row has them.
+func statusFiguresOf(rows []*loadpb.TopRow) []figures {
+	all := []figures{statusFigures}
+	add := func(heading string, rate func(*loadpb.StatusRates) float64) {
+		if slices.ContainsFunc(rows, func(r *loadpb.TopRow) bool { return rate(r.GetStatuses()) > 0 }) {
+			all = append(all, figures{[]any{heading}, func(r *loadpb.TopRow) []any {
+				return []any{shareCell(r.GetStatuses(), rate(r.GetStatuses()))}
+			}})
+		}
+	}
+	add("BROKE OFF", (*loadpb.StatusRates).GetBroken)
+	add("REFUSED", (*loadpb.StatusRates).GetRefused)
+	add("LEFT", (*loadpb.StatusRates).GetAbandoned)
+	return all
+}
+
+// refusedFigures returns the column of refusals, which is empty unless a row has some.
+func refusedFigures(rows []*loadpb.TopRow, rate func(*loadpb.TopRow) float64) figures {
+	if !slices.ContainsFunc(rows, func(r *loadpb.TopRow) bool { return rate(r) > 0 }) {
+		return figures{cells: func(*loadpb.TopRow) []any { return nil }}
+	}
+	return figures{[]any{"REFUSED/S"}, func(r *loadpb.TopRow) []any { return []any{rateCell(rate(r))} }}
+}
+
+func refusedConnections(r *loadpb.TopRow) float64 { return r.GetTcp().GetRefusedPerSecond() }
+
+// causeNotes explain the most frequent errors and refusals.
+func causeNotes(causes []*loadpb.TopRow) (notes []string) {
+	const most = 3
+	for _, row := range causes[:min(len(causes), most)] {
+		k := row.GetKey()
+		cause := signals.Cause(k.GetCause())
+		note := "Failing: "
+		if cause.IsRefusal() {
+			note = "Refused: "
+		}
+		note += rateCell(max(0.1, row.GetRequestsPerSecond()+row.GetTcp().GetConnectionsPerSecond())) + "/s"
+		if k.GetCaller() != "" {
+			note += " from " + shortIdentity(k.GetCaller())
+		}
+		note += " to " + withKind(k.GetService(), k) + ": " + cmp.Or(cause.Meaning(), k.GetCause())
+		if k.GetRule() != "" {
+			note += " (" + k.GetRule() + ")"
+		}
+		notes = append(notes, note)
+	}
+	if len(causes) > most {
+		notes = append(notes, "Pass --by service,caller,cause,rule for the other causes.")
+	}
+	return notes
 }
 
 func rateCell(rate float64) string       { return fmt.Sprintf("%.1f", rate) }
@@ -175,7 +244,7 @@ func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 	var requests, connections []*loadpb.TopRow
 	var anyMean, anySignals, unnamed, unmeasured, mixed bool
 	for _, row := range r.GetRows() {
-		unnamed = unnamed || row.GetKey().GetCaller() == ""
+		unnamed = unnamed || row.GetKey().GetCaller() == "" && row.GetTcp().GetRefusedPerSecond() == 0
 		if row.GetTcp() != nil {
 			connections = append(connections, row)
 		}
@@ -187,19 +256,20 @@ func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 			mixed = mixed || row.GetStatuses().GetUnknown() > 0
 		}
 	}
+	refused := refusedFigures(requests, (*loadpb.TopRow).GetRefusedPerSecond)
 	switch {
 	case v.statuses:
-		v.showTable(p, requests, statusFigures)
+		v.showTable(p, requests, statusFiguresOf(requests)...)
 	case !anySignals:
 		v.showTable(p, requests, requestFigures, meanFigures)
 	case anyMean:
-		v.showTable(p, requests, requestFigures, meanFigures, percentileFigures)
+		v.showTable(p, requests, requestFigures, refused, meanFigures, percentileFigures)
 	default:
-		v.showTable(p, requests, requestFigures, percentileFigures)
+		v.showTable(p, requests, requestFigures, refused, percentileFigures)
 	}
-	v.showTable(p, connections, tcpFigures)
+	v.showTable(p, connections, tcpFigures, refusedFigures(connections, refusedConnections), byteFigures)
 
-	var notes []string
+	notes := causeNotes(r.GetCauses())
 	if r.GetOmitted() > 0 {
 		notes = append(notes, fmt.Sprintf("%d rows with fewer requests are not shown.", r.GetOmitted()))
 	}

@@ -1,0 +1,66 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/signals"
+)
+
+// Problem calls-denied (warning): An access policy, a strict port or an egress policy [keeps refusing](observe.md#refusals) a caller.
+
+// Problem calls-rate-limited (warning): A rate limit of a TrafficPolicy [keeps refusing](observe.md#refusals) a caller.
+
+// minRefusals is how many of a caller's recent calls must have been refused.
+const minRefusals = 3
+
+// refusals reports the callers that the mesh refuses steadily. A gateway's answers to its visitors are routine.
+func refusals(to Destination, recent Recent) (out []feature.Problem) {
+	steady := recent.where(func(o Outcome) bool { return o.Steady && o.Cause.IsRefusal() && !o.Cause.IsAtEdge() })
+	isLimited := func(o Outcome) bool { return o.Cause == signals.RateLimited }
+	denied := slices.DeleteFunc(slices.Clone(steady), isLimited)
+	limited := slices.DeleteFunc(steady, func(o Outcome) bool { return !isLimited(o) })
+	if p, found := refusal(to, "calls-denied", denied); found {
+		out = append(out, p)
+	}
+	if p, found := refusal(to, "calls-rate-limited", limited); found {
+		out = append(out, p)
+	}
+	return out
+}
+
+// refusal names the caller and the rule with the most refusals.
+func refusal(to Destination, code string, outcomes []Outcome) (feature.Problem, bool) {
+	leading := mostFrequent(outcomes, func(o Outcome) Outcome {
+		return Outcome{Cause: o.Cause, Rule: o.Rule, Caller: o.Caller, ClientRegion: o.ClientRegion, TCP: o.TCP}
+	})
+	if total(leading) < minRefusals {
+		return feature.Problem{}, false
+	}
+	o := common(leading)
+	what := "requests"
+	if o.TCP {
+		what = "connections"
+	}
+	from := cmp.Or(o.Caller, "callers in region "+o.ClientRegion)
+	if o.Cause == signals.PlaintextRefused {
+		from = "callers without an identity"
+	}
+	p := problemOf(to, code)
+	if to.External && to.Name.Name == signals.Outside {
+		p.Subject = "outside calls of namespace " + to.Name.Namespace
+		p.Affects = feature.Scope{}
+	}
+	p.Expected = "no caller is refused steadily"
+	p.Found = fmt.Sprintf("%d recent %s from %s were %s", o.Count, what, from, o.Cause.Meaning())
+	if o.Rule != "" {
+		p.Found += ": " + o.Rule
+	}
+	if others := total(outcomes) - o.Count; others > 0 {
+		p.Found += fmt.Sprintf("; %d more were refused for other callers or rules", others)
+	}
+	p.Action = nextStep(to, o)
+	return p, true
+}

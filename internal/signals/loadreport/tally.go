@@ -1,0 +1,60 @@
+package loadreport
+
+import (
+	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/signals"
+)
+
+// tally has the numbers on which [Rates] rest, as clients have counted them. The periods of regions may differ.
+type tally struct {
+	requests, errors, refused, abandoned      uint64
+	connections, failures, refusedConnections uint64
+	proxylessRequests, proxylessErrors        uint64
+}
+
+func (t *tally) addLoad(kind ClientKind, c Counts) {
+	t.requests += c.Requests
+	t.errors += c.Errors
+	if kind == GRPC {
+		t.proxylessRequests += c.Requests
+		t.proxylessErrors += c.Errors
+	}
+}
+
+func (t *tally) addGolden(cause signals.Cause, c *signals.Counts) {
+	t.requests += c.Requests()
+	t.errors += c.Errors
+	t.connections += c.Connections
+	t.failures += c.Failures
+	switch {
+	case cause.IsRefusal():
+		t.refused += c.Requests()
+		t.refusedConnections += c.Connections
+	case cause == signals.CallerLeft:
+		t.abandoned += c.Requests()
+	}
+}
+
+func (t *tally) add(o tally) {
+	t.requests += o.requests
+	t.errors += o.errors
+	t.refused += o.refused
+	t.abandoned += o.abandoned
+	t.connections += o.connections
+	t.failures += o.failures
+	t.refusedConnections += o.refusedConnections
+	t.proxylessRequests += o.proxylessRequests
+	t.proxylessErrors += o.proxylessErrors
+}
+
+func (t *tally) encode() *loadpb.Counted {
+	return &loadpb.Counted{
+		Requests:           t.requests,
+		Errors:             t.errors,
+		Refused:            t.refused,
+		Abandoned:          t.abandoned,
+		Connections:        t.connections,
+		Failures:           t.failures,
+		RefusedConnections: t.refusedConnections,
+	}
+}
