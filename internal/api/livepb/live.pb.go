@@ -185,8 +185,10 @@ type Traffic struct {
 	// For TCP: new connections, and the share of them that failed.
 	ConnectionsPerSecond  float64 `protobuf:"fixed64,6,opt,name=connections_per_second,json=connectionsPerSecond,proto3" json:"connections_per_second,omitempty"`
 	ConnectionFailureRate float64 `protobuf:"fixed64,7,opt,name=connection_failure_rate,json=connectionFailureRate,proto3" json:"connection_failure_rate,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// The share of the requests and connections that a policy of the mesh refused. They are not among the failures.
+	RefusedRate   float64 `protobuf:"fixed64,8,opt,name=refused_rate,json=refusedRate,proto3" json:"refused_rate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Traffic) Reset() {
@@ -268,6 +270,13 @@ func (x *Traffic) GetConnectionFailureRate() float64 {
 	return 0
 }
 
+func (x *Traffic) GetRefusedRate() float64 {
+	if x != nil {
+		return x.RefusedRate
+	}
+	return 0
+}
+
 type OverviewRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -338,8 +347,11 @@ type Overview struct {
 	Checked *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=checked,proto3" json:"checked,omitempty"`
 	// The number of maintenance entries that are in effect.
 	MaintenanceEntries uint32 `protobuf:"varint,18,opt,name=maintenance_entries,json=maintenanceEntries,proto3" json:"maintenance_entries,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The first 30 problems that make calls fail, and the number of all. The few reasons of the health may lack some.
+	Urgent        []*Reason `protobuf:"bytes,19,rep,name=urgent,proto3" json:"urgent,omitempty"`
+	TotalUrgent   uint32    `protobuf:"varint,20,opt,name=total_urgent,json=totalUrgent,proto3" json:"total_urgent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Overview) Reset() {
@@ -494,6 +506,20 @@ func (x *Overview) GetChecked() *timestamppb.Timestamp {
 func (x *Overview) GetMaintenanceEntries() uint32 {
 	if x != nil {
 		return x.MaintenanceEntries
+	}
+	return 0
+}
+
+func (x *Overview) GetUrgent() []*Reason {
+	if x != nil {
+		return x.Urgent
+	}
+	return nil
+}
+
+func (x *Overview) GetTotalUrgent() uint32 {
+	if x != nil {
+		return x.TotalUrgent
 	}
 	return 0
 }
@@ -1251,7 +1277,10 @@ type Rule struct {
 	Conditions []string   `protobuf:"bytes,3,rep,name=conditions,proto3" json:"conditions,omitempty"`
 	Backends   []*Backend `protobuf:"bytes,4,rep,name=backends,proto3" json:"backends,omitempty"`
 	// What its filters do, in words.
-	Effects       []string `protobuf:"bytes,5,rep,name=effects,proto3" json:"effects,omitempty"`
+	Effects []string `protobuf:"bytes,5,rep,name=effects,proto3" json:"effects,omitempty"`
+	// The route in the keys of its traffic; see package federator.load.v1. The matches of one rule share it. It is
+	// empty if requests are not counted for the rule.
+	Name          string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1319,6 +1348,13 @@ func (x *Rule) GetEffects() []string {
 		return x.Effects
 	}
 	return nil
+}
+
+func (x *Rule) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
 }
 
 type Backend struct {
@@ -2017,7 +2053,9 @@ func (x *NodeHealth) GetExported() bool {
 }
 
 type ProblemsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Asks for the history too.
+	History       bool `protobuf:"varint,1,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2052,6 +2090,13 @@ func (*ProblemsRequest) Descriptor() ([]byte, []int) {
 	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{26}
 }
 
+func (x *ProblemsRequest) GetHistory() bool {
+	if x != nil {
+		return x.History
+	}
+	return false
+}
+
 type Problems struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As "federator check" lists them, the worst first.
@@ -2059,7 +2104,9 @@ type Problems struct {
 	// The names of the checks. There are none while the checks have no current result.
 	Checked []string `protobuf:"bytes,2,rep,name=checked,proto3" json:"checked,omitempty"`
 	// Of the whole federation. It says why there is no result.
-	Health        *Health `protobuf:"bytes,3,opt,name=health,proto3" json:"health,omitempty"`
+	Health *Health `protobuf:"bytes,3,opt,name=health,proto3" json:"health,omitempty"`
+	// Set if it was asked for.
+	History       *ProblemHistory `protobuf:"bytes,4,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2115,18 +2162,177 @@ func (x *Problems) GetHealth() *Health {
 	return nil
 }
 
+func (x *Problems) GetHistory() *ProblemHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// ProblemHistory has the warnings and errors that the replica has seen since it started.
+type ProblemHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Up to 200, the newest first.
+	Episodes      []*Episode `protobuf:"bytes,1,rep,name=episodes,proto3" json:"episodes,omitempty"`
+	Omitted       uint32     `protobuf:"varint,2,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProblemHistory) Reset() {
+	*x = ProblemHistory{}
+	mi := &file_federator_live_v1_live_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProblemHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProblemHistory) ProtoMessage() {}
+
+func (x *ProblemHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_live_v1_live_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProblemHistory.ProtoReflect.Descriptor instead.
+func (*ProblemHistory) Descriptor() ([]byte, []int) {
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ProblemHistory) GetEpisodes() []*Episode {
+	if x != nil {
+		return x.Episodes
+	}
+	return nil
+}
+
+func (x *ProblemHistory) GetOmitted() uint32 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
+// Episode is the time for which one problem lasted.
+type Episode struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Severity string                 `protobuf:"bytes,1,opt,name=severity,proto3" json:"severity,omitempty"`
+	Code     string                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
+	Subject  string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The start of the finding.
+	Found string `protobuf:"bytes,4,opt,name=found,proto3" json:"found,omitempty"`
+	// NAMESPACE/NAME, if it is about one service.
+	Service string                 `protobuf:"bytes,5,opt,name=service,proto3" json:"service,omitempty"`
+	Opened  *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=opened,proto3" json:"opened,omitempty"`
+	// Not set while it lasts.
+	Cleared       *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=cleared,proto3" json:"cleared,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Episode) Reset() {
+	*x = Episode{}
+	mi := &file_federator_live_v1_live_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Episode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Episode) ProtoMessage() {}
+
+func (x *Episode) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_live_v1_live_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Episode.ProtoReflect.Descriptor instead.
+func (*Episode) Descriptor() ([]byte, []int) {
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Episode) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *Episode) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Episode) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Episode) GetFound() string {
+	if x != nil {
+		return x.Found
+	}
+	return ""
+}
+
+func (x *Episode) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Episode) GetOpened() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Opened
+	}
+	return nil
+}
+
+func (x *Episode) GetCleared() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Cleared
+	}
+	return nil
+}
+
 type Problem struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Problem *pb.Problem            `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`
 	// The commands of its advice, in order. The first is never destructive.
-	Commands      []*Command `protobuf:"bytes,2,rep,name=commands,proto3" json:"commands,omitempty"`
+	Commands []*Command `protobuf:"bytes,2,rep,name=commands,proto3" json:"commands,omitempty"`
+	// It makes calls fail. Such problems come first.
+	HurtsUsers    bool `protobuf:"varint,3,opt,name=hurts_users,json=hurtsUsers,proto3" json:"hurts_users,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[28]
+	mi := &file_federator_live_v1_live_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2138,7 +2344,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[28]
+	mi := &file_federator_live_v1_live_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2151,7 +2357,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{28}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Problem) GetProblem() *pb.Problem {
@@ -2168,6 +2374,13 @@ func (x *Problem) GetCommands() []*Command {
 	return nil
 }
 
+func (x *Problem) GetHurtsUsers() bool {
+	if x != nil {
+		return x.HurtsUsers
+	}
+	return false
+}
+
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One line for a shell. Words in capitals are placeholders.
@@ -2180,7 +2393,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[29]
+	mi := &file_federator_live_v1_live_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2192,7 +2405,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[29]
+	mi := &file_federator_live_v1_live_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2205,7 +2418,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{29}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Command) GetLine() string {
@@ -2232,7 +2445,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[30]
+	mi := &file_federator_live_v1_live_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2457,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[30]
+	mi := &file_federator_live_v1_live_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2470,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{30}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AuditRequest) GetLimit() uint32 {
@@ -2279,7 +2492,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[31]
+	mi := &file_federator_live_v1_live_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2504,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[31]
+	mi := &file_federator_live_v1_live_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2517,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{31}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Audit) GetByPeople() []*pb.AuditEntry {
@@ -2329,7 +2542,7 @@ type IngressRequest struct {
 
 func (x *IngressRequest) Reset() {
 	*x = IngressRequest{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[32]
+	mi := &file_federator_live_v1_live_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2554,7 @@ func (x *IngressRequest) String() string {
 func (*IngressRequest) ProtoMessage() {}
 
 func (x *IngressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[32]
+	mi := &file_federator_live_v1_live_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2567,7 @@ func (x *IngressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IngressRequest.ProtoReflect.Descriptor instead.
 func (*IngressRequest) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{32}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{34}
 }
 
 type Ingress struct {
@@ -2372,7 +2585,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[33]
+	mi := &file_federator_live_v1_live_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2384,7 +2597,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[33]
+	mi := &file_federator_live_v1_live_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2397,7 +2610,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{33}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Ingress) GetGateways() []*Gateway {
@@ -2440,14 +2653,16 @@ type Gateway struct {
 	// Those that are connected to a replica of this region.
 	Envoys []*Envoy `protobuf:"bytes,6,rep,name=envoys,proto3" json:"envoys,omitempty"`
 	// Its own, and those of its routes.
-	Problems      []*Problem `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []*Problem `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The SPIFFE ID of its Envoys, which is the caller in the keys of its traffic.
+	Identity      string `protobuf:"bytes,8,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Gateway) Reset() {
 	*x = Gateway{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[34]
+	mi := &file_federator_live_v1_live_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +2674,7 @@ func (x *Gateway) String() string {
 func (*Gateway) ProtoMessage() {}
 
 func (x *Gateway) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[34]
+	mi := &file_federator_live_v1_live_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +2687,7 @@ func (x *Gateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gateway.ProtoReflect.Descriptor instead.
 func (*Gateway) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{34}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Gateway) GetName() string {
@@ -2524,6 +2739,13 @@ func (x *Gateway) GetProblems() []*Problem {
 	return nil
 }
 
+func (x *Gateway) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
 type Listener struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2543,7 +2765,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[35]
+	mi := &file_federator_live_v1_live_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2777,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[35]
+	mi := &file_federator_live_v1_live_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2790,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{35}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Listener) GetName() string {
@@ -2633,7 +2855,7 @@ type Envoy struct {
 
 func (x *Envoy) Reset() {
 	*x = Envoy{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[36]
+	mi := &file_federator_live_v1_live_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2645,7 +2867,7 @@ func (x *Envoy) String() string {
 func (*Envoy) ProtoMessage() {}
 
 func (x *Envoy) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[36]
+	mi := &file_federator_live_v1_live_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2658,7 +2880,7 @@ func (x *Envoy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Envoy.ProtoReflect.Descriptor instead.
 func (*Envoy) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{36}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Envoy) GetAddress() string {
@@ -2690,7 +2912,7 @@ type CoverageRequest struct {
 
 func (x *CoverageRequest) Reset() {
 	*x = CoverageRequest{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[37]
+	mi := &file_federator_live_v1_live_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2702,7 +2924,7 @@ func (x *CoverageRequest) String() string {
 func (*CoverageRequest) ProtoMessage() {}
 
 func (x *CoverageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[37]
+	mi := &file_federator_live_v1_live_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2715,7 +2937,7 @@ func (x *CoverageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoverageRequest.ProtoReflect.Descriptor instead.
 func (*CoverageRequest) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{37}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{39}
 }
 
 type Coverage struct {
@@ -2745,7 +2967,7 @@ type Coverage struct {
 
 func (x *Coverage) Reset() {
 	*x = Coverage{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[38]
+	mi := &file_federator_live_v1_live_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2757,7 +2979,7 @@ func (x *Coverage) String() string {
 func (*Coverage) ProtoMessage() {}
 
 func (x *Coverage) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[38]
+	mi := &file_federator_live_v1_live_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2770,7 +2992,7 @@ func (x *Coverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Coverage.ProtoReflect.Descriptor instead.
 func (*Coverage) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{38}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Coverage) GetClusters() []*ClusterCoverage {
@@ -2849,7 +3071,7 @@ type PlaintextCaller struct {
 
 func (x *PlaintextCaller) Reset() {
 	*x = PlaintextCaller{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[39]
+	mi := &file_federator_live_v1_live_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2861,7 +3083,7 @@ func (x *PlaintextCaller) String() string {
 func (*PlaintextCaller) ProtoMessage() {}
 
 func (x *PlaintextCaller) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[39]
+	mi := &file_federator_live_v1_live_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2874,7 +3096,7 @@ func (x *PlaintextCaller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaintextCaller.ProtoReflect.Descriptor instead.
 func (*PlaintextCaller) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{39}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PlaintextCaller) GetService() string {
@@ -2910,7 +3132,7 @@ type ClusterCoverage struct {
 
 func (x *ClusterCoverage) Reset() {
 	*x = ClusterCoverage{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[40]
+	mi := &file_federator_live_v1_live_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2922,7 +3144,7 @@ func (x *ClusterCoverage) String() string {
 func (*ClusterCoverage) ProtoMessage() {}
 
 func (x *ClusterCoverage) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[40]
+	mi := &file_federator_live_v1_live_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2935,7 +3157,7 @@ func (x *ClusterCoverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCoverage.ProtoReflect.Descriptor instead.
 func (*ClusterCoverage) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{40}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ClusterCoverage) GetCluster() string {
@@ -2979,7 +3201,7 @@ type ServiceCoverage struct {
 
 func (x *ServiceCoverage) Reset() {
 	*x = ServiceCoverage{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[41]
+	mi := &file_federator_live_v1_live_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2991,7 +3213,7 @@ func (x *ServiceCoverage) String() string {
 func (*ServiceCoverage) ProtoMessage() {}
 
 func (x *ServiceCoverage) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[41]
+	mi := &file_federator_live_v1_live_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3004,7 +3226,7 @@ func (x *ServiceCoverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceCoverage.ProtoReflect.Descriptor instead.
 func (*ServiceCoverage) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{41}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ServiceCoverage) GetService() string {
@@ -3049,7 +3271,7 @@ type NamespaceCoverage struct {
 
 func (x *NamespaceCoverage) Reset() {
 	*x = NamespaceCoverage{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[42]
+	mi := &file_federator_live_v1_live_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3061,7 +3283,7 @@ func (x *NamespaceCoverage) String() string {
 func (*NamespaceCoverage) ProtoMessage() {}
 
 func (x *NamespaceCoverage) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[42]
+	mi := &file_federator_live_v1_live_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3074,7 +3296,7 @@ func (x *NamespaceCoverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespaceCoverage.ProtoReflect.Descriptor instead.
 func (*NamespaceCoverage) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{42}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *NamespaceCoverage) GetNamespace() string {
@@ -3120,7 +3342,7 @@ type PlaintextCall struct {
 
 func (x *PlaintextCall) Reset() {
 	*x = PlaintextCall{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[43]
+	mi := &file_federator_live_v1_live_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3132,7 +3354,7 @@ func (x *PlaintextCall) String() string {
 func (*PlaintextCall) ProtoMessage() {}
 
 func (x *PlaintextCall) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[43]
+	mi := &file_federator_live_v1_live_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3145,7 +3367,7 @@ func (x *PlaintextCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaintextCall.ProtoReflect.Descriptor instead.
 func (*PlaintextCall) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{43}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PlaintextCall) GetService() string {
@@ -3191,7 +3413,7 @@ type ExternalRequest struct {
 
 func (x *ExternalRequest) Reset() {
 	*x = ExternalRequest{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[44]
+	mi := &file_federator_live_v1_live_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3203,7 +3425,7 @@ func (x *ExternalRequest) String() string {
 func (*ExternalRequest) ProtoMessage() {}
 
 func (x *ExternalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[44]
+	mi := &file_federator_live_v1_live_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3216,7 +3438,7 @@ func (x *ExternalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalRequest.ProtoReflect.Descriptor instead.
 func (*ExternalRequest) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{44}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{46}
 }
 
 type ExternalServices struct {
@@ -3230,7 +3452,7 @@ type ExternalServices struct {
 
 func (x *ExternalServices) Reset() {
 	*x = ExternalServices{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[45]
+	mi := &file_federator_live_v1_live_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3464,7 @@ func (x *ExternalServices) String() string {
 func (*ExternalServices) ProtoMessage() {}
 
 func (x *ExternalServices) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[45]
+	mi := &file_federator_live_v1_live_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3477,7 @@ func (x *ExternalServices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalServices.ProtoReflect.Descriptor instead.
 func (*ExternalServices) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{45}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExternalServices) GetServices() []*ExternalService {
@@ -3291,7 +3513,7 @@ type ExternalService struct {
 
 func (x *ExternalService) Reset() {
 	*x = ExternalService{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[46]
+	mi := &file_federator_live_v1_live_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3303,7 +3525,7 @@ func (x *ExternalService) String() string {
 func (*ExternalService) ProtoMessage() {}
 
 func (x *ExternalService) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[46]
+	mi := &file_federator_live_v1_live_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3316,7 +3538,7 @@ func (x *ExternalService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalService.ProtoReflect.Descriptor instead.
 func (*ExternalService) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{46}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ExternalService) GetName() string {
@@ -3369,7 +3591,7 @@ type MaintenanceRequest struct {
 
 func (x *MaintenanceRequest) Reset() {
 	*x = MaintenanceRequest{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[47]
+	mi := &file_federator_live_v1_live_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3603,7 @@ func (x *MaintenanceRequest) String() string {
 func (*MaintenanceRequest) ProtoMessage() {}
 
 func (x *MaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[47]
+	mi := &file_federator_live_v1_live_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3616,7 @@ func (x *MaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*MaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{47}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{49}
 }
 
 type Maintenance struct {
@@ -3408,7 +3630,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[48]
+	mi := &file_federator_live_v1_live_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3420,7 +3642,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[48]
+	mi := &file_federator_live_v1_live_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3433,7 +3655,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{48}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Maintenance) GetEntries() []*MaintenanceEntry {
@@ -3472,7 +3694,7 @@ type MaintenanceEntry struct {
 
 func (x *MaintenanceEntry) Reset() {
 	*x = MaintenanceEntry{}
-	mi := &file_federator_live_v1_live_proto_msgTypes[49]
+	mi := &file_federator_live_v1_live_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +3706,7 @@ func (x *MaintenanceEntry) String() string {
 func (*MaintenanceEntry) ProtoMessage() {}
 
 func (x *MaintenanceEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_live_v1_live_proto_msgTypes[49]
+	mi := &file_federator_live_v1_live_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +3719,7 @@ func (x *MaintenanceEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceEntry.ProtoReflect.Descriptor instead.
 func (*MaintenanceEntry) Descriptor() ([]byte, []int) {
-	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{49}
+	return file_federator_live_v1_live_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MaintenanceEntry) GetName() string {
@@ -3584,7 +3806,7 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12\x18\n" +
-	"\aservice\x18\x05 \x01(\tR\aservice\"\xa9\x02\n" +
+	"\aservice\x18\x05 \x01(\tR\aservice\"\xcc\x02\n" +
 	"\aTraffic\x12.\n" +
 	"\x13requests_per_second\x18\x01 \x01(\x01R\x11requestsPerSecond\x12\x1d\n" +
 	"\n" +
@@ -3596,8 +3818,9 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"\vp99_seconds\x18\x05 \x01(\x01R\n" +
 	"p99Seconds\x124\n" +
 	"\x16connections_per_second\x18\x06 \x01(\x01R\x14connectionsPerSecond\x126\n" +
-	"\x17connection_failure_rate\x18\a \x01(\x01R\x15connectionFailureRate\"\x11\n" +
-	"\x0fOverviewRequest\"\xa6\v\n" +
+	"\x17connection_failure_rate\x18\a \x01(\x01R\x15connectionFailureRate\x12!\n" +
+	"\frefused_rate\x18\b \x01(\x01R\vrefusedRate\"\x11\n" +
+	"\x0fOverviewRequest\"\xfc\v\n" +
 	"\bOverview\x124\n" +
 	"\x06status\x18\x01 \x01(\v2\x1c.federator.v1.StatusResponseR\x06status\x12-\n" +
 	"\x05flows\x18\x02 \x03(\v2\x17.federator.live.v1.FlowR\x05flows\x12*\n" +
@@ -3618,7 +3841,9 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"\x11services_by_level\x18\x0f \x03(\v20.federator.live.v1.Overview.ServicesByLevelEntryR\x0fservicesByLevel\x12e\n" +
 	"\x14problems_by_severity\x18\x10 \x03(\v23.federator.live.v1.Overview.ProblemsBySeverityEntryR\x12problemsBySeverity\x124\n" +
 	"\achecked\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\achecked\x12/\n" +
-	"\x13maintenance_entries\x18\x12 \x01(\rR\x12maintenanceEntries\x1aC\n" +
+	"\x13maintenance_entries\x18\x12 \x01(\rR\x12maintenanceEntries\x121\n" +
+	"\x06urgent\x18\x13 \x03(\v2\x19.federator.live.v1.ReasonR\x06urgent\x12!\n" +
+	"\ftotal_urgent\x18\x14 \x01(\rR\vtotalUrgent\x1aC\n" +
 	"\x15HealthyEndpointsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1aZ\n" +
@@ -3696,7 +3921,7 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"\achanges\x18\t \x03(\v2\x1f.federator.live.v1.HealthChangeR\achanges\x127\n" +
 	"\tdns_names\x18\n" +
 	" \x03(\v2\x1a.federator.live.v1.DNSNameR\bdnsNames\x127\n" +
-	"\x06access\x18\v \x03(\v2\x1f.federator.live.v1.AccessPolicyR\x06access\"\xa4\x01\n" +
+	"\x06access\x18\v \x03(\v2\x1f.federator.live.v1.AccessPolicyR\x06access\"\xb8\x01\n" +
 	"\x04Rule\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x1e\n" +
@@ -3704,7 +3929,8 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"conditions\x18\x03 \x03(\tR\n" +
 	"conditions\x126\n" +
 	"\bbackends\x18\x04 \x03(\v2\x1a.federator.live.v1.BackendR\bbackends\x12\x18\n" +
-	"\aeffects\x18\x05 \x03(\tR\aeffects\"U\n" +
+	"\aeffects\x18\x05 \x03(\tR\aeffects\x12\x12\n" +
+	"\x04name\x18\x06 \x01(\tR\x04name\"U\n" +
 	"\aBackend\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06weight\x18\x02 \x01(\rR\x06weight\x12\x18\n" +
@@ -3763,15 +3989,30 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"\n" +
 	"NodeHealth\x121\n" +
 	"\x06health\x18\x01 \x01(\v2\x19.federator.live.v1.HealthR\x06health\x12\x1a\n" +
-	"\bexported\x18\x02 \x01(\bR\bexported\"\x11\n" +
-	"\x0fProblemsRequest\"\x8f\x01\n" +
+	"\bexported\x18\x02 \x01(\bR\bexported\"+\n" +
+	"\x0fProblemsRequest\x12\x18\n" +
+	"\ahistory\x18\x01 \x01(\bR\ahistory\"\xcc\x01\n" +
 	"\bProblems\x126\n" +
 	"\bproblems\x18\x01 \x03(\v2\x1a.federator.live.v1.ProblemR\bproblems\x12\x18\n" +
 	"\achecked\x18\x02 \x03(\tR\achecked\x121\n" +
-	"\x06health\x18\x03 \x01(\v2\x19.federator.live.v1.HealthR\x06health\"r\n" +
+	"\x06health\x18\x03 \x01(\v2\x19.federator.live.v1.HealthR\x06health\x12;\n" +
+	"\ahistory\x18\x04 \x01(\v2!.federator.live.v1.ProblemHistoryR\ahistory\"b\n" +
+	"\x0eProblemHistory\x126\n" +
+	"\bepisodes\x18\x01 \x03(\v2\x1a.federator.live.v1.EpisodeR\bepisodes\x12\x18\n" +
+	"\aomitted\x18\x02 \x01(\rR\aomitted\"\xed\x01\n" +
+	"\aEpisode\x12\x1a\n" +
+	"\bseverity\x18\x01 \x01(\tR\bseverity\x12\x12\n" +
+	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
+	"\asubject\x18\x03 \x01(\tR\asubject\x12\x14\n" +
+	"\x05found\x18\x04 \x01(\tR\x05found\x12\x18\n" +
+	"\aservice\x18\x05 \x01(\tR\aservice\x122\n" +
+	"\x06opened\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x06opened\x124\n" +
+	"\acleared\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\acleared\"\x93\x01\n" +
 	"\aProblem\x12/\n" +
 	"\aproblem\x18\x01 \x01(\v2\x15.federator.v1.ProblemR\aproblem\x126\n" +
-	"\bcommands\x18\x02 \x03(\v2\x1a.federator.live.v1.CommandR\bcommands\"?\n" +
+	"\bcommands\x18\x02 \x03(\v2\x1a.federator.live.v1.CommandR\bcommands\x12\x1f\n" +
+	"\vhurts_users\x18\x03 \x01(\bR\n" +
+	"hurtsUsers\"?\n" +
 	"\aCommand\x12\x12\n" +
 	"\x04line\x18\x01 \x01(\tR\x04line\x12 \n" +
 	"\vdestructive\x18\x02 \x01(\bR\vdestructive\"$\n" +
@@ -3785,7 +4026,7 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"\bgateways\x18\x01 \x03(\v2\x1a.federator.live.v1.GatewayR\bgateways\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x12A\n" +
 	"\x0eother_problems\x18\x03 \x03(\v2\x1a.federator.live.v1.ProblemR\rotherProblems\x12\x12\n" +
-	"\x04gaps\x18\x04 \x03(\tR\x04gaps\"\xad\x02\n" +
+	"\x04gaps\x18\x04 \x03(\tR\x04gaps\"\xc9\x02\n" +
 	"\aGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x121\n" +
@@ -3793,7 +4034,8 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"\taddresses\x18\x04 \x03(\tR\taddresses\x129\n" +
 	"\tlisteners\x18\x05 \x03(\v2\x1b.federator.live.v1.ListenerR\tlisteners\x120\n" +
 	"\x06envoys\x18\x06 \x03(\v2\x18.federator.live.v1.EnvoyR\x06envoys\x126\n" +
-	"\bproblems\x18\a \x03(\v2\x1a.federator.live.v1.ProblemR\bproblems\"\xde\x01\n" +
+	"\bproblems\x18\a \x03(\v2\x1a.federator.live.v1.ProblemR\bproblems\x12\x1a\n" +
+	"\bidentity\x18\b \x01(\tR\bidentity\"\xde\x01\n" +
 	"\bListener\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x1a\n" +
@@ -3898,7 +4140,7 @@ func file_federator_live_v1_live_proto_rawDescGZIP() []byte {
 	return file_federator_live_v1_live_proto_rawDescData
 }
 
-var file_federator_live_v1_live_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_federator_live_v1_live_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_federator_live_v1_live_proto_goTypes = []any{
 	(*Health)(nil),                // 0: federator.live.v1.Health
 	(*Reason)(nil),                // 1: federator.live.v1.Reason
@@ -3928,140 +4170,147 @@ var file_federator_live_v1_live_proto_goTypes = []any{
 	(*NodeHealth)(nil),            // 25: federator.live.v1.NodeHealth
 	(*ProblemsRequest)(nil),       // 26: federator.live.v1.ProblemsRequest
 	(*Problems)(nil),              // 27: federator.live.v1.Problems
-	(*Problem)(nil),               // 28: federator.live.v1.Problem
-	(*Command)(nil),               // 29: federator.live.v1.Command
-	(*AuditRequest)(nil),          // 30: federator.live.v1.AuditRequest
-	(*Audit)(nil),                 // 31: federator.live.v1.Audit
-	(*IngressRequest)(nil),        // 32: federator.live.v1.IngressRequest
-	(*Ingress)(nil),               // 33: federator.live.v1.Ingress
-	(*Gateway)(nil),               // 34: federator.live.v1.Gateway
-	(*Listener)(nil),              // 35: federator.live.v1.Listener
-	(*Envoy)(nil),                 // 36: federator.live.v1.Envoy
-	(*CoverageRequest)(nil),       // 37: federator.live.v1.CoverageRequest
-	(*Coverage)(nil),              // 38: federator.live.v1.Coverage
-	(*PlaintextCaller)(nil),       // 39: federator.live.v1.PlaintextCaller
-	(*ClusterCoverage)(nil),       // 40: federator.live.v1.ClusterCoverage
-	(*ServiceCoverage)(nil),       // 41: federator.live.v1.ServiceCoverage
-	(*NamespaceCoverage)(nil),     // 42: federator.live.v1.NamespaceCoverage
-	(*PlaintextCall)(nil),         // 43: federator.live.v1.PlaintextCall
-	(*ExternalRequest)(nil),       // 44: federator.live.v1.ExternalRequest
-	(*ExternalServices)(nil),      // 45: federator.live.v1.ExternalServices
-	(*ExternalService)(nil),       // 46: federator.live.v1.ExternalService
-	(*MaintenanceRequest)(nil),    // 47: federator.live.v1.MaintenanceRequest
-	(*Maintenance)(nil),           // 48: federator.live.v1.Maintenance
-	(*MaintenanceEntry)(nil),      // 49: federator.live.v1.MaintenanceEntry
-	nil,                           // 50: federator.live.v1.Overview.HealthyEndpointsEntry
-	nil,                           // 51: federator.live.v1.Overview.RegionHealthEntry
-	nil,                           // 52: federator.live.v1.Overview.ClusterHealthEntry
-	nil,                           // 53: federator.live.v1.Overview.ServicesByLevelEntry
-	nil,                           // 54: federator.live.v1.Overview.ProblemsBySeverityEntry
-	nil,                           // 55: federator.live.v1.Operations.DrillVerdictsEntry
-	nil,                           // 56: federator.live.v1.HealthList.ServicesEntry
-	nil,                           // 57: federator.live.v1.HealthList.ExternalServicesEntry
-	(*pb.StatusResponse)(nil),     // 58: federator.v1.StatusResponse
-	(*timestamppb.Timestamp)(nil), // 59: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 60: google.protobuf.Duration
-	(*pb.ServicePort)(nil),        // 61: federator.v1.ServicePort
-	(*pb.ResolveRequest)(nil),     // 62: federator.v1.ResolveRequest
-	(*pb.EndpointInfo)(nil),       // 63: federator.v1.EndpointInfo
-	(*pb.ResolveResponse)(nil),    // 64: federator.v1.ResolveResponse
-	(*pb.DrillInfo)(nil),          // 65: federator.v1.DrillInfo
-	(*pb.Problem)(nil),            // 66: federator.v1.Problem
-	(*pb.AuditEntry)(nil),         // 67: federator.v1.AuditEntry
+	(*ProblemHistory)(nil),        // 28: federator.live.v1.ProblemHistory
+	(*Episode)(nil),               // 29: federator.live.v1.Episode
+	(*Problem)(nil),               // 30: federator.live.v1.Problem
+	(*Command)(nil),               // 31: federator.live.v1.Command
+	(*AuditRequest)(nil),          // 32: federator.live.v1.AuditRequest
+	(*Audit)(nil),                 // 33: federator.live.v1.Audit
+	(*IngressRequest)(nil),        // 34: federator.live.v1.IngressRequest
+	(*Ingress)(nil),               // 35: federator.live.v1.Ingress
+	(*Gateway)(nil),               // 36: federator.live.v1.Gateway
+	(*Listener)(nil),              // 37: federator.live.v1.Listener
+	(*Envoy)(nil),                 // 38: federator.live.v1.Envoy
+	(*CoverageRequest)(nil),       // 39: federator.live.v1.CoverageRequest
+	(*Coverage)(nil),              // 40: federator.live.v1.Coverage
+	(*PlaintextCaller)(nil),       // 41: federator.live.v1.PlaintextCaller
+	(*ClusterCoverage)(nil),       // 42: federator.live.v1.ClusterCoverage
+	(*ServiceCoverage)(nil),       // 43: federator.live.v1.ServiceCoverage
+	(*NamespaceCoverage)(nil),     // 44: federator.live.v1.NamespaceCoverage
+	(*PlaintextCall)(nil),         // 45: federator.live.v1.PlaintextCall
+	(*ExternalRequest)(nil),       // 46: federator.live.v1.ExternalRequest
+	(*ExternalServices)(nil),      // 47: federator.live.v1.ExternalServices
+	(*ExternalService)(nil),       // 48: federator.live.v1.ExternalService
+	(*MaintenanceRequest)(nil),    // 49: federator.live.v1.MaintenanceRequest
+	(*Maintenance)(nil),           // 50: federator.live.v1.Maintenance
+	(*MaintenanceEntry)(nil),      // 51: federator.live.v1.MaintenanceEntry
+	nil,                           // 52: federator.live.v1.Overview.HealthyEndpointsEntry
+	nil,                           // 53: federator.live.v1.Overview.RegionHealthEntry
+	nil,                           // 54: federator.live.v1.Overview.ClusterHealthEntry
+	nil,                           // 55: federator.live.v1.Overview.ServicesByLevelEntry
+	nil,                           // 56: federator.live.v1.Overview.ProblemsBySeverityEntry
+	nil,                           // 57: federator.live.v1.Operations.DrillVerdictsEntry
+	nil,                           // 58: federator.live.v1.HealthList.ServicesEntry
+	nil,                           // 59: federator.live.v1.HealthList.ExternalServicesEntry
+	(*pb.StatusResponse)(nil),     // 60: federator.v1.StatusResponse
+	(*timestamppb.Timestamp)(nil), // 61: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 62: google.protobuf.Duration
+	(*pb.ServicePort)(nil),        // 63: federator.v1.ServicePort
+	(*pb.ResolveRequest)(nil),     // 64: federator.v1.ResolveRequest
+	(*pb.EndpointInfo)(nil),       // 65: federator.v1.EndpointInfo
+	(*pb.ResolveResponse)(nil),    // 66: federator.v1.ResolveResponse
+	(*pb.DrillInfo)(nil),          // 67: federator.v1.DrillInfo
+	(*pb.Problem)(nil),            // 68: federator.v1.Problem
+	(*pb.AuditEntry)(nil),         // 69: federator.v1.AuditEntry
 }
 var file_federator_live_v1_live_proto_depIdxs = []int32{
 	1,  // 0: federator.live.v1.Health.reasons:type_name -> federator.live.v1.Reason
-	58, // 1: federator.live.v1.Overview.status:type_name -> federator.v1.StatusResponse
+	60, // 1: federator.live.v1.Overview.status:type_name -> federator.v1.StatusResponse
 	5,  // 2: federator.live.v1.Overview.flows:type_name -> federator.live.v1.Flow
 	6,  // 3: federator.live.v1.Overview.links:type_name -> federator.live.v1.Link
-	50, // 4: federator.live.v1.Overview.healthy_endpoints:type_name -> federator.live.v1.Overview.HealthyEndpointsEntry
+	52, // 4: federator.live.v1.Overview.healthy_endpoints:type_name -> federator.live.v1.Overview.HealthyEndpointsEntry
 	7,  // 5: federator.live.v1.Overview.changes:type_name -> federator.live.v1.HealthChange
 	0,  // 6: federator.live.v1.Overview.health:type_name -> federator.live.v1.Health
-	51, // 7: federator.live.v1.Overview.region_health:type_name -> federator.live.v1.Overview.RegionHealthEntry
-	52, // 8: federator.live.v1.Overview.cluster_health:type_name -> federator.live.v1.Overview.ClusterHealthEntry
-	53, // 9: federator.live.v1.Overview.services_by_level:type_name -> federator.live.v1.Overview.ServicesByLevelEntry
-	54, // 10: federator.live.v1.Overview.problems_by_severity:type_name -> federator.live.v1.Overview.ProblemsBySeverityEntry
-	59, // 11: federator.live.v1.Overview.checked:type_name -> google.protobuf.Timestamp
-	60, // 12: federator.live.v1.Link.rtt:type_name -> google.protobuf.Duration
-	59, // 13: federator.live.v1.HealthChange.time:type_name -> google.protobuf.Timestamp
-	10, // 14: federator.live.v1.ServiceList.services:type_name -> federator.live.v1.ServiceRow
-	11, // 15: federator.live.v1.ServiceRow.regions:type_name -> federator.live.v1.RegionCount
-	61, // 16: federator.live.v1.ServiceRow.ports:type_name -> federator.v1.ServicePort
-	0,  // 17: federator.live.v1.ServiceRow.health:type_name -> federator.live.v1.Health
-	2,  // 18: federator.live.v1.ServiceRow.traffic:type_name -> federator.live.v1.Traffic
-	62, // 19: federator.live.v1.ServiceRequest.resolve:type_name -> federator.v1.ResolveRequest
-	10, // 20: federator.live.v1.Service.summary:type_name -> federator.live.v1.ServiceRow
-	63, // 21: federator.live.v1.Service.endpoints:type_name -> federator.v1.EndpointInfo
-	64, // 22: federator.live.v1.Service.resolution:type_name -> federator.v1.ResolveResponse
-	5,  // 23: federator.live.v1.Service.flows:type_name -> federator.live.v1.Flow
-	14, // 24: federator.live.v1.Service.rules:type_name -> federator.live.v1.Rule
-	16, // 25: federator.live.v1.Service.settings:type_name -> federator.live.v1.Setting
-	7,  // 26: federator.live.v1.Service.changes:type_name -> federator.live.v1.HealthChange
-	18, // 27: federator.live.v1.Service.dns_names:type_name -> federator.live.v1.DNSName
-	19, // 28: federator.live.v1.Service.access:type_name -> federator.live.v1.AccessPolicy
-	15, // 29: federator.live.v1.Rule.backends:type_name -> federator.live.v1.Backend
-	17, // 30: federator.live.v1.Setting.fields:type_name -> federator.live.v1.Field
-	20, // 31: federator.live.v1.AccessPolicy.rules:type_name -> federator.live.v1.AccessRule
-	65, // 32: federator.live.v1.Operations.drills:type_name -> federator.v1.DrillInfo
-	55, // 33: federator.live.v1.Operations.drill_verdicts:type_name -> federator.live.v1.Operations.DrillVerdictsEntry
-	56, // 34: federator.live.v1.HealthList.services:type_name -> federator.live.v1.HealthList.ServicesEntry
-	57, // 35: federator.live.v1.HealthList.external_services:type_name -> federator.live.v1.HealthList.ExternalServicesEntry
-	0,  // 36: federator.live.v1.NodeHealth.health:type_name -> federator.live.v1.Health
-	28, // 37: federator.live.v1.Problems.problems:type_name -> federator.live.v1.Problem
-	0,  // 38: federator.live.v1.Problems.health:type_name -> federator.live.v1.Health
-	66, // 39: federator.live.v1.Problem.problem:type_name -> federator.v1.Problem
-	29, // 40: federator.live.v1.Problem.commands:type_name -> federator.live.v1.Command
-	67, // 41: federator.live.v1.Audit.by_people:type_name -> federator.v1.AuditEntry
-	67, // 42: federator.live.v1.Audit.automatic:type_name -> federator.v1.AuditEntry
-	34, // 43: federator.live.v1.Ingress.gateways:type_name -> federator.live.v1.Gateway
-	28, // 44: federator.live.v1.Ingress.other_problems:type_name -> federator.live.v1.Problem
-	0,  // 45: federator.live.v1.Gateway.health:type_name -> federator.live.v1.Health
-	35, // 46: federator.live.v1.Gateway.listeners:type_name -> federator.live.v1.Listener
-	36, // 47: federator.live.v1.Gateway.envoys:type_name -> federator.live.v1.Envoy
-	28, // 48: federator.live.v1.Gateway.problems:type_name -> federator.live.v1.Problem
-	14, // 49: federator.live.v1.Listener.rules:type_name -> federator.live.v1.Rule
-	40, // 50: federator.live.v1.Coverage.clusters:type_name -> federator.live.v1.ClusterCoverage
-	41, // 51: federator.live.v1.Coverage.services:type_name -> federator.live.v1.ServiceCoverage
-	42, // 52: federator.live.v1.Coverage.namespaces:type_name -> federator.live.v1.NamespaceCoverage
-	43, // 53: federator.live.v1.Coverage.plaintext:type_name -> federator.live.v1.PlaintextCall
-	39, // 54: federator.live.v1.Coverage.callers:type_name -> federator.live.v1.PlaintextCaller
-	46, // 55: federator.live.v1.ExternalServices.services:type_name -> federator.live.v1.ExternalService
-	0,  // 56: federator.live.v1.ExternalService.health:type_name -> federator.live.v1.Health
-	2,  // 57: federator.live.v1.ExternalService.traffic:type_name -> federator.live.v1.Traffic
-	49, // 58: federator.live.v1.Maintenance.entries:type_name -> federator.live.v1.MaintenanceEntry
-	59, // 59: federator.live.v1.MaintenanceEntry.since:type_name -> google.protobuf.Timestamp
-	59, // 60: federator.live.v1.MaintenanceEntry.until:type_name -> google.protobuf.Timestamp
-	0,  // 61: federator.live.v1.Overview.RegionHealthEntry.value:type_name -> federator.live.v1.Health
-	0,  // 62: federator.live.v1.Overview.ClusterHealthEntry.value:type_name -> federator.live.v1.Health
-	25, // 63: federator.live.v1.HealthList.ServicesEntry.value:type_name -> federator.live.v1.NodeHealth
-	25, // 64: federator.live.v1.HealthList.ExternalServicesEntry.value:type_name -> federator.live.v1.NodeHealth
-	3,  // 65: federator.live.v1.Live.WatchOverview:input_type -> federator.live.v1.OverviewRequest
-	8,  // 66: federator.live.v1.Live.WatchServices:input_type -> federator.live.v1.ServicesRequest
-	12, // 67: federator.live.v1.Live.WatchService:input_type -> federator.live.v1.ServiceRequest
-	21, // 68: federator.live.v1.Live.WatchOperations:input_type -> federator.live.v1.OperationsRequest
-	23, // 69: federator.live.v1.Live.WatchHealth:input_type -> federator.live.v1.HealthRequest
-	26, // 70: federator.live.v1.Live.WatchProblems:input_type -> federator.live.v1.ProblemsRequest
-	30, // 71: federator.live.v1.Live.WatchAudit:input_type -> federator.live.v1.AuditRequest
-	32, // 72: federator.live.v1.Live.WatchIngress:input_type -> federator.live.v1.IngressRequest
-	37, // 73: federator.live.v1.Live.WatchCoverage:input_type -> federator.live.v1.CoverageRequest
-	44, // 74: federator.live.v1.Live.WatchExternal:input_type -> federator.live.v1.ExternalRequest
-	47, // 75: federator.live.v1.Live.WatchMaintenance:input_type -> federator.live.v1.MaintenanceRequest
-	4,  // 76: federator.live.v1.Live.WatchOverview:output_type -> federator.live.v1.Overview
-	9,  // 77: federator.live.v1.Live.WatchServices:output_type -> federator.live.v1.ServiceList
-	13, // 78: federator.live.v1.Live.WatchService:output_type -> federator.live.v1.Service
-	22, // 79: federator.live.v1.Live.WatchOperations:output_type -> federator.live.v1.Operations
-	24, // 80: federator.live.v1.Live.WatchHealth:output_type -> federator.live.v1.HealthList
-	27, // 81: federator.live.v1.Live.WatchProblems:output_type -> federator.live.v1.Problems
-	31, // 82: federator.live.v1.Live.WatchAudit:output_type -> federator.live.v1.Audit
-	33, // 83: federator.live.v1.Live.WatchIngress:output_type -> federator.live.v1.Ingress
-	38, // 84: federator.live.v1.Live.WatchCoverage:output_type -> federator.live.v1.Coverage
-	45, // 85: federator.live.v1.Live.WatchExternal:output_type -> federator.live.v1.ExternalServices
-	48, // 86: federator.live.v1.Live.WatchMaintenance:output_type -> federator.live.v1.Maintenance
-	76, // [76:87] is the sub-list for method output_type
-	65, // [65:76] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	53, // 7: federator.live.v1.Overview.region_health:type_name -> federator.live.v1.Overview.RegionHealthEntry
+	54, // 8: federator.live.v1.Overview.cluster_health:type_name -> federator.live.v1.Overview.ClusterHealthEntry
+	55, // 9: federator.live.v1.Overview.services_by_level:type_name -> federator.live.v1.Overview.ServicesByLevelEntry
+	56, // 10: federator.live.v1.Overview.problems_by_severity:type_name -> federator.live.v1.Overview.ProblemsBySeverityEntry
+	61, // 11: federator.live.v1.Overview.checked:type_name -> google.protobuf.Timestamp
+	1,  // 12: federator.live.v1.Overview.urgent:type_name -> federator.live.v1.Reason
+	62, // 13: federator.live.v1.Link.rtt:type_name -> google.protobuf.Duration
+	61, // 14: federator.live.v1.HealthChange.time:type_name -> google.protobuf.Timestamp
+	10, // 15: federator.live.v1.ServiceList.services:type_name -> federator.live.v1.ServiceRow
+	11, // 16: federator.live.v1.ServiceRow.regions:type_name -> federator.live.v1.RegionCount
+	63, // 17: federator.live.v1.ServiceRow.ports:type_name -> federator.v1.ServicePort
+	0,  // 18: federator.live.v1.ServiceRow.health:type_name -> federator.live.v1.Health
+	2,  // 19: federator.live.v1.ServiceRow.traffic:type_name -> federator.live.v1.Traffic
+	64, // 20: federator.live.v1.ServiceRequest.resolve:type_name -> federator.v1.ResolveRequest
+	10, // 21: federator.live.v1.Service.summary:type_name -> federator.live.v1.ServiceRow
+	65, // 22: federator.live.v1.Service.endpoints:type_name -> federator.v1.EndpointInfo
+	66, // 23: federator.live.v1.Service.resolution:type_name -> federator.v1.ResolveResponse
+	5,  // 24: federator.live.v1.Service.flows:type_name -> federator.live.v1.Flow
+	14, // 25: federator.live.v1.Service.rules:type_name -> federator.live.v1.Rule
+	16, // 26: federator.live.v1.Service.settings:type_name -> federator.live.v1.Setting
+	7,  // 27: federator.live.v1.Service.changes:type_name -> federator.live.v1.HealthChange
+	18, // 28: federator.live.v1.Service.dns_names:type_name -> federator.live.v1.DNSName
+	19, // 29: federator.live.v1.Service.access:type_name -> federator.live.v1.AccessPolicy
+	15, // 30: federator.live.v1.Rule.backends:type_name -> federator.live.v1.Backend
+	17, // 31: federator.live.v1.Setting.fields:type_name -> federator.live.v1.Field
+	20, // 32: federator.live.v1.AccessPolicy.rules:type_name -> federator.live.v1.AccessRule
+	67, // 33: federator.live.v1.Operations.drills:type_name -> federator.v1.DrillInfo
+	57, // 34: federator.live.v1.Operations.drill_verdicts:type_name -> federator.live.v1.Operations.DrillVerdictsEntry
+	58, // 35: federator.live.v1.HealthList.services:type_name -> federator.live.v1.HealthList.ServicesEntry
+	59, // 36: federator.live.v1.HealthList.external_services:type_name -> federator.live.v1.HealthList.ExternalServicesEntry
+	0,  // 37: federator.live.v1.NodeHealth.health:type_name -> federator.live.v1.Health
+	30, // 38: federator.live.v1.Problems.problems:type_name -> federator.live.v1.Problem
+	0,  // 39: federator.live.v1.Problems.health:type_name -> federator.live.v1.Health
+	28, // 40: federator.live.v1.Problems.history:type_name -> federator.live.v1.ProblemHistory
+	29, // 41: federator.live.v1.ProblemHistory.episodes:type_name -> federator.live.v1.Episode
+	61, // 42: federator.live.v1.Episode.opened:type_name -> google.protobuf.Timestamp
+	61, // 43: federator.live.v1.Episode.cleared:type_name -> google.protobuf.Timestamp
+	68, // 44: federator.live.v1.Problem.problem:type_name -> federator.v1.Problem
+	31, // 45: federator.live.v1.Problem.commands:type_name -> federator.live.v1.Command
+	69, // 46: federator.live.v1.Audit.by_people:type_name -> federator.v1.AuditEntry
+	69, // 47: federator.live.v1.Audit.automatic:type_name -> federator.v1.AuditEntry
+	36, // 48: federator.live.v1.Ingress.gateways:type_name -> federator.live.v1.Gateway
+	30, // 49: federator.live.v1.Ingress.other_problems:type_name -> federator.live.v1.Problem
+	0,  // 50: federator.live.v1.Gateway.health:type_name -> federator.live.v1.Health
+	37, // 51: federator.live.v1.Gateway.listeners:type_name -> federator.live.v1.Listener
+	38, // 52: federator.live.v1.Gateway.envoys:type_name -> federator.live.v1.Envoy
+	30, // 53: federator.live.v1.Gateway.problems:type_name -> federator.live.v1.Problem
+	14, // 54: federator.live.v1.Listener.rules:type_name -> federator.live.v1.Rule
+	42, // 55: federator.live.v1.Coverage.clusters:type_name -> federator.live.v1.ClusterCoverage
+	43, // 56: federator.live.v1.Coverage.services:type_name -> federator.live.v1.ServiceCoverage
+	44, // 57: federator.live.v1.Coverage.namespaces:type_name -> federator.live.v1.NamespaceCoverage
+	45, // 58: federator.live.v1.Coverage.plaintext:type_name -> federator.live.v1.PlaintextCall
+	41, // 59: federator.live.v1.Coverage.callers:type_name -> federator.live.v1.PlaintextCaller
+	48, // 60: federator.live.v1.ExternalServices.services:type_name -> federator.live.v1.ExternalService
+	0,  // 61: federator.live.v1.ExternalService.health:type_name -> federator.live.v1.Health
+	2,  // 62: federator.live.v1.ExternalService.traffic:type_name -> federator.live.v1.Traffic
+	51, // 63: federator.live.v1.Maintenance.entries:type_name -> federator.live.v1.MaintenanceEntry
+	61, // 64: federator.live.v1.MaintenanceEntry.since:type_name -> google.protobuf.Timestamp
+	61, // 65: federator.live.v1.MaintenanceEntry.until:type_name -> google.protobuf.Timestamp
+	0,  // 66: federator.live.v1.Overview.RegionHealthEntry.value:type_name -> federator.live.v1.Health
+	0,  // 67: federator.live.v1.Overview.ClusterHealthEntry.value:type_name -> federator.live.v1.Health
+	25, // 68: federator.live.v1.HealthList.ServicesEntry.value:type_name -> federator.live.v1.NodeHealth
+	25, // 69: federator.live.v1.HealthList.ExternalServicesEntry.value:type_name -> federator.live.v1.NodeHealth
+	3,  // 70: federator.live.v1.Live.WatchOverview:input_type -> federator.live.v1.OverviewRequest
+	8,  // 71: federator.live.v1.Live.WatchServices:input_type -> federator.live.v1.ServicesRequest
+	12, // 72: federator.live.v1.Live.WatchService:input_type -> federator.live.v1.ServiceRequest
+	21, // 73: federator.live.v1.Live.WatchOperations:input_type -> federator.live.v1.OperationsRequest
+	23, // 74: federator.live.v1.Live.WatchHealth:input_type -> federator.live.v1.HealthRequest
+	26, // 75: federator.live.v1.Live.WatchProblems:input_type -> federator.live.v1.ProblemsRequest
+	32, // 76: federator.live.v1.Live.WatchAudit:input_type -> federator.live.v1.AuditRequest
+	34, // 77: federator.live.v1.Live.WatchIngress:input_type -> federator.live.v1.IngressRequest
+	39, // 78: federator.live.v1.Live.WatchCoverage:input_type -> federator.live.v1.CoverageRequest
+	46, // 79: federator.live.v1.Live.WatchExternal:input_type -> federator.live.v1.ExternalRequest
+	49, // 80: federator.live.v1.Live.WatchMaintenance:input_type -> federator.live.v1.MaintenanceRequest
+	4,  // 81: federator.live.v1.Live.WatchOverview:output_type -> federator.live.v1.Overview
+	9,  // 82: federator.live.v1.Live.WatchServices:output_type -> federator.live.v1.ServiceList
+	13, // 83: federator.live.v1.Live.WatchService:output_type -> federator.live.v1.Service
+	22, // 84: federator.live.v1.Live.WatchOperations:output_type -> federator.live.v1.Operations
+	24, // 85: federator.live.v1.Live.WatchHealth:output_type -> federator.live.v1.HealthList
+	27, // 86: federator.live.v1.Live.WatchProblems:output_type -> federator.live.v1.Problems
+	33, // 87: federator.live.v1.Live.WatchAudit:output_type -> federator.live.v1.Audit
+	35, // 88: federator.live.v1.Live.WatchIngress:output_type -> federator.live.v1.Ingress
+	40, // 89: federator.live.v1.Live.WatchCoverage:output_type -> federator.live.v1.Coverage
+	47, // 90: federator.live.v1.Live.WatchExternal:output_type -> federator.live.v1.ExternalServices
+	50, // 91: federator.live.v1.Live.WatchMaintenance:output_type -> federator.live.v1.Maintenance
+	81, // [81:92] is the sub-list for method output_type
+	70, // [70:81] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_federator_live_v1_live_proto_init() }
@@ -4075,7 +4324,7 @@ func file_federator_live_v1_live_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_live_v1_live_proto_rawDesc), len(file_federator_live_v1_live_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   58,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2,7 +2,6 @@ package ingressxds
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"net/http"
 	"slices"
@@ -114,7 +113,7 @@ func (r ruleBuild) extendIdleTimeout(action *routev3.RouteAction) {
 // intermediate returns the rule in the form that the rules of services have.
 func (r ruleBuild) intermediate() *ir.Rule {
 	from := r.from
-	rule := &ir.Rule{Name: fmt.Sprintf("rule %d of %s", from.Index+1, from.Origin), GRPC: r.grpc, Match: from.Match, Policy: r.policy}
+	rule := &ir.Rule{Name: from.Origin.Rule(from.Index), GRPC: r.grpc, Match: from.Match, Policy: r.policy}
 	whole := ir.Branch{Weight: 1, Failure: from.Failure}
 	whole.ChangeHeaders(from.Filters)
 	if from.Failure == "" && from.Filters.Redirect == nil {

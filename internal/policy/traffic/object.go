@@ -80,6 +80,9 @@ func (o Origin) String() string {
 	return name
 }
 
+// Rule names a rule of a route, as in "rule 1 of httproute/shop/checkout". The first rule has the index 0.
+func (o Origin) Rule(index int) string { return fmt.Sprintf("rule %d of %s", index+1, o) }
+
 // Compare orders origins by namespace, name, kind and cluster.
 func (o Origin) Compare(p Origin) int {
 	return cmp.Or(strings.Compare(o.Namespace, p.Namespace), strings.Compare(o.Name, p.Name), cmp.Compare(o.Kind, p.Kind), strings.Compare(o.Cluster, p.Cluster))

@@ -58,6 +58,7 @@ func (s *Server) ingress(ctx context.Context) *livepb.Ingress {
 			Name: g.Name.String(), Cluster: g.Cluster, Addresses: g.Addresses, Listeners: listeners(g, &budget),
 			Envoys: envoys.byAccount[traffic.Name{Namespace: g.Name.Namespace, Name: ingress.Account(g.Name.Name)}],
 		}
+		view.Identity = identity.WorkloadID(s.TrustDomain, g.Name.Namespace, ingress.Account(g.Name.Name)).String()
 		objects := objectsOf(g)
 		isOwn := func(object string) bool {
 			_, found := slices.BinarySearch(objects, object)
@@ -144,6 +145,9 @@ func listeners(g *ingress.Gateway, budget *int) (all []*livepb.Listener) {
 
 func gatewayRule(port uint16, host string, r *ingress.Rule) *livepb.Rule {
 	out := describeRule(r.Origin, port, r.Match, r.Action)
+	if r.Origin.Kind.Is(traffic.CategoryRoute) { // those of TLS and TCP have no requests
+		out.Name = r.Origin.Rule(r.Index)
+	}
 	if host != "" {
 		out.Conditions = slices.Insert(out.Conditions, 0, "host is "+host)
 	}

@@ -23,6 +23,7 @@ func rules(c *traffic.Config) (all []*livepb.Rule) {
 	}
 	for _, r := range first(c.Rules, shownRules) {
 		rule := describeRule(r.Origin, r.Port, r.Match, r.Action)
+		rule.Name = r.Origin.Rule(r.Index)
 		if r.Cluster != "" {
 			rule.Conditions = append(rule.Conditions, "client is in cluster "+r.Cluster)
 		}

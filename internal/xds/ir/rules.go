@@ -120,7 +120,7 @@ func (c *ruleCompiler) active(policy traffic.Effective) traffic.Effective {
 
 func (c *ruleCompiler) compile(from *traffic.Rule) Rule {
 	r := Rule{
-		Name: fmt.Sprintf("rule %d of %s", from.Index+1, from.Origin), GRPC: from.Origin.Kind == traffic.GRPCRoute,
+		Name: from.Origin.Rule(from.Index), GRPC: from.Origin.Kind == traffic.GRPCRoute,
 		Port: from.Port, scope: from.Cluster, Policy: c.active(from.Policy),
 	}
 	c.port, _ = c.first(func(p catalog.Port) bool { return p.Number == from.Port })
