@@ -158,15 +158,15 @@ func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 		}
 	}
 	for _, o := range c.composer.traffic.decoded {
-		if o.Invalid != "" && len(o.Subjects())+len(o.TargetRoutes()) == 0 {
+		if o.Invalid != "" && len(o.Subjects())+len(o.MissingTargets()) == 0 {
 			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: o.Invalid}})
 		}
 		if o.CoversNamespace() && !judged[reference{o.Origin, 0}] {
 			all = append(all, o.EmptyNamespace())
 		}
-		for i := 0; o.Policy != nil && i < len(o.Policy.TargetRefs); i++ {
-			if !judged[reference{o.Origin, i}] {
-				all = append(all, o.MissingRoute(i))
+		for _, missing := range o.MissingTargets() {
+			if !judged[reference{o.Origin, missing.Ref}] {
+				all = append(all, missing)
 			}
 		}
 	}

@@ -24,6 +24,8 @@ type Gateway struct {
 	ClientCertificate *Certificate
 	// Edge is the effect of the edge policies that target the Gateway.
 	Edge edgepolicy.Gateway
+	// AccessLog is nil unless a TelemetryPolicy makes the Gateway log all its requests and connections.
+	AccessLog *traffic.AccessLog
 }
 
 // Account returns the service account of a Gateway's Envoys, in the Gateway's namespace. Only that identity gets

@@ -96,6 +96,9 @@ func policySections(p traffic.Policy) string {
 func telemetryTargets(t traffic.Telemetry) string {
 	var names []string
 	for _, ref := range t.TargetRefs {
+		if traffic.Kind(ref.Kind) == traffic.Gateway {
+			ref.Name = "gateway/" + ref.Name
+		}
 		names = append(names, ref.Name)
 	}
 	return kinds.Commas(names, "all")

@@ -112,7 +112,9 @@ func TelemetryPolicyKind() *kinds.Kind {
 			DottedNames: true,
 			Role:        catalog.RoleOperator,
 			Protocol:    traffic.Protocol,
+			Fields:      kindindex.GatewayTargets,
 			Kubernetes:  kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(traffic.TelemetryPolicy)},
+			Ingress:     kinds.IngressMerges,
 		},
 		Validate: func(_ string, t traffic.Telemetry) []error { return t.Validate() },
 		Columns: []kinds.Column[traffic.Telemetry]{

@@ -149,7 +149,7 @@ func add(batch *Batch, stored catalog.ObjectKey, o *catalog.Object) {
 		policy.Region = o.Version.Region
 		policy.WrittenAt = writtenAt(o)
 		batch.Policies = append(batch.Policies, policy)
-	case kind == traffic.TrafficPolicy:
+	case kind == traffic.TrafficPolicy || kind == traffic.TelemetryPolicy:
 		batch.Policies = append(batch.Policies, decodeTraffic(o))
 	default:
 		if appliedObject := gatewayObject(key, o); appliedObject != nil {

@@ -26,6 +26,7 @@ type frame struct {
 
 	clientCertificate *ingress.Certificate
 	edge              edgepolicy.Gateway
+	accessLog         *traffic.AccessLog
 	// refusal says why the Gateway is not accepted, and unresolved why its client certificate is not used.
 	refusal, unresolved problem
 }
@@ -118,6 +119,9 @@ func (r reader) newFrame(key Key) *frame {
 		}
 	}
 	f.edge = edgepolicy.MergeGateway(r.edgePoliciesOf(key))
+	if policy := r.telemetryOf(key); policy != nil {
+		f.accessLog = policy.Telemetry.AccessLog
+	}
 	return f
 }
 
@@ -231,6 +235,7 @@ func (r reader) assemble(name traffic.Name, f *frame, old *ingress.Gateway) *ing
 		BackendTLS:        r.backendTLS[name],
 		ClientCertificate: reuse(before.ClientCertificate, f.clientCertificate),
 		Edge:              edgepolicy.Gateway{LoadBalancer: f.edge.LoadBalancer, Default: reuse(before.Edge.Default, f.edge.Default)},
+		AccessLog:         f.accessLog,
 	}
 	g.PortNumbers = slices.AppendSeq(g.PortNumbers, maps.Keys(f.ports))
 	slices.Sort(g.PortNumbers)

@@ -102,6 +102,9 @@ func put(s *Source, age int, written string) {
 	case traffic.TrafficPolicy:
 		policy.Policy = new(specOf[traffic.Policy](spec))
 		s.SetPolicy(policy)
+	case traffic.TelemetryPolicy:
+		policy.Telemetry = new(specOf[traffic.Telemetry](spec))
+		s.SetPolicy(policy)
 	default:
 		panic("unknown kind in " + written)
 	}

@@ -23,6 +23,8 @@ const (
 	deployment    traffic.Kind = "Deployment"
 	// operatorPolicy is an operator's TrafficPolicy in the cluster's source. It also applies to the cluster's routes.
 	operatorPolicy traffic.Kind = "OperatorTrafficPolicy"
+	// operatorTelemetry is the same for a TelemetryPolicy, and the cluster's Gateways.
+	operatorTelemetry traffic.Kind = "OperatorTelemetryPolicy"
 )
 
 // object is one version of an input. It is never changed.
@@ -111,6 +113,11 @@ func newPolicy(kind traffic.Kind, policy *traffic.Object) *object {
 			if isRoute(traffic.Kind(ref.Kind)) {
 				o.targets = append(o.targets, keyOf(traffic.Kind(ref.Kind), policy.Namespace, ref.Name))
 			}
+		}
+	}
+	if policy.Telemetry.TargetsGateways() && policy.Invalid == "" {
+		for _, ref := range policy.Telemetry.TargetRefs {
+			o.targets = append(o.targets, keyOf(Gateway, policy.Namespace, ref.Name))
 		}
 	}
 	return o

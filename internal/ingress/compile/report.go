@@ -150,7 +150,7 @@ func (s *Source) Reports(keys ...Key) (all []Report) {
 	return all
 }
 
-// Judges reports whether the reference of a TrafficPolicy names the route of a Gateway.
+// Judges reports whether the reference of a policy names a Gateway or one of its routes.
 func (s *Store) Judges(policy traffic.Origin, ref int) bool {
 	s.lockUpToDate()
 	defer s.mu.Unlock()
@@ -163,11 +163,11 @@ func (s *Store) Judges(policy traffic.Origin, ref int) bool {
 	return false
 }
 
-// targetsOf returns the verdicts on a policy, also those on an operator's policy for the cluster's routes.
+// targetsOf returns the verdicts on a policy, also those on an operator's policy for the cluster's Gateways and routes.
 func (s *Source) targetsOf(key Key) []traffic.Status {
 	targets := valueOr(s.statuses[key], Status{}).Targets
-	if s.sharesWithCluster(key) {
-		return slices.Concat(targets, valueOr(s.store.cluster.statuses[Key{operatorPolicy, key.Name}], Status{}).Targets)
+	if shared, ok := s.inCluster(key); ok {
+		return slices.Concat(targets, valueOr(s.store.cluster.statuses[shared], Status{}).Targets)
 	}
 	return targets
 }
@@ -208,7 +208,7 @@ type reporter struct {
 // report returns at most one report.
 func (r reporter) report(key Key) []Report {
 	o, status := r.objects[key], valueOr(r.statuses[key], Status{})
-	if o == nil || key.Kind == operatorPolicy {
+	if o == nil || key.Kind == operatorPolicy || key.Kind == operatorTelemetry {
 		return nil
 	}
 	report := &Report{Origin: r.origin(key), Spec: o.value}

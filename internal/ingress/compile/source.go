@@ -101,7 +101,7 @@ func (s *Source) put(key Key, next *object) {
 	case EdgePolicy:
 		s.mark(resolveEdgePolicy, key)
 		s.mark(writeStatus, key)
-	case GatewayClass, ListenerSet, BackendTLSPolicy, traffic.TrafficPolicy, operatorPolicy:
+	case GatewayClass, ListenerSet, BackendTLSPolicy, traffic.TrafficPolicy, operatorPolicy, traffic.TelemetryPolicy, operatorTelemetry:
 		s.mark(writeStatus, key)
 	}
 }
@@ -132,7 +132,7 @@ func putValue[T any](s *Source, key Key, value *T) {
 // *ReferenceGrant or *BackendTLSPolicy of sigs.k8s.io/gateway-api/apis/v1, whichever controller it belongs to.
 func (s *Source) Set(object metav1.Object) { s.Apply(Batch{Objects: []metav1.Object{object}}) }
 
-// SetPolicy adds or replaces a TrafficPolicy or an EdgePolicy, which may be invalid.
+// SetPolicy adds or replaces a TrafficPolicy, a TelemetryPolicy or an EdgePolicy, which may be invalid.
 func (s *Source) SetPolicy(policy *traffic.Object) {
 	s.Apply(Batch{Policies: []*traffic.Object{policy}})
 }
@@ -152,8 +152,8 @@ func (s *Source) Apply(b Batch) {
 	s.store.update(func() {
 		for _, key := range b.Delete {
 			s.put(key, nil)
-			if s.sharesWithCluster(key) {
-				s.store.cluster.put(Key{operatorPolicy, key.Name}, nil)
+			if shared, ok := s.inCluster(key); ok {
+				s.store.cluster.put(shared, nil)
 			}
 		}
 		for _, object := range b.Objects {
@@ -163,15 +163,22 @@ func (s *Source) Apply(b Batch) {
 		for _, policy := range b.Policies {
 			o := newPolicy(policy.Kind, policy)
 			s.put(o.key, o)
-			if s.sharesWithCluster(o.key) {
-				s.store.cluster.put(Key{operatorPolicy, o.key.Name}, newPolicy(operatorPolicy, policy))
+			if shared, ok := s.inCluster(o.key); ok {
+				s.store.cluster.put(shared, newPolicy(shared.Kind, policy))
 			}
 		}
 	})
 }
 
-func (s *Source) sharesWithCluster(key Key) bool {
-	return key.Kind == traffic.TrafficPolicy && s.onMachines() && s.store.cluster != nil
+// inCluster returns the key of an operator's policy in the cluster's source, or false if that does not get it.
+func (s *Source) inCluster(key Key) (shared Key, ok bool) {
+	switch key.Kind {
+	case traffic.TrafficPolicy:
+		shared = Key{operatorPolicy, key.Name}
+	case traffic.TelemetryPolicy:
+		shared = Key{operatorTelemetry, key.Name}
+	}
+	return shared, shared.Kind != "" && s.onMachines() && s.store.cluster != nil
 }
 
 // SetNamespace sets the labels of a namespace. nil removes them.

@@ -45,6 +45,8 @@ func (r reader) newStatus(o *object) *Status {
 		s.Ancestors = r.ancestors(o)
 	case kind == EdgePolicy:
 		s.Targets = r.edgeTargets(o.key)
+	case kind == traffic.TelemetryPolicy || kind == operatorTelemetry:
+		s.Targets = r.telemetryTargets(o)
 	default:
 		s.Targets = r.trafficTargets(o)
 	}

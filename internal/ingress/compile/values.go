@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// The kinds that a [Source] reads, beside HTTPRoute, GRPCRoute, ReferenceGrant and TrafficPolicy.
+// The kinds that a [Source] reads, beside HTTPRoute, GRPCRoute, ReferenceGrant, TrafficPolicy and TelemetryPolicy.
 const (
 	GatewayClass     traffic.Kind = "GatewayClass"
 	Gateway                       = traffic.Gateway
@@ -82,7 +82,7 @@ type Status struct {
 	Parents []gateway.RouteParentStatus
 	// Ancestors has the entries of a BackendTLSPolicy for this controller's Gateways.
 	Ancestors []gateway.PolicyAncestorStatus
-	// Targets has the verdicts on the references of an EdgePolicy, and on those of a TrafficPolicy to the routes of Gateways.
+	// Targets has the verdicts on the references of an EdgePolicy, and on those of other policies to Gateways and their routes.
 	Targets []traffic.Status
 }
 

@@ -89,7 +89,7 @@ func (w *StatusWatcher) start() {
 }
 
 func (w *StatusWatcher) addObject(key Key) {
-	if key.Kind != operatorPolicy {
+	if key.Kind != operatorPolicy && key.Kind != operatorTelemetry {
 		w.objects.add(key)
 	}
 }

@@ -28,7 +28,7 @@ func (g *Gateways) Objects() objectapi.Feature {
 }
 
 // TrafficStatuses returns those of the catalog, which knows only the routes of services. It leaves out the references
-// of policies to routes that only Gateways have. g may be nil.
+// of policies to Gateways, and to routes that only Gateways have. g may be nil.
 func (g *Gateways) TrafficStatuses(c *catalog.Catalog) []traffic.Status {
 	return slices.DeleteFunc(c.TrafficStatuses(), func(status traffic.Status) bool {
 		return g != nil && status.Acceptance.Reason == traffic.TargetNotFound && g.Store.Judges(status.Origin, status.Ref)
@@ -91,6 +91,9 @@ func storedForm(report compile.Report) any {
 	case *traffic.Object:
 		if spec.Policy != nil {
 			return spec.Policy
+		}
+		if spec.Telemetry != nil {
+			return spec.Telemetry
 		}
 		return spec.Spec
 	}

@@ -166,6 +166,7 @@ func (b *build) httpManager(port *ingress.Port) *hcmv3.HttpConnectionManager {
 		m.SetCurrentClientCertDetails = &hcmv3.HttpConnectionManager_SetCurrentClientCertDetails{Subject: wrapperspb.Bool(true), Uri: true, Dns: true}
 	}
 	edgefilters.Manager(b.gateway, port, m)
+	b.observer.LogGatewayRequests(m, b.gateway.Name, b.gateway.AccessLog)
 	b.observer.CountRequests(m, envoy.ClusterAsTarget)
 
 	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions, setEarly(tableHeader, portName(port))...)

@@ -71,6 +71,7 @@ func (b *build) addStream(name, statPrefix string, s *ingress.Stream, protocol s
 	if len(weighted.GetClusters()) > 0 {
 		proxy.ClusterSpecifier = &tcpv3.TcpProxy_WeightedClusters{WeightedClusters: weighted}
 	}
+	b.observer.LogGatewayConnections(proxy, b.gateway.Name, b.gateway.AccessLog)
 	b.observer.CountConnections(proxy, envoy.ClusterAsTarget, passesTLS)
 	r := translate.Encode(name, &corev3.TypedExtensionConfig{Name: name, TypedConfig: translate.Pack(proxy)})
 	r.Clusters = sortedSet(p.clusters)

@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/internal/sidecar/localcatalog"
 )
 
-// Policies returns a catalog that also gives the cluster's TrafficPolicies to the compiler, and has its verdicts
-// on those for the routes of Gateways. Package objectsync reads these policies, and writes their status.
+// Policies returns a catalog that also gives the cluster's TrafficPolicies and TelemetryPolicies to the compiler, and has
+// its verdicts on those for Gateways and their routes. Package objectsync reads these policies, and writes their status.
 func (s *Syncer) Policies(local objectsync.Local) objectsync.Local {
 	return &policyTee{Local: local, syncer: s}
 }
@@ -26,7 +26,7 @@ func (t *policyTee) SetObjects(objects localcatalog.Objects) {
 	t.Local.SetObjects(objects)
 	next := map[compile.Key]*traffic.Object{}
 	for _, o := range objects.Traffic {
-		if o.Kind != traffic.TrafficPolicy {
+		if o.Kind != traffic.TrafficPolicy && !o.Telemetry.TargetsGateways() {
 			continue
 		}
 		key := compile.Key{Kind: o.Kind, Name: traffic.Name{Namespace: o.Namespace, Name: o.Name}}
@@ -48,11 +48,11 @@ func (t *policyTee) SetObjects(objects localcatalog.Objects) {
 func (t *policyTee) TrafficStatuses() []traffic.Status {
 	all := slices.Clone(t.Local.TrafficStatuses())
 	for i, local := range all {
-		if local.Origin.Kind != traffic.TrafficPolicy || local.Acceptance.Reason == traffic.Accepted {
+		if !local.Origin.Kind.Is(traffic.CategoryPolicy) || local.Acceptance.Reason == traffic.Accepted {
 			continue
 		}
 		name := traffic.Name{Namespace: local.Origin.Namespace, Name: local.Origin.Name}
-		compiled := t.syncer.source.Status(compile.Key{Kind: traffic.TrafficPolicy, Name: name})
+		compiled := t.syncer.source.Status(compile.Key{Kind: local.Origin.Kind, Name: name})
 		if compiled == nil {
 			continue
 		}

@@ -78,7 +78,7 @@ func TestReleasedKindsKeepTheirProtocol(t *testing.T) {
 	const (
 		copied = "httproute grpcroute referencegrant trafficpolicy telemetrypolicy accesspolicy"
 		fields = `"pathParsing": "x", "fixedOrder": true, "gateways": [{}], "to": [{"kind": "Secret"}], "rateLimits": [{"scope": "Region"}],
-			"jwt": {"providers": [{"requireExpiration": true}]}`
+			"jwt": {"providers": [{"requireExpiration": true}]}, "targetRefs": [{"kind": "Gateway"}]`
 	)
 	plain := map[string]int{}
 	for name := range strings.FieldsSeq(copied) {
@@ -96,7 +96,7 @@ func TestReleasedKindsKeepTheirProtocol(t *testing.T) {
 	}
 	withFields := maps.Clone(plain)
 	maps.Copy(withFields, map[string]int{
-		"accesspolicy": 11, "clusteraccesspolicy": 11, "policy": 16, "edgepolicy": 16,
+		"accesspolicy": 11, "clusteraccesspolicy": 11, "policy": 16, "edgepolicy": 16, "telemetrypolicy": 16, "clustertelemetrypolicy": 16,
 		"httproute": 13, "grpcroute": 13, "referencegrant": 13, "trafficpolicy": 13, "clustertrafficpolicy": 13,
 	})
 	for name, want := range plain {

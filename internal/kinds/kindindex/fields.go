@@ -1,6 +1,7 @@
 package kindindex
 
 import (
+	"bytes"
 	"encoding/json"
 
 	"github.com/federator/federator/internal/policy/access"
@@ -14,6 +15,7 @@ const (
 	pathParsingProtocol  = 11
 	fixedOrderProtocol   = 16
 	tokenOptionsProtocol = 16
+	gatewayLogProtocol   = 16
 )
 
 // maxEarlierNetworks is the longest list of addresses that releases before tokenOptionsProtocol accept.
@@ -45,6 +47,17 @@ func RateLimitScope(_ string, spec []byte) int {
 func FixedOrder(_ string, spec []byte) int {
 	var policy struct{ FixedOrder bool }
 	return requiredIf(json.Unmarshal(spec, &policy) == nil && policy.FixedOrder, fixedOrderProtocol)
+}
+
+// GatewayTargets is the gate of telemetry policies for Gateways. An older replica would reject the policy.
+func GatewayTargets(_ string, spec []byte) int {
+	var stored struct {
+		traffic.Telemetry
+		FromCluster traffic.Telemetry `json:"spec"`
+	}
+	// The search spares most policies the decoding, because the leader asks for every object.
+	decoded := bytes.Contains(spec, []byte(`"Gateway"`)) && json.Unmarshal(spec, &stored) == nil
+	return requiredIf(decoded && (stored.TargetsGateways() || stored.FromCluster.TargetsGateways()), gatewayLogProtocol)
 }
 
 // TokenOptions is the gate of the later fields of edge policies.

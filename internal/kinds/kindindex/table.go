@@ -12,7 +12,7 @@ var Stored = map[string]Entry{
 	"clusterhttproute":       {Kind: "HTTPRoute", Protocol: 9, Fields: GatewayReferences},
 	"clustermtls":            {Kind: "MTLSPolicy", Protocol: 9},
 	"clusterreferencegrant":  {Kind: "ReferenceGrant", Protocol: 9, Fields: GatewayReferences},
-	"clustertelemetrypolicy": {Kind: "TelemetryPolicy", Protocol: 9},
+	"clustertelemetrypolicy": {Kind: "TelemetryPolicy", Protocol: 9, Fields: GatewayTargets},
 	"clustertrafficpolicy":   {Kind: "TrafficPolicy", Protocol: 9, Fields: RateLimitScope},
 	"edgepolicy":             {Kind: "EdgePolicy", Protocol: 13, Fields: TokenOptions, MaxSpec: 1048576, Ingress: true},
 	"egresspolicy":           {Kind: "EgressPolicy", Protocol: 14},
@@ -25,7 +25,7 @@ var Stored = map[string]Entry{
 	"referencegrant":         {Kind: "ReferenceGrant", Protocol: 9, Fields: GatewayReferences, Ingress: true},
 	"rollout":                {Kind: "Rollout", Protocol: 9},
 	"tcproute":               {Kind: "TCPRoute", Protocol: 13, Ingress: true},
-	"telemetrypolicy":        {Kind: "TelemetryPolicy", Protocol: 9},
+	"telemetrypolicy":        {Kind: "TelemetryPolicy", Protocol: 9, Fields: GatewayTargets, Ingress: true},
 	"tlsroute":               {Kind: "TLSRoute", Protocol: 13, Ingress: true},
 	"trafficpolicy":          {Kind: "TrafficPolicy", Protocol: 9, Fields: RateLimitScope, Ingress: true},
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // TelemetryPolicy turns on Envoy's access logs and tracing for services of its namespace, in the
-// whole federation.
+// whole federation, or the access log of ingress gateways.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status

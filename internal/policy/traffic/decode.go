@@ -75,7 +75,9 @@ func (o *Object) Subjects() (names []Name) {
 	}
 	if o.Telemetry != nil {
 		for _, t := range o.Telemetry.TargetRefs {
-			names = append(names, Name{o.Namespace, t.Name})
+			if !t.isGateway() {
+				names = append(names, Name{o.Namespace, t.Name})
+			}
 		}
 	}
 	for _, t := range o.Targets {

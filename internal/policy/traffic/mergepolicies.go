@@ -103,15 +103,28 @@ func (m *merger) judgePolicy(t policyTarget) Condition {
 	return Condition{TargetNotFound, fmt.Sprintf("%s is not in effect", route)}
 }
 
-// MissingRoute returns the status of a policy's reference to a route that does not exist.
-func (o *Object) MissingRoute(ref int) Status {
-	target := o.Policy.TargetRefs[ref]
-	route := Origin{Kind: Kind(target.Kind), Namespace: o.Namespace, Name: target.Name}
-	status := Status{Origin: o.Origin, Ref: ref, Acceptance: Condition{TargetNotFound, fmt.Sprintf("%s does not exist", route)}}
-	if o.Invalid != "" {
-		status.Acceptance = Condition{UnsupportedValue, o.Invalid}
+// MissingTargets returns a status for each reference of a policy that may name something other than a service. It is the
+// right one unless a service or a Gateway has a verdict on that reference.
+func (o *Object) MissingTargets() (all []Status) {
+	add := func(ref int, kind, name string) {
+		target := Origin{Kind: Kind(kind), Namespace: o.Namespace, Name: name}
+		status := Status{Origin: o.Origin, Ref: ref, Acceptance: Condition{TargetNotFound, fmt.Sprintf("%s does not exist", target)}}
+		if o.Invalid != "" {
+			status.Acceptance = Condition{UnsupportedValue, o.Invalid}
+		}
+		all = append(all, status)
 	}
-	return status
+	if o.Policy != nil {
+		for i, target := range o.Policy.TargetRefs {
+			add(i, target.Kind, target.Name)
+		}
+	}
+	if o.Telemetry.TargetsGateways() {
+		for i, target := range o.Telemetry.TargetRefs {
+			add(i, target.Kind, target.Name)
+		}
+	}
+	return all
 }
 
 // sectionOutcomes holds, for each section of each reference, the object that took its place. It

@@ -103,13 +103,16 @@ func (p *Policy) ValidateExpiry(written time.Time) []error {
 	return v
 }
 
-func (v *policyErrors) targets(targets []TargetRef) {
+func (v *policyErrors) targets(targets []TargetRef, gatewayKinds ...Kind) {
 	if len(targets) == 0 || len(targets) > maxPolicyTargets {
 		v.add("targetRefs", "expected 1 to %d targets, found %d", maxPolicyTargets, len(targets))
 		return
 	}
 	const gateway = "gateway.networking.k8s.io"
 	groups := map[string]string{"Service": "core", "ServiceImport": "multicluster.x-k8s.io", string(HTTPRoute): gateway, string(GRPCRoute): gateway}
+	for _, kind := range gatewayKinds {
+		groups[string(kind)] = gateway
+	}
 	for i, t := range targets {
 		at := indexed("targetRefs", i)
 		switch group, known := groups[t.Kind]; {

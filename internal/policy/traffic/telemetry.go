@@ -5,29 +5,31 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 )
 
 // Telemetry is the spec of a TelemetryPolicy, both in files and in Kubernetes. A policy with neither
 // accessLog nor tracing exempts its services from the policy of their namespace.
 type Telemetry struct {
-	// TargetRefs are the services that the policy applies to. Without them it applies to all
-	// services of its namespace.
+	// TargetRefs are the services, or else the Gateways, that the policy applies to. Without them it
+	// applies to all services of its namespace.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	TargetRefs        []ServiceRef `json:"targetRefs,omitzero"`
 	TelemetrySettings `json:",inline"`
 }
 
-// ServiceRef names a service in the policy's namespace.
+// ServiceRef names a service or a Gateway in the policy's namespace.
 type ServiceRef struct {
 	// Group is the API group of the kind. It can be left out.
 	// +kubebuilder:validation:MaxLength=253
 	Group string `json:"group,omitempty"`
-	// Kind is Service or ServiceImport. Both mean the same.
-	// +kubebuilder:validation:Enum=Service;ServiceImport
+	// Kind is Service or ServiceImport, which mean the same, or Gateway. A Gateway logs all its
+	// requests, including those that it answers itself, and has no tracing.
+	// +kubebuilder:validation:Enum=Service;ServiceImport;Gateway
 	Kind string `json:"kind"`
-	// Name is the name of the service, without its namespace.
+	// Name is the name of the service or the Gateway, without its namespace.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name"`
@@ -122,16 +124,24 @@ func (t *Telemetry) Validate() []error {
 	var v policyErrors
 	var targets []TargetRef
 	for i, ref := range t.TargetRefs {
-		if ref.Kind != "Service" && ref.Kind != "ServiceImport" {
-			v.add(indexed("targetRefs", i)+".kind", "expected Service or ServiceImport, found %.100q", ref.Kind)
+		switch at := indexed("targetRefs", i) + ".kind"; {
+		case ref.Kind != "Service" && ref.Kind != "ServiceImport" && !ref.isGateway():
+			v.add(at, "expected Service or ServiceImport, or Gateway, found %.100q", ref.Kind)
+			return v
+		case ref.isGateway() != t.TargetRefs[0].isGateway():
+			v.add(at, "a policy applies either to services or to Gateways; write one policy for each")
 			return v
 		}
 		targets = append(targets, TargetRef{Group: ref.Group, Kind: ref.Kind, Name: ref.Name})
 	}
 	if t.TargetRefs != nil {
-		v.targets(targets)
+		v.targets(targets, Gateway)
 	}
 	if t.Tracing == nil {
+		return v
+	}
+	if t.TargetsGateways() {
+		v.add("tracing", "a Gateway has only an access log; it traces the requests to each backend whose own policy has tracing")
 		return v
 	}
 	if p := t.Tracing.Sampling(); p != 0 && !(p >= 0.01 && p <= 100) {
@@ -147,6 +157,13 @@ func (t *Telemetry) Validate() []error {
 		v.add("tracing.collector.address", "expected HOST:PORT in lower case, for example otel.example.com:4317, found %.100q", c.Address)
 	}
 	return v
+}
+
+func (r ServiceRef) isGateway() bool { return Kind(r.Kind) == Gateway }
+
+// TargetsGateways reports whether the policy names a Gateway. t may be nil.
+func (t *Telemetry) TargetsGateways() bool {
+	return t != nil && slices.ContainsFunc(t.TargetRefs, ServiceRef.isGateway)
 }
 
 func isHostPort(address string) bool {

@@ -27,6 +27,7 @@ func TestOneTelemetryPolicyGovernsAService(t *testing.T) {
 		"an operator before a cluster":     {policies: map[string]string{"shop/b": all, "a/shop/a": named}, want: "b [a:Conflicted b:Accepted]"},
 		"then by name":                     {policies: map[string]string{"shop/a": all, "shop/b": errors}, want: "a [a:Accepted b:Conflicted]"},
 		"copies from two clusters":         {policies: map[string]string{"a/shop/p": all, "b/shop/p": all}, want: "p [p:Accepted p:Accepted]"},
+		"a Gateway of the same name":       {policies: map[string]string{"shop/a": `{"targetRefs":[{"kind":"Gateway","name":"checkout"}]}`}, want: " []"},
 		"another namespace":                {policies: map[string]string{"other/a": all, "other/b": named}, want: " []"},
 		"a cluster without the service":    {policies: map[string]string{"c/shop/a": all, "c/shop/b": named}, want: " [b:NotAllowed]"},
 		"a cluster that may not export it": {mergeWorld{refused: map[Name]bool{parentName: true}}, map[string]string{"a/shop/a": all}, " [a:NotAllowed]"},
@@ -61,6 +62,8 @@ func TestTelemetryValidation(t *testing.T) {
 		`{"tracing":{"collector":{"address":"a:1"},"samplingPercentage":0.001}}`:    "from 0.01 to 100",
 		`{"targetRefs":[{"kind":"HTTPRoute","name":"r"}]}`:                          "expected Service or ServiceImport",
 		`{"targetRefs":[]}`: "expected 1 to 16 targets",
+		`{"targetRefs":[{"kind":"Gateway","name":"g"},{"kind":"Service","name":"s"}]}`:             "either to services or to Gateways",
+		`{"targetRefs":[{"kind":"Gateway","name":"g"}],"tracing":{"collector":{"address":"a:1"}}}`: "a Gateway has only an access log",
 	} {
 		var policy Telemetry
 		if err := json.Unmarshal([]byte(spec), &policy); err != nil {

@@ -46,7 +46,7 @@ func (m *merger) telemetryRefs(o *Object) (refs []int) {
 		return []int{0}
 	}
 	for i, ref := range o.Telemetry.TargetRefs {
-		if ref.Name == m.Name.Name {
+		if ref.Name == m.Name.Name && !ref.isGateway() {
 			refs = append(refs, i)
 		}
 	}

@@ -33,9 +33,9 @@ func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 			empty := traffic.Condition{Reason: traffic.TargetNotFound, Message: "there is no Service in namespace " + o.Namespace}
 			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: empty})
 		}
-		for i := 0; o.Policy != nil && i < len(o.Policy.TargetRefs); i++ {
-			if !judged.has(reference{o.Origin, i}) {
-				all = append(all, o.MissingRoute(i))
+		for _, missing := range o.MissingTargets() {
+			if !judged.has(reference{o.Origin, missing.Ref}) {
+				all = append(all, missing)
 			}
 		}
 	}

@@ -37,7 +37,7 @@ spec:
       openAPIV3Schema:
         description: |-
           TelemetryPolicy turns on Envoy's access logs and tracing for services of its namespace, in the
-          whole federation.
+          whole federation, or the access log of ingress gateways.
         properties:
           apiVersion:
             description: |-
@@ -71,10 +71,11 @@ spec:
                 type: object
               targetRefs:
                 description: |-
-                  TargetRefs are the services that the policy applies to. Without them it applies to all
-                  services of its namespace.
+                  TargetRefs are the services, or else the Gateways, that the policy applies to. Without them it
+                  applies to all services of its namespace.
                 items:
-                  description: ServiceRef names a service in the policy's namespace.
+                  description: ServiceRef names a service or a Gateway in the policy's
+                    namespace.
                   properties:
                     group:
                       description: Group is the API group of the kind. It can be left
@@ -82,14 +83,17 @@ spec:
                       maxLength: 253
                       type: string
                     kind:
-                      description: Kind is Service or ServiceImport. Both mean the
-                        same.
+                      description: |-
+                        Kind is Service or ServiceImport, which mean the same, or Gateway. A Gateway logs all its
+                        requests, including those that it answers itself, and has no tracing.
                       enum:
                       - Service
                       - ServiceImport
+                      - Gateway
                       type: string
                     name:
-                      description: Name is the name of the service, without its namespace.
+                      description: Name is the name of the service or the Gateway,
+                        without its namespace.
                       maxLength: 63
                       minLength: 1
                       type: string
