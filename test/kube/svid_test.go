@@ -314,6 +314,8 @@ func sidecar(t *testing.T, west *site, trust map[string]string) {
 // svidsOf is what a replica counted of the requests of pods.
 func svidsOf(t *testing.T, r *fleet.Replica) string {
 	t.Helper()
+	_, err := metric(r, "federator_kube_svids_total") // a new series is zero in its first scrape
+	must(t, err)
 	client := http.Client{Timeout: soon}
 	answer, err := client.Get("http://" + r.HTTP + "/metrics")
 	must(t, err)
