@@ -234,6 +234,30 @@ groups:
         annotations:
           summary: "The 99th percentile of the latency of {{ $labels.destination_service }} ({{ $labels.destination_kind }}) is above its objective"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
+      - alert: FederatorRequestsHanging
+        expr: >-
+          max by (destination_kind, destination_service) (federator_saturation_hanging_requests) > 0
+        for: 1m
+        labels: {severity: warning, service: "{{ $labels.destination_service }}"}
+        annotations:
+          summary: "The servers of {{ $labels.destination_service }} ({{ $labels.destination_kind }}) have stopped answering"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestshanging
+      - alert: FederatorCircuitBreakerSaturated
+        expr: >-
+          max by (destination_kind, destination_service) (federator_saturation_breaker_ratio) >= 0.8
+        for: 5m
+        labels: {severity: warning, service: "{{ $labels.destination_service }}"}
+        annotations:
+          summary: "A client of {{ $labels.destination_service }} ({{ $labels.destination_kind }}) uses 80 % or more of its circuit breaker"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcircuitbreakersaturated
+      - alert: FederatorCircuitBreakerOverflowing
+        expr: >-
+          sum by (destination_kind, destination_service) (increase(federator_saturation_overflows_total[5m])) >= 3
+        for: 1m
+        labels: {severity: warning, service: "{{ $labels.destination_service }}"}
+        annotations:
+          summary: "The circuit breaker of {{ $labels.destination_service }} ({{ $labels.destination_kind }}) refuses requests"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcircuitbreakeroverflowing
       - alert: FederatorRolloutStuck
         expr: >-
           max by (replica_region, destination_service) (federator_rollout_holding{reason!~"interval|other-regions|paused"}

@@ -373,3 +373,44 @@ tests:
             exp_annotations:
               summary: The 99th percentile of the latency of shop/search (federated) is above its objective
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
+  - interval: 1m
+    input_series:
+      - {series: 'federator_saturation_hanging_requests{job="f",instance="a",destination_kind="federated",destination_service="shop/cart"}', values: _x20 100+0x10 stale}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorRequestsHanging}
+      - eval_time: 30m
+        alertname: FederatorRequestsHanging
+        exp_alerts:
+          - exp_labels: {severity: warning, service: shop/cart, destination_kind: federated, destination_service: shop/cart}
+            exp_annotations:
+              summary: The servers of shop/cart (federated) have stopped answering
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestshanging
+      - {eval_time: 40m, alertname: FederatorRequestsHanging}
+  - interval: 1m
+    input_series:
+      - {series: 'federator_saturation_breaker_ratio{job="f",instance="a",destination_kind="federated",destination_service="shop/cart"}', values: 0.5+0x15 1 1 0.5 0.5 0.8+0x10 0.1+0x10}
+      - {series: 'federator_saturation_breaker_ratio{job="f",instance="a",destination_kind="federated",destination_service="shop/till"}', values: 0.7+0x40}
+      - {series: 'federator_saturation_breaker_ratio{job="f",instance="b",destination_kind="federated",destination_service="shop/till"}', values: 0.7+0x40}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorCircuitBreakerSaturated}
+      - eval_time: 30m
+        alertname: FederatorCircuitBreakerSaturated
+        exp_alerts:
+          - exp_labels: {severity: warning, service: shop/cart, destination_kind: federated, destination_service: shop/cart}
+            exp_annotations:
+              summary: A client of shop/cart (federated) uses 80 % or more of its circuit breaker
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcircuitbreakersaturated
+      - {eval_time: 40m, alertname: FederatorCircuitBreakerSaturated}
+  - interval: 1m
+    input_series:
+      - {series: 'federator_saturation_overflows_total{job="f",instance="a",destination_kind="federated",destination_service="shop/cart"}', values: 0+0x15 1+0x3 10+10x10 110+0x10}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorCircuitBreakerOverflowing}
+      - eval_time: 30m
+        alertname: FederatorCircuitBreakerOverflowing
+        exp_alerts:
+          - exp_labels: {severity: warning, service: shop/cart, destination_kind: federated, destination_service: shop/cart}
+            exp_annotations:
+              summary: The circuit breaker of shop/cart (federated) refuses requests
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcircuitbreakeroverflowing
+      - {eval_time: 40m, alertname: FederatorCircuitBreakerOverflowing}

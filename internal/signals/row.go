@@ -144,6 +144,7 @@ type Report struct {
 	Caller       string
 	ClientRegion string
 	Rows         []Row
+	Saturation   []SaturationRow
 	// Routes count some of the same requests again, by the rule of their route.
 	Routes []Row
 	// Ignored counts the entries with an unknown destination or an impossible value.

@@ -127,6 +127,7 @@ func (c *client) readNode(node *corev3.Node) error {
 	c.node, c.userAgent = brief.Clip(node.GetId(), 128, ""), brief.Clip(strings.TrimSpace(node.GetUserAgentName()+" "+version), 80, "")
 	c.declaredLocality = catalog.Locality{Region: brief.Clip(node.GetLocality().GetRegion(), 64, ""), Zone: brief.Clip(node.GetLocality().GetZone(), 64, "")}
 	c.Signals = node.GetMetadata().GetFields()[ir.SignalsMetadataKey].GetBoolValue()
+	c.Saturation = ir.BootstrapVersionOf(node) >= ir.SaturationBootstrap
 	role, translator, err := c.chooseRole(node)
 	if err != nil {
 		return err

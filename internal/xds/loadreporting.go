@@ -54,6 +54,7 @@ func (s loadReporting) StreamLoadStats(stream lrsv3.LoadReportingService_StreamL
 		Sidecar:    c.traits.OnDemand,
 		Ingress:    isIngress,
 		Signals:    c.Signals,
+		Saturation: c.Saturation,
 		Region:     c.currentRegion,
 	}, &s.readers)
 }

@@ -1,6 +1,7 @@
 package ingressxds
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"strings"
@@ -115,6 +116,9 @@ func (b *build) copyOf(to *backend, source, protocol, variant string, policy tra
 	if strings.HasSuffix(variant, cachedSuffix) {
 		addCachedScript(c)
 	}
+	if protocol == http1 || protocol == http2 {
+		b.observer.GaugeBreaker(c, spec.Settings.CircuitBreaker)
+	}
 	r := encodeCluster(c)
 	r.Servers = o.SidecarServers(to.port)
 	r.MTLS = len(r.Servers) > 0
@@ -124,7 +128,7 @@ func (b *build) copyOf(to *backend, source, protocol, variant string, policy tra
 
 // encodeCluster names the statistics without dots. Envoy would make the rest of the name a part of each metric's name.
 func encodeCluster(c *clusterv3.Cluster) *translate.Resource {
-	c.AltStatName = strings.ReplaceAll(c.GetName(), ".", "_")
+	c.AltStatName = strings.ReplaceAll(cmp.Or(c.GetAltStatName(), c.GetName()), ".", "_")
 	return translate.Encode(c.GetName(), c)
 }
 

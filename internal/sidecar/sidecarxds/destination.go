@@ -90,8 +90,8 @@ func (d destination) resolve(v *ir.View, m *translate.Memo) (sidecar.Destination
 // destinationClustersBuilder builds the cluster of an address, and the clusters that it leads to.
 type destinationClustersBuilder struct {
 	destination
-	zone, secrets string
-	signals       bool
+	zone, secrets       string
+	signals, saturation bool
 }
 
 func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
@@ -112,7 +112,9 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	for _, name := range slices.Sorted(maps.Keys(s.Clusters)) {
 		if spec := s.Clusters[name]; spec.Port == port && spec.Clients&traffic.Envoy != 0 {
 			c := withSmallBuffers(envoy.SidecarCluster(&s.Config, name, spec, b.secrets))
-			if b.signals && !s.CarriesHTTP(port) {
+			if s.CarriesHTTP(port) {
+				envoy.Observer{Saturation: b.saturation}.GaugeBreaker(c, spec.Settings.CircuitBreaker)
+			} else if b.signals {
 				c.AltStatName = name + ir.TCPStatisticsSuffix
 			}
 			r := translate.Encode(name, c)

@@ -83,6 +83,7 @@ func (x externals) serviceClusters(t target) (all []*translate.Resource) {
 		if t.port.Protocol == external.HTTP {
 			c.TypedExtensionProtocolOptions = envoy.ExternalHTTPOptions()
 			policy.OutlierDetection = t.OutlierDetection
+			x.observer.GaugeBreaker(c, t.CircuitBreaker)
 		}
 		if policy.OutlierDetection != nil { // the cluster has one host, so its ejection fails all requests
 			never := wrapperspb.UInt32(0)

@@ -119,7 +119,9 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 			server: server, caller: caller, families: t.families, ports: t.ports, secrets: t.secrets, buffers: t.buffers,
 		})
 	case k == translate.CDS && ir.IsDestination(name):
-		return translate.Shared(destinationClustersBuilder{destination: dialed, zone: c.Zone, secrets: t.secrets, signals: c.Signals})
+		return translate.Shared(destinationClustersBuilder{
+			destination: dialed, zone: c.Zone, secrets: t.secrets, signals: c.Signals, saturation: c.Saturation,
+		})
 	case k == translate.LDS && ir.IsDestination(name):
 		return translate.Shared(destinationListenerBuilder{destination: dialed, observer: observer, buffers: t.buffers})
 	case k == translate.RDS && ir.IsDestination(name):

@@ -93,7 +93,7 @@ func BenchmarkGoldenSignals(b *testing.B) {
 			request.GoldenAfter, more = response.GetGolden().GetCursor(), response.GetGolden().GetMore()
 		}
 	})
-	run("summarize", goldenSummaryReuse, func() { s.summarizeGolden() })
+	run("summarize", goldenSummaryReuse, func() { s.summarizeGolden(allServices, SummaryWindow) })
 	run("compact", sweepEvery, func() {
 		s.golden.swept = 0
 		s.golden.sweep(s.second(time.Now()))

@@ -20,6 +20,11 @@ type selection struct {
 	plaintext bool
 	// loadOnly selects all load reports, and no golden signals. Only load reports know the zone of an endpoint.
 	loadOnly bool
+	// others is what the other regions contribute. If it is nil, that is their summaries.
+	others *otherRegions
+	// saturation selects that too, and ownSaturation is true if all replicas of this region have it. byEndpoint is true
+	// if traffic is told apart by its endpoints, which retries, ejections and circuit breakers do not have.
+	saturation, ownSaturation, byEndpoint bool
 }
 
 func (s selection) acceptsGolden(k *signals.Key) bool {
@@ -51,11 +56,17 @@ func groupRates[G comparable](s *Store, selected selection, window time.Duration
 }
 
 // collect adds the selected traffic of all regions to the rates that into returns for its key. This
-// region contributes the window, and the others their summaries.
+// region contributes the window.
 func (s *Store) collect(selected selection, window time.Duration, into func(Key) *Rates) {
+	if selected.others == nil {
+		selected.others = s.summarized()
+	}
+	if selected.saturation {
+		s.collectSaturation(selected, window, into)
+	}
 	s.collectLoad(selected, window, into)
-	window = (window + goldenInterval - 1).Truncate(goldenInterval)
-	from, to, begin, end := s.period(s.settled(selected.service, window))
+	own := selected.notingClients(into, selected.ownSaturation)
+	from, to, begin, end := s.period(s.settled(selected.service, goldenWindow(window)))
 	var counts signals.Counts
 	s.golden.each(selected.service, func(k goldenKey, one *series) {
 		if one.last() < from || !selected.acceptsGolden(&k.Key) {
@@ -64,11 +75,11 @@ func (s *Store) collect(selected selection, window time.Duration, into func(Key)
 		counts.Reset()
 		one.sumInto(&counts, one.steadyStart(from, to), to)
 		if !counts.IsZero() {
-			into(loadKeyOf(k.Key)).addGolden(&k.Key, &counts, end.Sub(begin))
+			own(loadKeyOf(k.Key)).addGolden(&k.Key, &counts, end.Sub(begin))
 		}
 	})
-	for _, summary := range s.golden.otherRegions() {
-		summary.collect(selected, into)
+	for _, summary := range selected.others.golden {
+		summary.collect(selected, selected.notingClients(into, summary.saturation != nil))
 	}
 }
 
@@ -76,16 +87,18 @@ func (s *Store) collectLoad(selected selection, window time.Duration, into func(
 	if selected.plaintext {
 		return
 	}
-	add := func(k Key, c Counts, period time.Duration) {
+	add := func(into func(Key) *Rates, k Key, c Counts, period time.Duration) {
 		if c = selected.counted(c); (c.Requests > 0 || c.Timed > 0) && selected.accept(k) {
 			into(k).addLoad(k.Kind, c, period)
 		}
 	}
 	from, to, begin, end := s.period(s.settled(selected.service, window))
-	s.loads.each(selected.service, func(k Key, one *series) { add(k, one.sum(from, to), end.Sub(begin)) })
-	for _, summary := range s.Summaries() {
+	own := selected.notingClients(into, selected.ownSaturation)
+	s.loads.each(selected.service, func(k Key, one *series) { add(own, k, one.sum(from, to), end.Sub(begin)) })
+	for _, summary := range selected.others.loads {
+		remote := selected.notingClients(into, selected.others.hasSaturation(summary.Region))
 		for _, row := range summary.Rows {
-			add(row.Key, row.Total, summary.Window)
+			add(remote, row.Key, row.Total, summary.Window)
 		}
 	}
 }

@@ -29,14 +29,18 @@ func empty(reason, format string, args ...any) *loadpb.Empty {
 }
 
 // explainEmpty says why a request has no rows.
-func (x *Exchange) explainEmpty(r *loadpb.TopRequest, selected selection, window time.Duration) *loadpb.Empty {
+func (x *Exchange) explainEmpty(r *loadpb.TopRequest, selected selection, window time.Duration, answer *loadpb.TopResponse) *loadpb.Empty {
 	filter := r.GetFilter()
 	service := selected.service
+	covered := shortDuration(min(window, answer.GetPeriods()[0].GetCovered().AsDuration()))
 	byZone := selected.loadOnly
 	selected.loadOnly = true
 	if len(groupRates(x.Store, selected, window, func(Key) bool { return true })) > 0 {
 		return empty("no-signals", "Envoys have reported matching tries, but no golden signals for them. "+
 			"Signals arrive every 5 seconds, and count a request only where its last try went. Pass --by zone to see every try.")
+	}
+	if answer.GetTotal().GetSaturation().GetOpenRequests() > 0 {
+		return empty("only-open-requests", "Requests are open, but none has ended in the last %s. Pass --saturation to see them.", covered)
 	}
 	if service != allServices && len(x.keysOf(&loadpb.Key{Service: filter.GetService()}, window)) == 0 {
 		if parents := x.parentsOf(service, window); len(parents) > 0 {
@@ -80,7 +84,7 @@ func (x *Exchange) explainEmpty(r *loadpb.TopRequest, selected selection, window
 			to, reason, brief.List(slices.Compact(slices.Sorted(slices.Values(regions))), 5))
 	}
 	return empty("no-traffic", "No traffic%.200s was reported in the last %s. "+
-		"Only gRPC and Envoy clients report; see \"federator xds clients\".", to, shortDuration(window))
+		"Only gRPC and Envoy clients report; see \"federator xds clients\".", to, covered)
 }
 
 // shortDuration returns 5m for five minutes, and 1h for an hour.

@@ -61,12 +61,14 @@ type Exchange struct {
 	Config
 	loadpb.UnimplementedLoadServer
 	loadpb.UnimplementedLoadExchangeServer
-	journal       *journal[Key, Counts]
-	goldenJournal *journal[goldenKey, packed]
-	journaled     *arrivals // of both journals
-	metrics       *metrics
-	goldenMetrics *goldenMetrics
-	stopped       chan struct{} // closed when Run ends
+	journal           *journal[Key, Counts]
+	goldenJournal     *journal[goldenKey, packed]
+	saturationJournal *journal[Key, packed]
+	journaled         *arrivals // of all journals
+	metrics           *metrics
+	goldenMetrics     *goldenMetrics
+	saturationMetrics *saturationMetrics
+	stopped           chan struct{} // closed when Run ends
 
 	summary cached[*loadpb.SummaryResponse]
 
@@ -74,6 +76,10 @@ type Exchange struct {
 	gaps map[source]string
 	// withoutGolden has the sources that answer, but run a release without golden signals.
 	withoutGolden map[source]bool
+	// withoutSaturation is the same for the replicas of this region and saturation.
+	withoutSaturation map[source]bool
+	// connected has the client with which each source is being polled.
+	connected map[source]loadpb.LoadExchangeClient
 }
 
 // source is a replica of this region, or another region if the replica is empty.
@@ -83,15 +89,19 @@ type source struct{ region, replica string }
 func NewExchange(c Config) *Exchange {
 	journaled := &arrivals{}
 	return &Exchange{
-		Config:        c,
-		journal:       newLoadJournal(journaled),
-		goldenJournal: newGoldenJournal(journaled),
-		journaled:     journaled,
-		metrics:       newMetrics(c.Metrics, c.Store),
-		goldenMetrics: newGoldenMetrics(c.Metrics, c.Store),
-		stopped:       make(chan struct{}),
-		gaps:          map[source]string{},
-		withoutGolden: map[source]bool{},
+		Config:            c,
+		journal:           newLoadJournal(journaled),
+		goldenJournal:     newGoldenJournal(journaled),
+		saturationJournal: newSaturationJournal(journaled),
+		journaled:         journaled,
+		metrics:           newMetrics(c.Metrics, c.Store),
+		goldenMetrics:     newGoldenMetrics(c.Metrics, c.Store),
+		saturationMetrics: newSaturationMetrics(c.Metrics, c.Store),
+		stopped:           make(chan struct{}),
+		gaps:              map[source]string{},
+		withoutGolden:     map[source]bool{},
+		withoutSaturation: map[source]bool{},
+		connected:         map[source]loadpb.LoadExchangeClient{},
 	}
 }
 
@@ -112,6 +122,8 @@ func (x *Exchange) ReceiveGolden(report signals.Report) {
 	x.Store.admitGolden(now, entries)
 	x.goldenJournal.add(now, entries)
 	x.goldenMetrics.count(now, report.Caller, rows, report.Ignored+len(report.Rows)-len(rows))
+	x.ReceiveSaturation(report.Caller, report.ClientRegion, false, report.Saturation)
+	x.receiveOverflows(rows)
 }
 
 // Reports implements [loadpb.LoadExchangeServer].
@@ -134,15 +146,22 @@ func (x *Exchange) unread(r *loadpb.ReportsRequest) *loadpb.ReportsResponse {
 		batches, cursor, more := x.goldenJournal.after(r.GetGoldenAfter(), now)
 		out.Golden = &loadpb.GoldenReports{Batches: encodeGoldenBatches(batches, now), Cursor: cursor, More: more}
 	}
+	if r.GetSaturationAfter() != nil {
+		batches, cursor, more := x.saturationJournal.after(r.GetSaturationAfter(), now)
+		out.Saturation = &loadpb.GoldenReports{Batches: encodeSaturationBatches(batches, now), Cursor: cursor, More: more}
+	}
 	return out
 }
 
 func hasBatches(r *loadpb.ReportsResponse) bool {
-	return len(r.GetBatches())+len(r.GetGolden().GetBatches()) > 0
+	return len(r.GetBatches())+len(r.GetGolden().GetBatches())+len(r.GetSaturation().GetBatches()) > 0
 }
 
 // Summary implements [loadpb.LoadExchangeServer].
 func (x *Exchange) Summary(ctx context.Context, r *loadpb.SummaryRequest) (*loadpb.SummaryResponse, error) {
+	if r.GetWindow() != nil {
+		return x.Store.summaryOfWindow(r)
+	}
 	withGolden := r != nil && r.GoldenVersion != nil
 	if mayHold(ctx) {
 		arrived := x.Store.arrivals.next()
@@ -186,7 +205,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 			}
 			ask := x.summaryOf(from.region)
 			if from.replica != "" {
-				copiers[from] = cmp.Or(copiers[from], &copier{exchange: x, from: from, goldenCursor: &loadpb.Cursor{}})
+				copiers[from] = cmp.Or(copiers[from], &copier{exchange: x, from: from, goldenCursor: &loadpb.Cursor{}, saturationCursor: &loadpb.Cursor{}})
 				ask = copiers[from].copy
 			}
 			polling, stop := context.WithCancel(ctx)
@@ -217,6 +236,7 @@ type askFunc func(context.Context, loadpb.LoadExchangeClient) (pause time.Durati
 func (x *Exchange) poll(ctx context.Context, from source, ask askFunc) {
 	defer x.noteGap(from, nil)
 	defer x.noteGolden(from, true)
+	defer x.noteSaturation(from, true)
 	for turn, failures := rand.IntN(1<<16), 0; ctx.Err() == nil; turn++ {
 		replicas := x.Members.Of(from.region)
 		if from.replica != "" {
@@ -245,9 +265,11 @@ func (x *Exchange) askUntilFailure(ctx context.Context, replica catalog.Replica,
 		return err
 	}
 	defer closer.Close()
+	client := loadpb.NewLoadExchangeClient(conn)
+	defer x.lend(from, client)()
 	for timeout := requestTimeout; ; {
 		one, cancel := context.WithTimeout(ctx, timeout)
-		pause, idle, err := ask(one, loadpb.NewLoadExchangeClient(conn))
+		pause, idle, err := ask(one, client)
 		cancel()
 		if err != nil {
 			return err
@@ -267,16 +289,17 @@ type copier struct {
 	exchange *Exchange
 	from     source
 
-	mu           sync.Mutex
-	cursor       *loadpb.Cursor
-	goldenCursor *loadpb.Cursor
-	lastReport   time.Time
+	mu               sync.Mutex
+	cursor           *loadpb.Cursor
+	goldenCursor     *loadpb.Cursor
+	saturationCursor *loadpb.Cursor
+	lastReport       time.Time
 }
 
 func (c *copier) copy(ctx context.Context, client loadpb.LoadExchangeClient) (time.Duration, bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r, err := client.Reports(ctx, &loadpb.ReportsRequest{After: c.cursor, GoldenAfter: c.goldenCursor})
+	r, err := client.Reports(ctx, &loadpb.ReportsRequest{After: c.cursor, GoldenAfter: c.goldenCursor, SaturationAfter: c.saturationCursor})
 	if err != nil {
 		return 0, false, err
 	}
@@ -287,12 +310,15 @@ func (c *copier) copy(ctx context.Context, client loadpb.LoadExchangeClient) (ti
 	c.cursor = r.GetCursor()
 	c.goldenCursor = cmp.Or(r.GetGolden().GetCursor(), &loadpb.Cursor{})
 	c.exchange.noteGolden(c.from, r.GetGolden() != nil)
+	c.saturationCursor = cmp.Or(r.GetSaturation().GetCursor(), &loadpb.Cursor{})
+	c.exchange.noteSaturation(c.from, r.GetSaturation() != nil)
 	if hasBatches(r) {
 		c.lastReport = time.Now()
 		store.addBatches(r.GetBatches(), c.lastReport)
 		store.addGoldenBatches(r.GetGolden().GetBatches(), c.lastReport)
+		store.addSaturationBatches(r.GetSaturation().GetBatches(), c.lastReport)
 	}
-	if r.GetMore() || r.GetGolden().GetMore() {
+	if r.GetMore() || r.GetGolden().GetMore() || r.GetSaturation().GetMore() {
 		return time.Millisecond, false, nil
 	}
 	return reportsEvery, time.Since(c.lastReport) > journalFor, nil

@@ -12,7 +12,8 @@ import (
 // Feature returns what a replica runs and serves for load reports.
 func (x *Exchange) Feature() feature.Feature {
 	return feature.Feature{
-		Run: []func(context.Context) error{x.Run},
+		Run:      []func(context.Context) error{x.Run},
+		Snapshot: func() feature.Snapshot { return SaturationSnapshot{Strains: x.Store.Strains} },
 		Register: func(s grpc.ServiceRegistrar) {
 			loadpb.RegisterLoadServer(s, x)
 			loadpb.RegisterLoadExchangeServer(s, x)

@@ -430,7 +430,7 @@ func FuzzGoldenSignalsOfOtherReplicas(f *testing.F) {
 			s.addGoldenBatches(reports.GetBatches(), time.Now())
 			time.Sleep(2 * time.Second)
 			s.golden.setSummary("east", summary)
-			s.golden.setSummary("south", s.summarizeGolden())
+			s.golden.setSummary("south", s.summarizeGolden(allServices, SummaryWindow))
 			for d, r := range s.Totals() {
 				if d.Service.Validate() != nil || !within(r.ErrorRate(), 1.001) || !within(r.FailureRate(), 1.001) || math.IsInf(r.Requests, 0) {
 					t.Fatalf("found the impossible total %v for %v", r.Encode(), d)

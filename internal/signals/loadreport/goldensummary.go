@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/signals"
 )
@@ -29,18 +30,20 @@ type goldenSummary struct {
 	window  time.Duration
 	rows    []entry[signals.Key, packed]
 	dropped uint64
+	// saturation is nil if the region runs a release without it.
+	saturation []entry[Key, packed]
 }
 
 // summarizeGolden returns the summary of this region. If it is too long, it keeps the rows with the
 // most callers, and counts the others as dropped.
-func (s *Store) summarizeGolden() *loadpb.GoldenSummary {
+func (s *Store) summarizeGolden(service catalog.ServiceName, window time.Duration) *loadpb.GoldenSummary {
 	type sum struct {
 		signals.Row
 		callers int
 	}
-	from, to, begin, end := s.period(s.settled(allServices, SummaryWindow))
+	from, to, begin, end := s.period(s.settled(service, window))
 	sums := map[signals.Key]*sum{}
-	s.golden.each(allServices, func(k goldenKey, one *series) {
+	s.golden.each(service, func(k goldenKey, one *series) {
 		if one.last() < from {
 			return
 		}
@@ -60,6 +63,7 @@ func (s *Store) summarizeGolden() *loadpb.GoldenSummary {
 		return cmp.Or(cmp.Compare(volume(&b.Counts), volume(&a.Counts)), a.Service.Compare(b.Service))
 	}
 	out := &loadpb.GoldenSummary{Version: s.golden.run + uint64(to), Window: durationpb.New(end.Sub(begin)), Dropped: s.lost.sum(from, to)}
+	out.Saturation = s.summarizeSaturation(service, from, to)
 	bytes := 0
 	for _, all := range slices.SortedFunc(maps.Values(sums), mostCallers) {
 		switch {
@@ -76,10 +80,11 @@ func (s *Store) summarizeGolden() *loadpb.GoldenSummary {
 
 // goldenSummarySince answers another region that has a version of the summary.
 func (s *Store) goldenSummarySince(version uint64) *loadpb.GoldenSummary {
-	own := s.golden.own.get(goldenSummaryReuse, s.summarizeGolden)
+	own := s.golden.own.get(goldenSummaryReuse, func() *loadpb.GoldenSummary { return s.summarizeGolden(allServices, SummaryWindow) })
 	out := &loadpb.GoldenSummary{Version: own.GetVersion(), Idle: s.golden.idle()}
 	if version != own.GetVersion() {
 		out.Window, out.Rows, out.Dropped = own.GetWindow(), own.GetRows(), own.GetDropped()
+		out.Saturation = own.GetSaturation()
 	}
 	return out
 }

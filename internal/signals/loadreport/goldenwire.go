@@ -129,10 +129,11 @@ func (s *Store) addGoldenBatches(batches []*loadpb.GoldenBatch, now time.Time) {
 
 func decodeGoldenSummary(encoded *loadpb.GoldenSummary, region string) goldenSummary {
 	out := goldenSummary{
-		region:  region,
-		version: encoded.GetVersion(),
-		window:  encoded.GetWindow().AsDuration(),
-		dropped: encoded.GetDropped(),
+		region:     region,
+		version:    encoded.GetVersion(),
+		window:     encoded.GetWindow().AsDuration(),
+		dropped:    encoded.GetDropped(),
+		saturation: decodeSaturationSummary(encoded.GetSaturation()),
 	}
 	var working signals.Counts
 	bytes := 0

@@ -39,12 +39,12 @@ func (l *losses) sum(from, to second) uint64 {
 }
 
 // dropped lists what this region has dropped within a window, and the others within their summaries.
-func (s *Store) dropped(region string, window time.Duration) (out []*loadpb.Dropped) {
+func (s *Store) dropped(region string, window time.Duration, others *otherRegions) (out []*loadpb.Dropped) {
 	from, to, begin, end := s.period(s.settled(allServices, window))
 	if n := s.lost.sum(from, to); n > 0 {
 		out = append(out, &loadpb.Dropped{Region: region, PerSecond: float64(n) * perSecond(end.Sub(begin))})
 	}
-	for _, summary := range s.golden.otherRegions() {
+	for _, summary := range others.golden {
 		if summary.dropped > 0 {
 			out = append(out, &loadpb.Dropped{Region: summary.region, PerSecond: float64(summary.dropped) * perSecond(summary.window)})
 		}

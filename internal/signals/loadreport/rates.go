@@ -31,6 +31,8 @@ type Rates struct {
 	// latency is weighted by the reciprocal of each period, because the periods of regions may differ.
 	latency        signals.Histogram
 	timed, seconds float64
+
+	saturation saturationRates
 }
 
 // latencyScale is the weight of a duration that was counted in a period of one second.
@@ -125,10 +127,12 @@ func (r *Rates) Add(o *Rates) {
 	r.latency.Merge(o.latency)
 	r.timed += o.timed
 	r.seconds += o.seconds
+	r.saturation.add(&o.saturation)
 }
 
-func (r *Rates) hasTCP() bool { return r.connectionsByTLS.total() > 0 }
-func (r *Rates) isZero() bool { return r.Requests == 0 && !r.hasTCP() }
+func (r *Rates) hasTCP() bool     { return r.connectionsByTLS.total() > 0 }
+func (r *Rates) hasTraffic() bool { return r.Requests > 0 || r.hasTCP() }
+func (r *Rates) isZero() bool     { return !r.hasTraffic() && !r.saturation.isInUse() }
 
 // ErrorRate returns the share of the requests that failed, from 0 to 1. It is 0 without requests.
 func (r *Rates) ErrorRate() float64 { return share(r.Errors, r.Requests) }
@@ -196,6 +200,7 @@ func (r *Rates) Encode() *loadpb.TopRow {
 			Encryption:             r.connectionsByTLS.encode(),
 		}
 	}
+	row.Saturation = r.saturation.encode(row.GetTcp())
 	return row
 }
 

@@ -23,10 +23,12 @@ type Store struct {
 
 	loads *table[Key]
 	// signals holds the rows of the kinds [Quiet] and [Waiting].
-	signals *table[Key]
-	golden  *goldenStore
-	lost    *losses
-	totals  cached[map[Destination]*Rates]
+	signals    *table[Key]
+	golden     *goldenStore
+	saturation *table[Key]
+	lost       *losses
+	totals     cached[map[Destination]*Rates]
+	strained   cached[[]Strain]
 
 	mu        sync.RWMutex
 	summaries map[string]*Summary
@@ -38,12 +40,13 @@ type Store struct {
 func NewStore() *Store {
 	lost := newLosses()
 	return &Store{
-		epoch:     time.Now(),
-		loads:     newTable[Key](MaxSeries, math.MaxInt, &loadFormat{}, lost),
-		signals:   newTable[Key](MaxSeries, math.MaxInt, &loadFormat{}, newLosses()),
-		golden:    newGoldenStore(lost),
-		lost:      lost,
-		summaries: map[string]*Summary{},
+		epoch:      time.Now(),
+		loads:      newTable[Key](MaxSeries, math.MaxInt, &loadFormat{}, lost),
+		signals:    newTable[Key](MaxSeries, math.MaxInt, &loadFormat{}, newLosses()),
+		golden:     newGoldenStore(lost),
+		saturation: newTable[Key](MaxSeries, maxSaturationBytes, &saturationFormat{}, newLosses()),
+		lost:       lost,
+		summaries:  map[string]*Summary{},
 	}
 }
 
@@ -131,7 +134,15 @@ func (s *Store) period(q Query) (from, to second, begin, end time.Time) {
 // arrived. Whole seconds keep rates steady: any five have the same number of reports of each client.
 func (s *Store) settled(service catalog.ServiceName, window time.Duration) Query {
 	until := s.time(s.second(time.Now().Add(-reportsEvery)))
-	return Query{Service: service, Since: until.Add(-window), Until: until}
+	// The period begins with a bucket. Otherwise a rate would lack the first one, but not its time.
+	now := s.second(time.Now())
+	since := s.second(until.Add(-window))
+	width := widthAt(since, now)
+	since -= since % width
+	if now-since > seconds(Retention) {
+		since += width
+	}
+	return Query{Service: service, Since: s.time(since), Until: until}
 }
 
 func (s *Store) read(t *table[Key], q Query) Usage {

@@ -78,7 +78,7 @@ type group struct {
 }
 
 // Top implements [loadpb.LoadServer].
-func (x *Exchange) Top(_ context.Context, r *loadpb.TopRequest) (*loadpb.TopResponse, error) {
+func (x *Exchange) Top(ctx context.Context, r *loadpb.TopRequest) (*loadpb.TopResponse, error) {
 	selected, err := x.selectionOf(r.GetFilter())
 	if err != nil {
 		return nil, err
@@ -92,6 +92,8 @@ func (x *Exchange) Top(_ context.Context, r *loadpb.TopRequest) (*loadpb.TopResp
 		return nil, apierror.Invalid("window %s: expected 2s to 1h", window)
 	}
 	selected.loadOnly = selected.loadOnly || slices.Contains(r.GetBy(), "zone")
+	selected.others = x.askRegions(ctx, selected.service, window)
+	x.selectSaturation(&selected, r)
 	groups := groupRates(x.Store, selected, window, groupOf)
 	var total Rates
 	for _, g := range groups {
@@ -102,14 +104,22 @@ func (x *Exchange) Top(_ context.Context, r *loadpb.TopRequest) (*loadpb.TopResp
 		Gaps:            x.Gaps(),
 		LoadReportsOnly: selected.loadOnly,
 		Total:           total.Encode(),
-		Dropped:         x.Store.dropped(x.Region, window),
+		Dropped:         x.Store.dropped(x.Region, window, selected.others),
+		Periods:         x.periods(window, selected.others),
+		Saturated:       x.Store.saturated(selected, window),
 	}
-	out.Rows, out.Omitted = busiest(groups, int(min(cmp.Or(r.GetLimit(), maxTopRows), maxTopRows)))
+	order := fullestFirst
+	if !r.GetSaturation() {
+		order = busiestFirst
+		maps.DeleteFunc(groups, func(_ group, g *Rates) bool { return !g.isWorthARow() })
+	}
+	selected.saturation = false // causes and the reasons for an empty answer are about finished requests
+	out.Rows, out.Omitted = topRows(groups, int(min(cmp.Or(r.GetLimit(), maxTopRows), maxTopRows)), order)
 	if total.Errors+total.Refused+total.Failures+total.RefusedConnections > 0 {
 		out.Causes = x.causes(selected, window)
 	}
 	if len(groups) == 0 {
-		out.Empty = x.explainEmpty(r, selected, window)
+		out.Empty = x.explainEmpty(r, selected, window, out)
 	}
 	return out, nil
 }
@@ -119,7 +129,7 @@ func (x *Exchange) causes(selected selection, window time.Duration) []*loadpb.To
 	accept := selected.accept
 	selected.accept = func(k Key) bool { return (k.Cause.IsError() || k.Cause.IsRefusal()) && accept(k) }
 	groupOf, _ := groupingOf([]string{"service", "caller", "cause", "rule"})
-	rows, _ := busiest(groupRates(x.Store, selected, window, groupOf), maxCauseRows)
+	rows, _ := topRows(groupRates(x.Store, selected, window, groupOf), maxCauseRows, busiestFirst)
 	return rows
 }
 
@@ -154,13 +164,17 @@ func groupingOf(by []string) (func(Key) group, error) {
 	}, nil
 }
 
-func busiest(groups map[group]*Rates, limit int) (rows []*loadpb.TopRow, omitted uint32) {
+func busiestFirst(a, b *Rates) int {
+	return cmp.Compare(b.Requests+b.Connections, a.Requests+a.Connections)
+}
+
+func topRows(groups map[group]*Rates, limit int, compare func(a, b *Rates) int) (rows []*loadpb.TopRow, omitted uint32) {
 	all := make([]*entry[group, *Rates], 0, len(groups))
 	for k, g := range groups {
 		all = append(all, &entry[group, *Rates]{k, g})
 	}
 	slices.SortFunc(all, func(a, b *entry[group, *Rates]) int {
-		if order := cmp.Compare(b.counts.Requests+b.counts.Connections, a.counts.Requests+a.counts.Connections); order != 0 {
+		if order := compare(a.counts, b.counts); order != 0 {
 			return order
 		}
 		return cmp.Or(a.key.Compare(b.key.Key), cmp.Compare(a.key.destination, b.key.destination))

@@ -25,6 +25,8 @@ const provenOpenAfter = 45 * time.Second
 
 // callHistory has the requests that one connection has reported.
 type callHistory struct {
+	open openRequests
+
 	mu sync.Mutex
 	// reportedAt is the time of the last report, and reviewedAt that of the last call of quiet.
 	reportedAt, reviewedAt time.Time

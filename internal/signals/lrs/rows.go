@@ -34,6 +34,7 @@ func (report Report) CountIn(exchange *loadreport.Exchange) {
 	}
 	exchange.Receive(rows, report.Ignored)
 	exchange.ReceiveSignals(signalsOf(report))
+	exchange.ReceiveSaturation(report.Caller, report.ClientRegion, !report.Envoy, report.Saturation)
 }
 
 // signalsOf returns what a report says about the requests that have had no answer.

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -45,6 +46,8 @@ type Report struct {
 	// Quiet and Waiting are reported only for services that a rollout moves.
 	Quiet   []Quiet
 	Waiting []Waiting
+	// Saturation has what the client had in progress.
+	Saturation []signals.SaturationRow
 	// Ignored counts the entries with an unknown destination or an impossible value.
 	Ignored int
 }
@@ -100,6 +103,8 @@ type Sender struct {
 	Ingress bool
 	// Signals is [Report.Signals].
 	Signals bool
+	// Saturation is [translate.Client.Saturation].
+	Saturation bool
 	// Region returns where it is now.
 	Region func() string
 }
@@ -131,7 +136,7 @@ func (c *reporter) newReport() Report {
 // deliver completes a report, and passes it on unless it is empty.
 func (s *Server) deliver(c *reporter, report Report, now time.Time) {
 	report.Quiet = c.history.quiet(s.view.Catalog, now)
-	if len(report.Loads)+len(report.Quiet)+len(report.Waiting)+report.Ignored > 0 {
+	if len(report.Loads)+len(report.Quiet)+len(report.Waiting)+len(report.Saturation)+report.Ignored > 0 {
 		s.reported(report)
 	}
 }
@@ -193,6 +198,7 @@ func (s *Server) receiveReports(stream lrsv3.LoadReportingService_StreamLoadStat
 		if first {
 			clusters = slices.DeleteFunc(clusters, isLate)
 		}
+		report.Saturation = s.readSaturation(c, clusters, now)
 		if c.unanswered != nil {
 			c.unanswered.settle(tcpPorts{view: s.view, zone: s.zone, targets: c.TCPTargets, sidecar: c.Sidecar}, clusters)
 		}

@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -22,7 +23,9 @@ const signalsEviction = 12 * ir.SignalsInterval
 // withSignals makes an Envoy send golden signals to the replicas. The OpenTelemetry sink can leave out all other
 // statistics and every series without a change, which Envoy's metrics service cannot.
 func (b *Config) withSignals(bootstrap Document) Document {
-	bootstrap["node"].(Document)["metadata"].(Document)[ir.SignalsMetadataKey] = true
+	metadata := bootstrap["node"].(Document)["metadata"].(Document)
+	metadata[ir.SignalsMetadataKey] = true
+	metadata[ir.BootstrapMetadataKey] = ir.BootstrapVersion
 	bootstrap["stats_flush_interval"], bootstrap["stats_eviction_interval"] = seconds(ir.SignalsInterval), seconds(signalsEviction)
 	bootstrap["stats_config"] = Document{"histogram_bucket_settings": []Document{
 		latencyBuckets(ir.AnsweredRequests, time.Microsecond),
@@ -46,7 +49,7 @@ func (b *Config) withSignals(bootstrap Document) Document {
 	// in the same message as its connections. So there are two sinks.
 	bootstrap["stats_sinks"] = []Document{
 		sink("requests", replicas, 20, requestStatistics()),
-		sink("connections", replicas, 1000, tcpStatistics()),
+		sink("connections", replicas, 1000, append(tcpStatistics(), saturationStatistics()...)),
 	}
 	return bootstrap
 }
@@ -87,6 +90,17 @@ func tcpStatistics() []string {
 		withTarget(ir.OpenedConnections, ir.FailedConnections, ir.OpenConnections),
 		`cluster\.(` + clusters + `)\.upstream_cx_[rt]x_bytes_total`,
 		`tcp\.[a-z0-9.-]+_[0-9]+\.downstream_cx_[rt]x_bytes_total`,
+	}
+}
+
+// saturationStatistics match the clusters of services, whose names have a port, and those of external services. Envoy
+// sends a counter only when it changes, and a gauge only once it has been used.
+func saturationStatistics() []string {
+	ofAll := regexp.QuoteMeta(ir.RetriesStatistic) + "|" + regexp.QuoteMeta(ir.EjectedStatistic)
+	ofLimited := []string{ir.RequestsStatistic, ir.OpenRequestsStatistic, ir.QueuedRequestsStatistic, ir.OpenConnectionsStatistic}
+	return []string{
+		`cluster\.([a-z0-9._-]+_[0-9]+[./]|` + ir.ExternalPrefix + `).*(` + ofAll + `)`,
+		`cluster\..*` + ir.LimitsInfix + `[0-9-]+\.(` + strings.Join(ofLimited, "|") + `)`,
 	}
 }
 

@@ -34,6 +34,8 @@ type Client struct {
 	Configured bool
 	// Signals is true if the bootstrap sends golden signals. Other Envoys must not record any.
 	Signals bool
+	// Saturation is true if the bootstrap also sends retries, ejections and the gauges of circuit breakers.
+	Saturation bool
 }
 
 // AsServer returns the client as a server.

@@ -42,12 +42,13 @@ Envoy clients also report percentiles of the latency, status classes, TCP connec
 whether their traffic was encrypted. A "-" means unknown. What a policy refuses is counted
 apart from the errors, and the most frequent causes of both follow the table.
 
-Callers are named only for the region of the agent. Other regions share a summary of their
-last 10 seconds, without callers. DNS and kube-proxy clients report nothing.`,
+Callers are named only for the region of the agent. A note says if the figures of a region
+cover less than the window. DNS and kube-proxy clients report nothing.`,
 		Example: `  federator top
   federator top shop/checkout --by version,region
   federator top shop/checkout --statuses
   federator top shop/checkout --by caller,cause,rule
+  federator top shop/checkout --saturation
   federator top --gateway shop/edge
   federator top --caller shop/frontend --window 5m --output json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -58,7 +59,13 @@ last 10 seconds, without callers. DNS and kube-proxy clients report nothing.`,
 			if err := validateTop(request); err != nil {
 				return err
 			}
-			view := topView{by: request.GetBy(), statuses: statuses}
+			if request.GetSaturation() && statuses {
+				return usage.Errorf("pass only one of --saturation and --statuses")
+			}
+			if request.GetSaturation() && !cmd.Flags().Changed("by") {
+				request.By = saturationBy
+			}
+			view := topView{by: request.GetBy(), statuses: statuses, saturation: request.GetSaturation()}
 			opening, cancel := context.WithTimeout(cmd.Context(), a.Timeout)
 			defer cancel()
 			return a.Dial(opening, func(conn grpc.ClientConnInterface) error {
@@ -84,6 +91,7 @@ last 10 seconds, without callers. DNS and kube-proxy clients report nothing.`,
 	flags.StringVar(&request.Filter.Region, "to", "", "show only requests to endpoints in this region")
 	flags.DurationVar(&window, "window", 10*time.Second, "average over this period, from 2s to 1h")
 	flags.BoolVar(&statuses, "statuses", false, "show the share of each status class, in place of the latency")
+	flags.BoolVar(&request.Saturation, "saturation", false, "show open and queued requests, circuit breakers, retries and ejections")
 	flags.BoolVar(&once, "once", false, "print one table, also on a terminal")
 	return cmd
 }
@@ -159,8 +167,13 @@ func (a *app) watchTop(ctx context.Context, conn grpc.ClientConnInterface, reque
 		request.Limit = uint32(max(1, cmp.Or(height, 24)-topMargin))
 		var frame bytes.Buffer
 		p := output.NewPrinter(&frame)
-		p.Line("%s  average of %s  Ctrl-C quits\n", time.Now().Format(time.TimeOnly), output.Duration(request.GetWindow().AsDuration()))
-		if r, err := a.askTop(ctx, conn, request); err != nil {
+		r, err := a.askTop(ctx, conn, request)
+		covered := request.GetWindow().AsDuration()
+		if periods := r.GetPeriods(); len(periods) > 0 && periods[0].GetReason() != "" {
+			covered = periods[0].GetCovered().AsDuration()
+		}
+		p.Line("%s  average of %s  Ctrl-C quits\n", time.Now().Format(time.TimeOnly), output.Duration(covered))
+		if err != nil {
 			p.Line("Cannot read the load reports, retrying: %s", status.Convert(err).Message())
 		} else {
 			view.show(p, r)

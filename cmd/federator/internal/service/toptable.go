@@ -210,18 +210,23 @@ func tlsCell(e *loadpb.Encryption) string {
 
 // topView prints the answers of "top".
 type topView struct {
-	by       []string
-	statuses bool
+	by                   []string
+	statuses, saturation bool
 }
 
 func (v topView) show(p *output.Printer, r *loadpb.TopResponse) {
 	switch {
+	case v.saturation && len(r.GetRows()) > 0:
+		v.showSaturation(p, r)
 	case len(r.GetRows()) > 0:
 		v.showRows(p, r)
 	case r.GetEmpty() != nil:
 		p.Line("%s", strings.ReplaceAll(r.GetEmpty().GetMessage(), ". ", ".\n"))
 	default: // an earlier release
 		p.Line("No matching requests were reported. Only gRPC and Envoy clients report; see \"federator xds clients\".")
+	}
+	for _, note := range v.laterNotes(r) {
+		p.Line("%s", note)
 	}
 	for _, d := range r.GetDropped() {
 		p.Line("Not included: region %s dropped %.1f requests and connections a second at its limits, for any service",
@@ -283,7 +288,7 @@ func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 	} else if unmeasured {
 		notes = append(notes, "Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentiles, status classes or TLS.")
 	}
-	if len(notes)+len(r.GetGaps())+len(r.GetDropped()) > 0 {
+	if len(notes)+len(v.laterNotes(r))+len(r.GetGaps())+len(r.GetDropped()) > 0 {
 		p.Gap()
 	}
 	for _, note := range notes {

@@ -41,9 +41,10 @@ func configTopics(patterns []string) (topics []ir.Topic) {
 
 // clusterBuilder builds one cluster that an Envoy has named.
 type clusterBuilder struct {
-	name    string
-	service catalog.ServiceName
-	secrets string
+	name       string
+	service    catalog.ServiceName
+	secrets    string
+	saturation bool
 }
 
 func (b clusterBuilder) Topics() []ir.Topic {
@@ -59,14 +60,21 @@ func (b clusterBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Resour
 	if !exists {
 		return nil
 	}
-	return []*translate.Resource{translate.EncodeCluster(&s.Config, envoyCluster(&s.Config, b.name, spec, b.secrets))}
+	return []*translate.Resource{Observer{Saturation: b.saturation}.calledCluster(s, b.name, spec, b.secrets)}
+}
+
+func (a Observer) calledCluster(s *ir.Service, name string, spec ir.ClusterSpec, secrets string) *translate.Resource {
+	c := envoyCluster(&s.Config, name, spec, secrets)
+	a.GaugeBreaker(c, spec.Settings.CircuitBreaker)
+	return translate.EncodeCluster(&s.Config, c)
 }
 
 // clustersBuilder builds all clusters. The collectors among them depend on the services that the Envoy serves.
 type clustersBuilder struct {
-	ports  translate.Frozen[Proxy]
-	zone   string
-	server ir.Workload
+	ports      translate.Frozen[Proxy]
+	zone       string
+	server     ir.Workload
+	saturation bool
 }
 
 func (b clustersBuilder) Topics() []ir.Topic {
@@ -79,7 +87,7 @@ func (b clustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resou
 	byService := translate.Reuse(m, v.Matching(a.proxy.reached()), revisionOf, func(s *ir.Service) (out []*translate.Resource) {
 		for _, name := range slices.Sorted(maps.Keys(s.Clusters)) {
 			if spec := s.Clusters[name]; spec.Clients&traffic.Envoy != 0 {
-				out = append(out, translate.EncodeCluster(&s.Config, envoyCluster(&s.Config, name, spec, a.proxy.Secrets)))
+				out = append(out, Observer{Saturation: b.saturation}.calledCluster(s, name, spec, a.proxy.Secrets))
 			}
 		}
 		return out

@@ -66,10 +66,10 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 	case k == translate.EDS:
 		return translate.EndpointsFor(c, name, translate.EndpointsOptions{ReportsLoad: t.proxy.LoadReports})
 	case k == translate.CDS && name == ir.Wildcard:
-		return translate.Shared(clustersBuilder{ports: t.ports, zone: c.Zone, server: server})
+		return translate.Shared(clustersBuilder{ports: t.ports, zone: c.Zone, server: server, saturation: c.Saturation})
 	case k == translate.CDS:
 		service, _ := ir.ParseTarget(name, c.Zone)
-		return translate.Shared(clusterBuilder{name: name, service: service, secrets: t.proxy.Secrets})
+		return translate.Shared(clusterBuilder{name: name, service: service, secrets: t.proxy.Secrets, saturation: c.Saturation})
 	case k == translate.LDS && name == ir.Wildcard:
 		server.Identity = c.Identity // which its access logs name
 		return translate.Shared(listenersBuilder{ports: t.ports, zone: c.Zone, region: c.Place.Region, server: server, signals: c.Signals})

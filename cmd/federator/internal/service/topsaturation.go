@@ -1,0 +1,117 @@
+package service
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/internal/api/loadpb"
+)
+
+// saturationBy is the default grouping of --saturation. A circuit breaker belongs to no region of endpoints.
+var saturationBy = []string{"service", "caller", "client-region"}
+
+var saturationFigures = figures{
+	[]any{"OPEN", "WAITING", "LONGEST", "QUEUED", "CONNS", "BREAKER", "LIMIT", "OVERFLOWS/S", "RETRIES/S", "EJECTED"},
+	saturationCells,
+}
+
+func saturationCells(r *loadpb.TopRow) []any {
+	s := r.GetSaturation()
+	if s == nil {
+		return slices.Repeat([]any{""}, 10)
+	}
+	known := func(rate *float64) string {
+		if rate == nil {
+			return ""
+		}
+		return rateCell(*rate)
+	}
+	var share, limit, ejected string
+	if b := s.GetBreaker(); b != nil {
+		share = breakerCell(b)
+		limit = fmt.Sprintf("%s=%d", b.GetLimit(), b.GetAllowed())
+	}
+	if s.EjectedEndpoints != nil {
+		ejected = fmt.Sprint(s.GetEjectedEndpoints())
+	}
+	return []any{
+		rateCell(s.GetOpenRequests()), rateCell(s.GetWaitingRequests()), waitCell(s), known(s.QueuedRequests), known(s.OpenConnections),
+		share, limit, rateCell(s.GetOverflowsPerSecond()), known(s.RetriesPerSecond), ejected,
+	}
+}
+
+// breakerCell never rounds up to a full breaker.
+func breakerCell(b *loadpb.BreakerUse) string {
+	return fmt.Sprintf("%.0f%%", math.Floor(b.GetPercent()+1e-9))
+}
+
+func waitCell(s *loadpb.Saturation) string {
+	return (time.Duration(s.GetLongestWaitSeconds()) * time.Second).String()
+}
+
+// showSaturation prints the table of --saturation.
+func (v topView) showSaturation(p *output.Printer, r *loadpb.TopResponse) {
+	v.showTable(p, r.GetRows(), saturationFigures)
+	p.Gap()
+	if r.GetOmitted() > 0 {
+		p.Line("%d rows with less saturation are not shown.", r.GetOmitted())
+	}
+	p.Line("LONGEST, BREAKER and EJECTED are the peaks of one client. The other columns are means, summed over the clients.")
+	if slices.ContainsFunc(r.GetRows(), func(row *loadpb.TopRow) bool { return row.GetSaturation() == nil }) {
+		p.Line("Saturation is unknown where a replica runs an earlier release.")
+	}
+}
+
+// laterNotes follow any table, and also the lack of one.
+func (v topView) laterNotes(r *loadpb.TopResponse) []string {
+	return append(v.saturationNotes(r), periodNotes(r)...)
+}
+
+// saturationNotes say what the requests in progress add to the finished ones.
+func (v topView) saturationNotes(r *loadpb.TopResponse) (notes []string) {
+	named := map[string]bool{}
+	for _, row := range r.GetSaturated() {
+		s := row.GetSaturation()
+		var facts []string
+		if s.GetHangingRequests() > 0 {
+			facts = append(facts, "its servers have stopped answering, and requests have waited for "+waitCell(s)+" or longer")
+		}
+		if s.GetOverflowsPerSecond() > 0 {
+			facts = append(facts, "its circuit breaker overflows")
+		} else if b := s.GetBreaker(); b.GetPercent() >= 80 {
+			facts = append(facts, fmt.Sprintf("a client has used %s of circuitBreaker.%s", breakerCell(b), b.GetLimit()))
+		}
+		if n := s.GetEjectedEndpoints(); n > 0 {
+			facts = append(facts, fmt.Sprintf("a client has ejected %d of its endpoints", n))
+		}
+		named[row.GetKey().GetService()] = true
+		notes = append(notes, withKind(row.GetKey().GetService(), row.GetKey())+": "+strings.Join(facts, "; ")+".")
+	}
+	if v.saturation {
+		return notes
+	}
+	if slices.ContainsFunc(r.GetRows(), func(row *loadpb.TopRow) bool {
+		return row.GetRequestsPerSecond() == 0 && row.GetSaturation().GetWaitingRequests() > 0 && !named[row.GetKey().GetService()]
+	}) {
+		notes = append(notes, "A row without finished requests has some that are still open, such as streams or long polls.")
+	}
+	if len(notes) > 0 {
+		notes = append(notes, "Pass --saturation to see open requests, circuit breakers and ejections.")
+	}
+	return notes
+}
+
+// periodNotes name the regions whose figures do not cover the window.
+func periodNotes(r *loadpb.TopResponse) (notes []string) {
+	for _, period := range r.GetPeriods() {
+		if period.GetReason() != "" {
+			covered := output.Duration(period.GetCovered().AsDuration())
+			notes = append(notes, fmt.Sprintf("Only the last %s of region %s are included: %s.", covered, period.GetRegion(), period.GetReason()))
+		}
+	}
+	return notes
+}
