@@ -85,6 +85,7 @@ func (m *composer) withRollout(name ServiceName, s *Service) *Service {
 	stable.Versions = nil
 	out.Versions = map[traffic.Target]*Service{{Service: v.From}: &stable, {Service: v.To()}: next}
 	out.Traffic = &traffic.Config{Policy: s.Traffic.ServicePolicy(), Telemetry: s.Traffic.ServiceTelemetry()}
+	out.Traffic.Objective = s.Traffic.ServiceObjective()
 	var numbers []uint16
 	for _, p := range s.Ports {
 		if !slices.Contains(numbers, p.Number) {

@@ -136,7 +136,7 @@ func TrafficPolicyKind() *kinds.Kind {
 			DottedNames: true,
 			Role:        catalog.RoleOperator,
 			Protocol:    traffic.Protocol,
-			Fields:      kindindex.RateLimitScope,
+			Fields:      kindindex.TrafficOptions,
 			Kubernetes:  kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(traffic.TrafficPolicy)},
 			Ingress:     kinds.IngressMerges,
 		},

@@ -55,7 +55,7 @@ func settingPlaces() []settingPlace {
 		references = `(parentRefs|backendRefs?|targetRefs|from|to)\.(group|kind)$`
 		// These are invalid values, and the filters that federator refuses.
 		inRoutes = references + `|^parentRefs.namespace|filters.type|(Redirect|Rewrite).path.type|externalAuth|extensionRef`
-		onRoutes = references + `|preferLocalCluster|errorFailover|caller|scope|failClosed`
+		onRoutes = references + `|preferLocalCluster|errorFailover|objective|caller|scope|failClosed`
 	)
 	route := func(rule string) string {
 		return `{parentRefs: [{group: "", kind: Service, name: s00000}], rules: [{name: first, ` + rule + `}]}`
@@ -310,7 +310,7 @@ func (r *replica) configurations() map[string]string {
 func (r *replica) decisions() string {
 	in := r.service0().Input
 	policy, _ := in.Conditions.Policy(in.Service.Name)
-	decisions := ir.AsJSON([]any{policy.Ramp, policy.Safety})
+	decisions := ir.AsJSON([]any{policy.Ramp, policy.Safety, in.Service.Traffic.ServiceObjective()})
 	if failover := in.Service.Traffic.ServicePolicy().ErrorFailover; failover != nil {
 		decisions += fmt.Sprint(failover.Rule())
 	}

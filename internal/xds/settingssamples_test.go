@@ -53,6 +53,7 @@ var samples = map[string]string{
 	"FaultAbort.httpStatus": `[500, 503]`, "FaultAbort.grpcStatus": `[INTERNAL, UNAVAILABLE]`, "FaultAbort.percentage": `[10, 20]`,
 	"RateLimit.requests": `[1, 2]`, "RateLimit.unit": `[Second, Hour]`, "RateLimit.burst": `[5, 6]`, "RateLimit.caller": `[a/a, a/b]`,
 	"RateLimit.scope": `[Envoy, Region]`, "RateLimitHeader.name": `[a, b]`, "RateLimitHeader.value": `[a, b]`,
+	"Objective.maxErrorPercent": `[2, 3]`, "Objective.maxLatency": `[1s, 2s]`,
 	"ErrorFailover.errorPercent": `[20, 30]`, "ErrorFailover.minRequests": `[30, 40]`, "ErrorFailover.window": `[10s, 20s]`,
 	"ErrorFailover.pause": `[10s, 20s]`, "ErrorFailover.maxPause": `[1m, 2m]`, "ErrorFailover.trialPercent": `[20, 30]`,
 

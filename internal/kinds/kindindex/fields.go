@@ -13,6 +13,7 @@ import (
 // The Raft protocols that came with fields.
 const (
 	pathParsingProtocol  = 11
+	objectiveProtocol    = 16
 	fixedOrderProtocol   = 16
 	tokenOptionsProtocol = 16
 	gatewayLogProtocol   = 16
@@ -38,8 +39,11 @@ func GatewayReferences(storedAs string, spec []byte) int {
 	return requiredIf(traffic.ConcernsGateways(storedAs, spec), traffic.IngressProtocol)
 }
 
-// RateLimitScope is the gate of that field of traffic policies.
-func RateLimitScope(_ string, spec []byte) int {
+// TrafficOptions is the gate of the later fields of traffic policies: the objective, and the scope of a rate limit.
+func TrafficOptions(_ string, spec []byte) int {
+	if traffic.UsesObjective(spec) {
+		return objectiveProtocol
+	}
 	return requiredIf(traffic.UsesRateLimitScope(spec), traffic.IngressProtocol)
 }
 

@@ -13,7 +13,7 @@ var Stored = map[string]Entry{
 	"clustermtls":            {Kind: "MTLSPolicy", Protocol: 9},
 	"clusterreferencegrant":  {Kind: "ReferenceGrant", Protocol: 9, Fields: GatewayReferences},
 	"clustertelemetrypolicy": {Kind: "TelemetryPolicy", Protocol: 9, Fields: GatewayTargets},
-	"clustertrafficpolicy":   {Kind: "TrafficPolicy", Protocol: 9, Fields: RateLimitScope},
+	"clustertrafficpolicy":   {Kind: "TrafficPolicy", Protocol: 9, Fields: TrafficOptions},
 	"edgepolicy":             {Kind: "EdgePolicy", Protocol: 13, Fields: TokenOptions, MaxSpec: 1048576, Ingress: true},
 	"egresspolicy":           {Kind: "EgressPolicy", Protocol: 14},
 	"externalservice":        {Kind: "ExternalService", Protocol: 14},
@@ -27,7 +27,7 @@ var Stored = map[string]Entry{
 	"tcproute":               {Kind: "TCPRoute", Protocol: 13, Ingress: true},
 	"telemetrypolicy":        {Kind: "TelemetryPolicy", Protocol: 9, Fields: GatewayTargets, Ingress: true},
 	"tlsroute":               {Kind: "TLSRoute", Protocol: 13, Ingress: true},
-	"trafficpolicy":          {Kind: "TrafficPolicy", Protocol: 9, Fields: RateLimitScope, Ingress: true},
+	"trafficpolicy":          {Kind: "TrafficPolicy", Protocol: 9, Fields: TrafficOptions, Ingress: true},
 }
 
 // Components has the Kubernetes resources that the core installation cannot read.

@@ -16,6 +16,8 @@ type Config struct {
 	Policy Effective
 	// Telemetry is nil without a telemetry policy.
 	Telemetry *EffectiveTelemetry
+	// Objective is nil unless a policy sets one. It is not a part of Policy.
+	Objective *Objective
 }
 
 // Rule is one match of an accepted route's rule, on one port.

@@ -95,10 +95,11 @@ func Merge(in Input) (*Config, []Status) {
 		m.statuses = append(m.statuses, a.finalStatus())
 	}
 	m.applyPolicies()
+	m.config.separateObjective()
 	m.applyTelemetry()
 	m.judgeTargets()
 	slices.SortFunc(m.statuses, Status.Compare)
-	if len(m.config.Rules) == 0 && len(m.config.Policy.Sources) == 0 && m.config.Telemetry == nil {
+	if len(m.config.Rules) == 0 && len(m.config.Policy.Sources) == 0 && m.config.Telemetry == nil && m.config.Objective == nil {
 		return nil, m.statuses
 	}
 	config := m.config

@@ -48,6 +48,19 @@ type Settings struct {
 	RateLimits []RateLimit `json:"rateLimits,omitempty"`
 	// ErrorFailover moves traffic away from a locality with a high error rate. It applies only to services.
 	ErrorFailover *ErrorFailover `json:"errorFailover,omitempty"`
+	// Objective says when the service counts as degraded, for its health and for the shipped alerts. It applies only to
+	// services, and changes no request.
+	Objective *Objective `json:"objective,omitempty"`
+}
+
+// Objective is what the callers of a service may expect. At least one field is set.
+type Objective struct {
+	// MaxErrorPercent is the share of the requests, or of the TCP connections, that may fail. The default is 1.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=100
+	MaxErrorPercent *float64 `json:"maxErrorPercent,omitempty"`
+	// MaxLatency limits the 99th percentile of the latency, from 1ms to 5m. Without it, health ignores the latency.
+	MaxLatency *Duration `json:"maxLatency,omitempty"`
 }
 
 // Algorithm is a way to choose among the endpoints of a locality.

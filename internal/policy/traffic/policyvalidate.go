@@ -79,8 +79,9 @@ func (p *Policy) Validate() []error {
 	}
 	s := p.Settings
 	if s.LoadBalancer == nil && s.OutlierDetection == nil && s.CircuitBreaker == nil && s.Retry == nil &&
-		s.Timeouts == nil && s.Fault == nil && len(s.RateLimits) == 0 && s.ErrorFailover == nil {
-		v = append(v, errors.New("the policy has no settings; add loadBalancer, outlierDetection, circuitBreaker, retry, timeouts, fault, rateLimits or errorFailover"))
+		s.Timeouts == nil && s.Fault == nil && len(s.RateLimits) == 0 && s.ErrorFailover == nil && s.Objective == nil {
+		v = append(v, errors.New("the policy has no settings; add loadBalancer, outlierDetection, circuitBreaker, retry, "+
+			"timeouts, fault, rateLimits, errorFailover or objective"))
 	}
 	v.loadBalancer(s.LoadBalancer)
 	v.outlierDetection(s.OutlierDetection)
@@ -89,6 +90,7 @@ func (p *Policy) Validate() []error {
 	v.timeouts(s.Timeouts)
 	v.fault(s.Fault)
 	v.rateLimits(s.RateLimits)
+	v.objective(s.Objective)
 	v = append(v, s.ErrorFailover.Validate()...)
 	return v
 }
@@ -142,6 +144,7 @@ func (v *policyErrors) onRoute(s *Settings) {
 	}
 	refuse("loadBalancer.preferLocalCluster", s.LoadBalancer != nil && s.LoadBalancer.PreferLocalCluster)
 	refuse("errorFailover", s.ErrorFailover != nil)
+	refuse("objective", s.Objective != nil)
 	for i, l := range s.RateLimits {
 		refuse(indexed("rateLimits", i)+".caller", l.Caller != "")
 		refuse(indexed("rateLimits", i)+".scope", l.IsRegional())

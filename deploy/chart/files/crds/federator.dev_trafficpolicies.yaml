@@ -251,6 +251,23 @@ spec:
                     - BackendUtilization
                     type: string
                 type: object
+              objective:
+                description: |-
+                  Objective says when the service counts as degraded, for its health and for the shipped alerts. It applies only to
+                  services, and changes no request.
+                properties:
+                  maxErrorPercent:
+                    description: MaxErrorPercent is the share of the requests, or
+                      of the TCP connections, that may fail. The default is 1.
+                    maximum: 100
+                    minimum: 0
+                    type: number
+                  maxLatency:
+                    description: MaxLatency limits the 99th percentile of the latency,
+                      from 1ms to 5m. Without it, health ignores the latency.
+                    pattern: ^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$
+                    type: string
+                type: object
               outlierDetection:
                 description: OutlierDetection makes each client stop using endpoints
                   that fail its requests.
