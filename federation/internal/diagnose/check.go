@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -23,7 +24,7 @@ const (
 	maxCombined = 200
 )
 
-// checkAll runs all examinations and sorts the problems, worst first. It also returns them unabridged.
+// checkAll runs all examinations and sorts the problems by [health.Rank]. It also returns them unabridged.
 func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 	out := &pb.CheckResponse{}
 	var found []feature.Problem
@@ -38,17 +39,13 @@ func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 		}
 	}
 	slices.SortStableFunc(found, func(a, b feature.Problem) int {
-		return cmp.Or(cmp.Compare(severityRank(a.Severity), severityRank(b.Severity)), strings.Compare(a.Code, b.Code), strings.Compare(a.Subject, b.Subject))
+		byRank := cmp.Compare(health.Rank(a.Severity, a.Code), health.Rank(b.Severity, b.Code))
+		return cmp.Or(byRank, strings.Compare(a.Code, b.Code), strings.Compare(a.Subject, b.Subject))
 	})
 	for _, p := range abridged(found) {
 		out.Problems = append(out.Problems, p.Proto(cmp.Or(finder[p.Code+" "+p.Subject], finder[p.Code])))
 	}
 	return out, found
-}
-
-// severityRank orders severities, worst first.
-func severityRank(severity string) int {
-	return slices.Index([]string{severe, warning, info}, severity)
 }
 
 // abridged lists at most maxAlike problems of each code, so that they do not hide the other problems.
@@ -63,7 +60,7 @@ func abridged(found []feature.Problem) []feature.Problem {
 		out = append(out, alike[:min(len(alike), maxPerCode)]...)
 		if rest := len(alike) - maxPerCode; rest > 0 {
 			more := alike[maxPerCode]
-			more.Subject, more.Found, more.Since = fmt.Sprintf("%d more", rest), "the same problem in "+more.Subject+" and others", time.Time{}
+			more.Subject, more.Found, more.Since = fmt.Sprint(rest, health.MoreSuffix), "the same problem in "+more.Subject+" and others", time.Time{}
 			more.Affects = combinedScope(alike[maxPerCode:])
 			out = append(out, more)
 		}

@@ -54,7 +54,7 @@ func limitSize(problems []*pb.Problem, limit int, subject string) []*pb.Problem 
 				Found:  fmt.Sprintf("%d more problems did not fit into the answer", len(problems)-i),
 				Action: "fix the problems that are listed, or run federator check on each replica"}
 			kept := append(problems[:i:i], cut.Proto(checksReplicas))
-			sortProblems(kept)
+			slices.SortStableFunc(kept, health.CompareProblems)
 			return kept
 		}
 	}
@@ -107,15 +107,9 @@ func merge(self catalog.Replica, own *pb.CheckResponse, reports []Report) *pb.Ch
 			p.Replicas = nil
 		}
 	}
-	sortProblems(m.out.Problems)
+	slices.SortStableFunc(m.out.Problems, health.CompareProblems)
 	m.out.Problems = limitSize(m.out.Problems, rpc.MaxMessage/2, "region "+self.Region)
 	return m.out
-}
-
-func sortProblems(problems []*pb.Problem) {
-	slices.SortStableFunc(problems, func(a, b *pb.Problem) int {
-		return cmp.Or(cmp.Compare(severityRank(a.GetSeverity()), severityRank(b.GetSeverity())), strings.Compare(a.GetCode(), b.GetCode()))
-	})
 }
 
 // unchecked says why a replica sent no report.

@@ -21,7 +21,7 @@ import (
 //
 // Problem service-conflict (warning): Clusters export a service with different properties. The oldest export takes precedence.
 //
-// Problem no-endpoints (warning): A cluster exports a service without endpoints.
+// Problem no-endpoints (info): A cluster exports a service without endpoints, as after a scale to zero.
 //
 // Problem health-unknown (warning): None of a service's endpoints has a health check result yet.
 //
@@ -80,14 +80,17 @@ func checkEndpoints(s *catalog.Service) []feature.Problem {
 	counts := map[catalog.Health]int{}
 	total := 0
 	for _, b := range s.Backends {
-		total += len(b.Health)
 		for _, h := range b.Health {
 			counts[h]++
+			if h != catalog.Draining { // which stops on purpose
+				total++
+			}
 		}
 		if len(b.Health)+len(b.Withheld) == 0 {
-			out = append(out, feature.Problem{Severity: warning, Code: "no-endpoints", Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
+			out = append(out, feature.Problem{Severity: info, Code: "no-endpoints", Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
 				Affects:  feature.OfService(s.Name),
-				Expected: "at least one endpoint", Found: "the service is exported without any endpoints", Action: "add endpoints, or stop exporting the service from that cluster"})
+				Expected: "at least one endpoint", Found: "the service is exported without any endpoints",
+				Action: "ignore this if it is scaled to zero; otherwise add endpoints, or stop exporting the service from that cluster"})
 		}
 	}
 	switch {
@@ -114,7 +117,9 @@ func deadRegions(s *catalog.Service) []feature.Problem {
 	total, serving := map[string]int{}, map[string]int{}
 	for _, b := range s.Backends {
 		for _, h := range b.Health {
-			total[b.Region]++
+			if h != catalog.Draining {
+				total[b.Region]++
+			}
 			if h == catalog.Healthy || h == catalog.Degraded {
 				serving[b.Region]++
 			}

@@ -5,5 +5,6 @@
 // measured traffic. It is expensive, and may wait for other replicas. The catalog has the reachability of regions
 // and the health of endpoints. It is cheap to read, so a failure shows before the next examination.
 //
-// A [Monitor] shares one result among all callers. It works only while somebody asks.
+// A [Monitor] shares one result among all callers. While nobody asks, it runs the checks at a slow pace, for its
+// metrics and its history of problems.
 package health

@@ -6,11 +6,11 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// endpoints counts those of a service, a cluster or a region. Endpoints in maintenance are not among them.
+// endpoints counts those of a service, a cluster or a region. Those that drain or are in maintenance stop on purpose,
+// and are not among them.
 type endpoints struct {
 	total int
 	// serving are healthy or degraded, failing are unhealthy or degraded, and unchecked have no result yet.
-	// A draining endpoint is none of these, because it stops on purpose.
 	serving, failing, unchecked int
 	// stale have a health that their region or source cannot confirm.
 	stale int
@@ -23,9 +23,6 @@ func endpointsOf(b *catalog.Backend, cond *catalog.Conditions) endpoints {
 		e.failing = e.total
 		return e
 	}
-	if b.Stale || cond.Reach[b.Region] != catalog.Reachable {
-		e.stale = e.total
-	}
 	for _, h := range b.Health {
 		switch h {
 		case catalog.Healthy:
@@ -37,7 +34,12 @@ func endpointsOf(b *catalog.Backend, cond *catalog.Conditions) endpoints {
 			e.failing++
 		case catalog.Unknown:
 			e.unchecked++
+		case catalog.Draining:
+			e.total--
 		}
+	}
+	if b.Stale || cond.Reach[b.Region] != catalog.Reachable {
+		e.stale = e.total
 	}
 	return e
 }

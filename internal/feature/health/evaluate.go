@@ -110,10 +110,9 @@ func (r *Result) addServices(in Input) map[string]endpoints {
 		}
 		h := r.services[s.Name]
 		reason := all.judge()
-		if all.total == 0 {
-			reason = Reason{Level: Degraded, Text: "it has no endpoints"}
-		}
-		if reason.Level > h.Level { // otherwise a problem has told the federation already
+		if all.total == 0 { // a scale to zero is no fault of the federation
+			reason = Reason{Level: Unknown, Text: "it has no endpoints"}
+		} else if reason.Level > h.Level { // otherwise a problem has told the federation already
 			if count[reason.Level] == 0 {
 				name := s.Name.String()
 				first[reason.Level] = Reason{Level: reason.Level, Subject: "service " + name, Text: reason.Text, Service: name}

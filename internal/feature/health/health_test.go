@@ -73,7 +73,10 @@ func TestLevels(t *testing.T) {
 		{"an endpoint fails", healths{up}, healths{up, down}, catalog.Reachable, examination(), "degraded degraded degraded degraded"},
 		{"an endpoint drains", healths{up}, healths{up, catalog.Draining}, catalog.Reachable, examination(), "healthy healthy healthy healthy"},
 		{"the endpoints of a region fail", healths{up}, healths{down}, catalog.Reachable, examination(), "degraded degraded unhealthy unhealthy"},
-		{"there are no endpoints", healths{}, healths{}, catalog.Reachable, examination(), "degraded degraded healthy healthy"},
+		{"it is scaled to zero", healths{}, healths{}, catalog.Reachable, examination(), "healthy unknown healthy healthy"},
+		{"its last endpoint stops", healths{}, healths{catalog.Draining}, catalog.Reachable, examination(), "healthy unknown healthy healthy"},
+		{"one stops, and one fails", nil, healths{catalog.Draining, down}, catalog.Reachable, examination(),
+			"unhealthy unhealthy unhealthy unhealthy"},
 		{"a region is silent", healths{up}, healths{up}, catalog.Silent, examination(), "degraded unknown degraded degraded"},
 		{"a region is out", healths{up}, healths{up}, catalog.Out, examination(), "unhealthy degraded unhealthy unhealthy"},
 		{"the only region of a service is out", nil, healths{up}, catalog.Out, examination(), "unhealthy unhealthy unhealthy unhealthy"},
@@ -125,7 +128,7 @@ func TestTheWorstReasonsAreKept(t *testing.T) {
 	}
 }
 
-func TestTheMonitorWorksOnlyOnDemandAndNeverHangs(t *testing.T) {
+func TestTheMonitorFollowsItsCallersAndNeverHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCatalog(t, catalog.Reachable)
 		export(t, c, "east", cart, up)
@@ -152,8 +155,8 @@ func TestTheMonitorWorksOnlyOnDemandAndNeverHangs(t *testing.T) {
 			return level, longest
 		}
 		time.Sleep(time.Hour)
-		if runs.Load() != 0 {
-			t.Errorf("the checks ran %d times at rest", runs.Load())
+		if n := runs.Swap(0); n != int32(time.Hour/minIdlePause) {
+			t.Errorf("the checks ran %d times at rest", n)
 		}
 		if level := m.Current(t.Context()).Federation.Level; level != Healthy {
 			t.Errorf("the first answer is %s", level)

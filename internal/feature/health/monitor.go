@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -14,6 +15,14 @@ const (
 	restFactor, changeFactor     = 100, 50
 	minRestPause, minChangePause = 2 * time.Second, 200 * time.Millisecond
 	maxPause                     = 10 * time.Second
+
+	// While nobody asks, the checks run after idleFactor times as long as they took, within these bounds. For scrapedFor
+	// after a scrape the pause is short enough that the next scrape finds a current result.
+	idleFactor                                  = 1000
+	minIdlePause, maxScrapedPause, maxIdlePause = 10 * time.Second, 15 * time.Second, 5 * time.Minute
+	scrapedFor                                  = 10 * time.Minute
+	// idlePoll is how often the monitor looks whether that pause is over. A poll may be early by idleSlack.
+	idlePoll, idleSlack = 5 * time.Second, time.Second
 
 	// Callers wait for running checks until these have run for so long. They wait longer if the alternative is an
 	// unknown result. Checks that wait for an unreachable replica go on without them.
@@ -36,6 +45,8 @@ type Monitor struct {
 	// requested is when the checks were last asked for, and finished is closed when those end. It is nil if they have.
 	requested time.Time
 	finished  chan struct{}
+	// asked and scraped are the times of the last call of Current, and of the last scrape.
+	asked, scraped time.Time
 	// took has the durations of the last two examinations. The shorter one counts, so that one delay has no effect.
 	took [2]time.Duration
 	// unexamined and unevaluated are true if the catalog has changed since then.
@@ -44,6 +55,8 @@ type Monitor struct {
 	result       *Result
 	evaluated    time.Time
 	evaluateTook time.Duration
+
+	history history
 }
 
 // NewMonitor returns a monitor, whose results are unknown until [Monitor.Run] runs.
@@ -51,13 +64,18 @@ func NewMonitor(c *catalog.Catalog) *Monitor {
 	return &Monitor{catalog: c, watch: c.Watch(), wake: make(chan struct{}, 1)}
 }
 
-// Run calls examine whenever a caller needs a new examination, until ctx ends.
+// Run calls examine whenever a new examination is due, until ctx ends.
 func (m *Monitor) Run(ctx context.Context, examine func(context.Context) *Examination) error {
 	defer m.watch.Close()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-wait.NextPoll(ctx, idlePoll):
+			m.mu.Lock()
+			m.startAfter(m.idlePause())
+			m.mu.Unlock()
+			continue
 		case <-m.wake:
 		}
 		began := time.Now()
@@ -76,15 +94,36 @@ func (m *Monitor) Run(ctx context.Context, examine func(context.Context) *Examin
 
 // Current returns the health. It starts the checks if they are due, and waits for them briefly.
 func (m *Monitor) Current(ctx context.Context) *Result {
-	if finished, wait := m.request(); finished != nil && wait > 0 {
+	if finished, limit := m.request(); finished != nil && limit > 0 {
 		select {
 		case <-finished:
 		case <-ctx.Done():
-		case <-time.After(wait):
+		case <-time.After(limit):
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return m.latest()
+}
+
+// scrape returns the health without waiting for the checks.
+func (m *Monitor) scrape() *Result {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.scraped = time.Now()
+	m.startAfter(m.idlePause())
+	return m.latest()
+}
+
+// IsWatched reports whether a caller has asked for the health recently. Scrapes do not count.
+func (m *Monitor) IsWatched() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return time.Since(m.asked) < MaxAge
+}
+
+// latest evaluates the last examination. The caller must hold the lock.
+func (m *Monitor) latest() *Result {
 	m.noteChanges()
 	age := time.Since(m.evaluated)
 	if m.result == nil || age >= maxResultAge || m.unevaluated && age >= evaluateFactor*m.evaluateTook {
@@ -105,7 +144,7 @@ func (m *Monitor) Record(e *Examination) *Result {
 }
 
 // request starts the checks if they are due. It returns the channel of the running ones, and how long to wait for them.
-func (m *Monitor) request() (finished <-chan struct{}, wait time.Duration) {
+func (m *Monitor) request() (finished <-chan struct{}, limit time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.noteChanges()
@@ -114,16 +153,33 @@ func (m *Monitor) request() (finished <-chan struct{}, wait time.Duration) {
 	if m.unexamined {
 		pause = max(changeFactor*took, minChangePause)
 	}
-	if m.finished == nil && time.Since(m.requested) >= min(pause, maxPause) {
+	m.startAfter(min(pause, maxPause))
+	isFirst := time.Since(m.asked) >= MaxAge
+	m.asked = time.Now()
+	if isFirst || m.examination == nil || time.Since(m.examination.Began) >= MaxAge {
+		return m.finished, firstPatience - time.Since(m.requested)
+	}
+	return m.finished, patience - time.Since(m.requested)
+}
+
+// idlePause is the time between the checks that nobody has asked for. The caller must hold the lock.
+func (m *Monitor) idlePause() time.Duration {
+	longest := maxIdlePause
+	if time.Since(m.scraped) < scrapedFor {
+		longest = maxScrapedPause
+	}
+	return min(max(idleFactor*min(m.took[0], m.took[1]), minIdlePause), longest) - idleSlack
+}
+
+// startAfter starts the checks, unless they run or have started within the pause. The caller must hold the lock.
+func (m *Monitor) startAfter(pause time.Duration) {
+	if m.finished == nil && time.Since(m.requested) >= pause {
+		m.noteChanges()
 		m.requested = time.Now()
 		m.finished = make(chan struct{})
 		m.unexamined = false
 		m.wake <- struct{}{}
 	}
-	if m.examination == nil || time.Since(m.examination.Began) >= MaxAge {
-		return m.finished, firstPatience - time.Since(m.requested)
-	}
-	return m.finished, patience - time.Since(m.requested)
 }
 
 func (m *Monitor) noteChanges() {
@@ -139,6 +195,7 @@ func (m *Monitor) noteChanges() {
 func (m *Monitor) keep(e *Examination) {
 	if m.examination == nil || !e.Began.Before(m.examination.Began) {
 		m.examination, m.result = e, nil
+		m.history.note(e)
 	}
 }
 

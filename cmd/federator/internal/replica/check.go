@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/peering/pb"
@@ -79,7 +80,7 @@ func (a *app) checkClusters(cmd *cobra.Command, verbose bool) error {
 		}
 	}
 	slices.SortStableFunc(all.Problems, func(x, y *pb.Problem) int {
-		return cmp.Compare(slices.Index(severities(), x.GetSeverity()), slices.Index(severities(), y.GetSeverity()))
+		return cmp.Compare(health.Rank(x.GetSeverity(), x.GetCode()), health.Rank(y.GetSeverity(), y.GetCode()))
 	})
 	return a.printProblems(all, verbose)
 }
@@ -200,7 +201,10 @@ func severities() []string { return []string{"error", "warning", "info"} }
 func markOf(check string, problems []*pb.Problem) string {
 	marks := map[string]string{"error": output.MarkBad, "warning": output.MarkWarn}
 	unseen := false
-	for _, p := range problems { // the worst come first
+	bySeverity := func(x, y *pb.Problem) int {
+		return cmp.Compare(slices.Index(severities(), x.GetSeverity()), slices.Index(severities(), y.GetSeverity()))
+	}
+	for _, p := range slices.SortedStableFunc(slices.Values(problems), bySeverity) {
 		if p.GetCheck() == check {
 			if p.GetSeverity() == "info" && slices.Contains([]string{"replica-unchecked", "dns-off"}, p.GetCode()) {
 				return output.MarkNever // it says that something was not checked

@@ -1,0 +1,20 @@
+package federation
+
+import (
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// objectives returns those that policies set. That of an exported service comes before that of the cluster's Service.
+func (r *Replica) objectives() map[catalog.ServiceName]*traffic.Objective {
+	all := map[catalog.ServiceName]*traffic.Objective{}
+	if r.kube != nil && r.kube.Local != nil {
+		all = r.kube.Local.Objectives()
+	}
+	for _, s := range r.catalog.Services() {
+		if o := s.Traffic.ServiceObjective(); o != nil {
+			all[s.Name] = o
+		}
+	}
+	return all
+}

@@ -1,0 +1,123 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// maxNamedSeries limits the series of one metric that name a service or an object.
+const maxNamedSeries = 1000
+
+type collector struct {
+	monitor                                                  *Monitor
+	current, federation, services, service, object, problems *prometheus.Desc
+}
+
+// Collector exports the health and the problems. A scrape never waits for the checks.
+func (m *Monitor) Collector() prometheus.Collector {
+	return &collector{
+		monitor: m,
+		current: prometheus.NewDesc("federator_health_current",
+			"1 while the checks have a result from the last 30 s. Otherwise no problems are exported, and nothing is healthy.", nil, nil),
+		federation: prometheus.NewDesc("federator_health",
+			"1 for the health of the federation, and 0 for the other levels: healthy, unknown, degraded or unhealthy.", []string{"level"}, nil),
+		services: prometheus.NewDesc("federator_health_services", "Exported services by their health.", []string{"level"}, nil),
+		service: prometheus.NewDesc("federator_health_service",
+			"1 for each service that is not healthy, up to the worst 1,000.", []string{"service", "level"}, nil),
+		object: prometheus.NewDesc("federator_health_object",
+			"1 for each Gateway, route, external service or workload that is not healthy, up to the worst 1,000.", []string{"object", "level"}, nil),
+		problems: prometheus.NewDesc("federator_problems",
+			"Problems that check reports. The impact is users if calls fail or are slow, and otherwise none. "+
+				"Beyond 1,000 series, they name no service or object.",
+			[]string{"code", "severity", "impact", "service", "object"}, nil),
+	}
+}
+
+func (c *collector) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{c.current, c.federation, c.services, c.service, c.object, c.problems} {
+		out <- d
+	}
+}
+
+func (c *collector) Collect(out chan<- prometheus.Metric) {
+	gauge := func(d *prometheus.Desc, value int, labels ...string) {
+		if m, err := prometheus.NewConstMetric(d, prometheus.GaugeValue, float64(value), labels...); err == nil {
+			out <- m
+		}
+	}
+	r := c.monitor.scrape()
+	gauge(c.current, oneIf(r.unchecked.Level == Healthy))
+	for level := range Unhealthy + 1 {
+		gauge(c.federation, oneIf(r.Federation.Level == level), level.String())
+		gauge(c.services, r.ServicesByLevel[level], level.String())
+	}
+	var services, objects []part
+	for name, h := range r.services {
+		if h.Level > Healthy {
+			services = append(services, part{name.String(), h.Level})
+		}
+	}
+	for name, h := range r.objects {
+		objects = append(objects, part{name, h.Level})
+	}
+	for _, p := range worst(services) {
+		gauge(c.service, 1, p.name, p.level.String())
+	}
+	for _, p := range worst(objects) {
+		gauge(c.object, 1, p.name, p.level.String())
+	}
+	for s, count := range countProblems(r.Examination) {
+		gauge(c.problems, count, s.code, s.severity, s.impact, s.service, s.object)
+	}
+}
+
+func oneIf(condition bool) int {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+// part is a service or an object that is not healthy.
+type part struct {
+	name  string
+	level Level
+}
+
+func worst(parts []part) []part {
+	slices.SortFunc(parts, func(a, b part) int { return cmp.Or(cmp.Compare(b.level, a.level), cmp.Compare(a.name, b.name)) })
+	return parts[:min(len(parts), maxNamedSeries)]
+}
+
+type problemSeries struct{ code, severity, impact, service, object string }
+
+// countProblems counts a problem once for each service and object that it affects.
+func countProblems(e *Examination) map[problemSeries]int {
+	counts := map[problemSeries]int{}
+	for _, p := range e.distinctProblems() {
+		unnamed := problemSeries{code: p.GetCode(), severity: p.GetSeverity(), impact: "none"}
+		if HurtsUsers(p) {
+			unnamed.impact = "users"
+		}
+		count := func(service, object string) {
+			s := unnamed
+			s.service, s.object = service, object
+			if counts[s] == 0 && len(counts) >= maxNamedSeries {
+				s = unnamed
+			}
+			counts[s]++
+		}
+		for _, service := range p.GetServices() {
+			count(service, "")
+		}
+		for _, object := range p.GetObjects() {
+			count("", object)
+		}
+		if len(p.GetServices())+len(p.GetObjects()) == 0 {
+			counts[unnamed]++
+		}
+	}
+	return counts
+}
