@@ -47,6 +47,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.leases.Feature(r.port.Listener(port.Lease)),
 		external.Feature(r.external),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
+		r.xds.Feature(),
 		xdsclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
 		feature.Feature{Run: []func(context.Context) error{examine}},
 	)
@@ -70,6 +71,8 @@ func (r *Replica) openFeatures() error {
 	return errors.Join(
 		r.metrics.Register(r.gateways.Collector()),
 		r.metrics.Register(errorfailover.NewCollector(r.catalog, r.info.Replica.Region)),
+		r.metrics.Register(r.health.Collector()),
+		r.metrics.Register(health.ObjectivesCollector(r.objectives)),
 		r.rollouts.Register(r.metrics),
 	)
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// handshakeInterval is how long [Server.Examine] relies on TLS handshakes that passed, so that a script which
-// polls the status does not keep connecting to the endpoints.
-const handshakeInterval = 30 * time.Second
+// [Server.Examine] relies on TLS handshakes that passed for so long, so that neither a script which polls the status nor
+// a replica at rest keeps connecting to the endpoints.
+const watchedHandshakeInterval, idleHandshakeInterval = 30 * time.Second, 5 * time.Minute
 
 // Check returns the problems that this replica and the other replicas of its region find.
 func (s *Server) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.CheckResponse, error) {
-	e := s.examine(ctx, true)
+	e := s.examine(ctx, 0)
 	out := proto.CloneOf(e.Check)
 	// The checks of a caller that has given up were cut short, and must not count for others.
 	if s.Health != nil && ctx.Err() == nil {
@@ -30,11 +30,13 @@ func (s *Server) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.CheckRespon
 
 // Examine runs the checks for a [health.Monitor].
 func (s *Server) Examine(ctx context.Context) *health.Examination {
-	passed := s.handshakesPassed.Load()
-	return s.examine(ctx, passed == nil || time.Since(*passed) >= handshakeInterval)
+	if s.Health != nil && !s.Health.IsWatched() {
+		return s.examine(ctx, idleHandshakeInterval)
+	}
+	return s.examine(ctx, watchedHandshakeInterval)
 }
 
-func (s *Server) examine(ctx context.Context, handshakes bool) *health.Examination {
+func (s *Server) examine(ctx context.Context, handshakeInterval time.Duration) *health.Examination {
 	began := time.Now()
 	var reports []diagnose.Report
 	if s.Diagnostics != nil {
@@ -42,13 +44,9 @@ func (s *Server) examine(ctx context.Context, handshakes bool) *health.Examinati
 	}
 	ports := &policycheck.Ports{}
 	v := s.checkSnapshot(ports)
-	if handshakes { // with the endpoints of the whole region, so the other replicas need not
-		s.handshakesPassed.Store(nil)
-		ports.Probe(ctx, v.Facts(), s.DialEndpoint)
-		if ports.HandshakesPassed() && ctx.Err() == nil {
-			s.handshakesPassed.Store(&began)
-		}
-	}
+	// This covers the endpoints of the whole region, so the other replicas need not.
+	verifier, _ := s.Trust.(policycheck.Verifier)
+	ports.Handshakes = s.handshakes.Probe(ctx, v.Facts(), s.DialEndpoint, verifier, handshakeInterval)
 	if s.Catalog.Conditions().Access != nil { // only access policies need these
 		ports.Replicas = s.xdsClients(ctx)
 		if s.RecentCalls != nil {

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -11,9 +12,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -40,6 +43,48 @@ func tcpServer(t *testing.T, handle func(net.Conn)) string {
 		}
 	}()
 	return l.Addr().String()
+}
+
+// mtlsServer returns the address of a server with a certificate of shop/ACCOUNT for an hour, which was issued some time ago.
+func (w *world) mtlsServer(ca *identity.Intermediate, account string, age time.Duration) string {
+	key, err := identity.NewKey()
+	w.must(err)
+	request := identity.WorkloadRequest{Namespace: "shop", ServiceAccount: account, PublicKey: key.Public(), TTL: time.Hour}
+	chain, err := ca.SignWorkload(request, time.Now())
+	w.must(err)
+	w.server.Now = func() time.Time { return time.Now().Add(age) }
+	return tlsServer(w.t, &tls.Config{ClientAuth: tls.RequireAnyClientCert, Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}})
+}
+
+func TestCheckJudgesTheCertificatesOfServers(t *testing.T) {
+	w := newWorld(t)
+	w.apply(cart("shop/cart"))
+	_, err := w.server.RequireMTLS(w.as(), &pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}})
+	w.must(err)
+	otherRoot, err := identity.NewRoot(domain, time.Now())
+	w.must(err)
+	for _, tt := range []struct {
+		ca         *identity.Intermediate
+		account    string
+		age        time.Duration
+		code, want string
+	}{
+		{w.ca, "cart", 40 * time.Minute, "", ""},
+		{w.ca, "cart", 50 * time.Minute, "workload-certificate-expiring", "has not been renewed"},
+		{w.ca, "cart", 2 * time.Hour, "workload-certificate-invalid", `sa/cart" at 10.1.0.1:8443 expired at`},
+		{w.ca, "other", 0, "workload-certificate-invalid", "is not for an identity of the service"},
+		{w.intermediate(otherRoot), "cart", 0, "workload-certificate-invalid", "is not trusted"},
+	} {
+		server := w.mtlsServer(tt.ca, tt.account, tt.age)
+		w.server.DialEndpoint = func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, server)
+		}
+		problems := w.problems()
+		p := cmp.Or(problems["workload-certificate-invalid"], problems["workload-certificate-expiring"])
+		if p.GetCode() != tt.code || !strings.Contains(p.GetFound(), tt.want) {
+			t.Errorf("%s after %s: expected %s with %q, found %v", tt.account, tt.age, tt.code, tt.want, p)
+		}
+	}
 }
 
 func TestCheckReportsAnMTLSPortThatDoesNotEnforceIt(t *testing.T) {

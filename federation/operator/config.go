@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
+	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/sidecar/strictmtls"
@@ -192,9 +193,8 @@ type Server struct {
 	pb.UnimplementedOperatorServer
 	Config
 	// removing is set once this replica has asked its region to remove it.
-	removing atomic.Bool
-	// handshakesPassed is when the TLS handshakes of check last found nothing wrong. It is nil if they have since.
-	handshakesPassed atomic.Pointer[time.Time]
+	removing   atomic.Bool
+	handshakes policycheck.Prober
 }
 
 // New returns a server. It holds no resources that need closing.

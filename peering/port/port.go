@@ -40,6 +40,8 @@ type Options struct {
 	Workloads bool
 	// Rejected is called when a client that has presented a certificate fails the handshake. It may be nil.
 	Rejected func(from netip.Addr, leaf *x509.Certificate, reason error)
+	// Distrusted is called when a client ends the handshake because it does not trust the port's certificate. It may be nil.
+	Distrusted func(from netip.Addr)
 	// Guard closes connections whose peer loses its trust; required.
 	Guard *identity.Guard
 	// Gate can block authenticated peers. Optional.
@@ -253,15 +255,26 @@ func (p *Port) handshake(ctx context.Context, raw net.Conn, release func()) (*Co
 	return p.admit(t, release)
 }
 
-// reportRejection calls [Options.Rejected], unless the handshake failed because the connection did.
+// reportRejection calls [Options.Rejected], unless the handshake failed because the connection did, or
+// [Options.Distrusted].
 func (p *Port) reportRejection(t *tls.Conn, reason error) {
+	from, _ := netip.ParseAddrPort(t.RemoteAddr().String()) // that of a TCP connection
+	if p.opt.Distrusted != nil && isAlertAboutIssuer(reason) {
+		p.opt.Distrusted(from.Addr())
+	}
 	chain := t.ConnectionState().PeerCertificates
 	_, isNetwork := errors.AsType[net.Error](reason)
 	if p.opt.Rejected == nil || len(chain) == 0 || isNetwork || errors.Is(reason, io.EOF) || errors.Is(reason, io.ErrUnexpectedEOF) {
 		return
 	}
-	from, _ := netip.ParseAddrPort(t.RemoteAddr().String()) // that of a TCP connection
 	p.opt.Rejected(from.Addr(), chain[0], reason)
+}
+
+// isAlertAboutIssuer reports whether a client has sent the alert of BoringSSL, or that of Go, for an unknown root.
+func isAlertAboutIssuer(err error) bool {
+	op, isOp := errors.AsType[*net.OpError](err)
+	alerts := []string{"tls: unknown certificate authority", "tls: bad certificate"}
+	return isOp && op.Op == "remote error" && slices.Contains(alerts, op.Err.Error())
 }
 
 // admit wraps and counts the connection. Closing it afterwards releases all its limits.

@@ -2,6 +2,7 @@ package xdsclients
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/federator/federator/identity"
@@ -18,8 +19,8 @@ import (
 // Problem xds-stalled (error): A gRPC program has [stopped following xDS](../CHANGELOG.md#040-commit-32392591). Restart it with a new
 // bootstrap.
 //
-// Problem xds-certificate-rejected (error): The replicas reject a workload's certificate, so it keeps its last configuration. Restart the
-// pod, or issue a new certificate.
+// Problem xds-certificate-rejected (error): The replicas reject a workload's certificate, for example because it has expired. It
+// keeps its last configuration, and its mTLS fails. Restart the pod, or issue a new certificate.
 //
 // Problem xds-kept (warning): A client keeps part of its earlier configuration, because the replica [has no data of another
 // region](xds.md#when-replicas-are-lost).
@@ -49,14 +50,19 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 			Found:    "it " + found,
 			Action:   action})
 	}
+	workloads := feature.Workloads{Facts: facts}
 	for _, r := range server.GetRejections() {
+		address, _ := netip.ParseAddr(r.GetAddress()) // the replica wrote it
+		scope := workloads.Scope(r.GetIdentity(), address)
+		scope.Add(feature.OfRegion(facts.Region))
 		out = append(out, feature.Problem{Severity: feature.Error, Code: "xds-certificate-rejected",
-			Subject:  fmt.Sprintf("workload %s at %s", r.GetIdentity(), r.GetAddress()),
+			Subject:  workloadSubject(r.GetIdentity(), r.GetAddress()),
+			Affects:  scope,
 			Expected: "a certificate that the replicas accept",
-			Found:    fmt.Sprintf("its handshake failed, so it keeps its last endpoints and policies: %q", r.GetReason()),
-			Action: "give it a new certificate: restart its pod, or on a machine the command that writes its certificate. " +
+			Found:    fmt.Sprintf("its handshake failed, so it keeps its last endpoints and policies, and its mTLS fails: %q", r.GetReason()),
+			Action: feature.HowToRenew + ". " +
 				"The workloads of a region that was removed and added again all need one. " +
-				"This report ends three minutes after the last attempt"})
+				"This report ends at most three minutes after the last attempt"})
 	}
 	for _, c := range server.GetClients() {
 		for _, s := range c.GetSubscriptions() {

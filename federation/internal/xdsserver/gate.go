@@ -1,8 +1,10 @@
 package xdsserver
 
 import (
+	"crypto/tls"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 
@@ -50,7 +52,8 @@ func (g *gate) admit(c *gatedConn) bool {
 // gatedListener is a listener of package port, behind a gate.
 type gatedListener struct {
 	net.Listener
-	gate *gate
+	gate         *gate
+	certificates *certificates
 }
 
 // Accept implements net.Listener.
@@ -61,20 +64,31 @@ func (l gatedListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		c := &gatedConn{Conn: accepted.(*port.Conn), gate: l.gate}
+		c.release = l.follow(c.Conn)
 		if l.gate.admit(c) {
 			return c, nil
 		}
-		_ = accepted.Close()
+		_ = c.Close()
 	}
+}
+
+func (l gatedListener) follow(c *port.Conn) (release func()) {
+	secured := c.Conn.(*tls.Conn)
+	id, _ := c.Peer()                                       // the port has only clients with certificates
+	from, _ := netip.ParseAddrPort(c.RemoteAddr().String()) // that of a TCP connection
+	leaf := secured.ConnectionState().PeerCertificates[0]
+	return l.certificates.follow(id.String(), from.Addr().Unmap(), leaf, func() { _ = secured.NetConn().Close() })
 }
 
 type gatedConn struct {
 	*port.Conn
-	gate *gate
+	gate    *gate
+	release func()
 }
 
 // Close implements net.Conn.
 func (c *gatedConn) Close() error {
+	c.release()
 	c.gate.mu.Lock()
 	delete(c.gate.conns, c)
 	c.gate.mu.Unlock()

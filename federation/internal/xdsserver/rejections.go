@@ -18,15 +18,42 @@ import (
 
 const (
 	// rejectionValid is longer than the two minutes for which gRPC may wait before it tries again.
-	rejectionValid = 3 * time.Minute
-	maxRejections  = 256
+	rejectionValid    = 3 * time.Minute
+	minRejectionValid = 15 * time.Second
+	maxRejections     = 256
 )
+
+// attempts are the failed handshakes of one client.
+type attempts struct {
+	count        int
+	last         time.Time
+	longestPause time.Duration
+}
+
+func (a attempts) plus(now time.Time) attempts {
+	if a.count > 0 {
+		a.longestPause = max(a.longestPause, now.Sub(a.last))
+	}
+	return attempts{a.count + 1, now, a.longestPause}
+}
+
+func (a attempts) isForgotten(now time.Time) bool { return now.Sub(a.last) > rejectionValid }
+
+// goOn reports whether the client is probably still trying. One that was repaired may have connected to another replica.
+func (a attempts) goOn(now time.Time) bool {
+	return !a.isForgotten(now) && (a.count == 1 || now.Sub(a.last) <= max(4*a.longestPause, minRejectionValid))
+}
+
+type rejection struct {
+	attempts
+	reason string
+}
 
 // rejections remembers the workloads whose certificates the xDS port has rejected. Such a workload keeps
 // its last configuration, and has no stream by which anything else could notice it.
 type rejections struct {
 	mu     sync.Mutex
-	latest map[workloadAt]*pb.XDSRejection
+	latest map[workloadAt]rejection
 }
 
 type workloadAt struct{ identity, address string }
@@ -44,16 +71,16 @@ func (r *rejections) note(from netip.Addr, leaf *x509.Certificate, reason error,
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.latest == nil {
-		r.latest = map[workloadAt]*pb.XDSRejection{}
+		r.latest = map[workloadAt]rejection{}
 	}
 	r.expire(now)
-	if r.latest[key] != nil || len(r.latest) < maxRejections {
-		r.latest[key] = &pb.XDSRejection{Identity: key.identity, Address: key.address, Reason: fmt.Sprintf("%.400s", reason), Time: timestamppb.New(now)}
+	if earlier, known := r.latest[key]; known || len(r.latest) < maxRejections {
+		r.latest[key] = rejection{earlier.plus(now), fmt.Sprintf("%.400s", reason)}
 	}
 }
 
 func (r *rejections) expire(now time.Time) {
-	maps.DeleteFunc(r.latest, func(_ workloadAt, one *pb.XDSRejection) bool { return now.Sub(one.GetTime().AsTime()) > rejectionValid })
+	maps.DeleteFunc(r.latest, func(_ workloadAt, one rejection) bool { return one.isForgotten(now) })
 }
 
 // current returns the recent rejections, without those of the workloads that have connected since.
@@ -64,11 +91,17 @@ func (r *rejections) current(clients []*pb.XDSClient, now time.Time) []*pb.XDSRe
 	for _, c := range clients {
 		from, _ := netip.ParseAddrPort(c.GetAddress()) // this replica wrote it
 		key := workloadAt{c.GetIdentity(), from.Addr().Unmap().String()}
-		if c.GetSince().AsTime().After(r.latest[key].GetTime().AsTime()) {
+		if c.GetSince().AsTime().After(r.latest[key].last) {
 			delete(r.latest, key)
 		}
 	}
-	return slices.SortedFunc(maps.Values(r.latest), func(a, b *pb.XDSRejection) int {
+	var out []*pb.XDSRejection
+	for key, one := range r.latest {
+		if one.goOn(now) {
+			out = append(out, &pb.XDSRejection{Identity: key.identity, Address: key.address, Reason: one.reason, Time: timestamppb.New(one.last)})
+		}
+	}
+	return slices.SortedFunc(slices.Values(out), func(a, b *pb.XDSRejection) int {
 		return cmp.Or(cmp.Compare(a.GetIdentity(), b.GetIdentity()), cmp.Compare(a.GetAddress(), b.GetAddress()))
 	})
 }

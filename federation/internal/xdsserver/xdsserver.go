@@ -64,10 +64,11 @@ type Server struct {
 	// Removed reports whether the replica has left its region.
 	Removed func() bool
 
-	gate       gate
-	rejections rejections
-	obstacle   atomic.Pointer[string]
-	replicas   atomic.Pointer[[]netip.Addr]
+	gate         gate
+	rejections   rejections
+	certificates certificates
+	obstacle     atomic.Pointer[string]
+	replicas     atomic.Pointer[[]netip.Addr]
 }
 
 // Run serves until ctx ends. If the port is taken, the rest of the replica keeps running, as it did before an
@@ -82,7 +83,7 @@ func (p *Server) Run(ctx context.Context) error {
 	}
 	if open != nil {
 		g.Go(func() error { return open.Run(ctx) })
-		g.Go(func() error { return p.Serve(ctx, gatedListener{open.Listener(port.GRPC), &p.gate}) })
+		g.Go(func() error { return p.Serve(ctx, gatedListener{open.Listener(port.GRPC), &p.gate, &p.certificates}) })
 	}
 	return g.Wait()
 }
@@ -101,6 +102,7 @@ func (p *Server) listen() *port.Port {
 		Rejected: func(from netip.Addr, leaf *x509.Certificate, reason error) {
 			p.rejections.note(from, leaf, reason, time.Now())
 		},
+		Distrusted: func(from netip.Addr) { p.certificates.noteAlert(from.Unmap(), time.Now()) },
 	})
 	if err != nil {
 		p.note(addresses.Obstacle("xDS", address, other, err, interfaces.HolderOf))

@@ -3,6 +3,7 @@ package policycheck
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
 	"net/netip"
@@ -29,20 +30,26 @@ const (
 // Dialer connects to an endpoint.
 type Dialer = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// tryHandshake starts a TLS handshake without a certificate. It sends no application data.
-func tryHandshake(ctx context.Context, dial Dialer, address netip.AddrPort) Answer {
+// tryHandshake starts a TLS handshake without a certificate. It sends no application data. It also returns the
+// certificates of a server that asks for the client's.
+func tryHandshake(ctx context.Context, dial Dialer, address netip.AddrPort) (Answer, []*x509.Certificate) {
 	attempt, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	raw, err := dial(attempt, "tcp", address.String())
 	if err != nil {
-		return Inconclusive // health checks report that
+		return Inconclusive, nil // health checks report that
 	}
 	defer raw.Close()
 	conn := &recordingConn{Conn: raw}
 	asked := false
+	var chain []*x509.Certificate
 	err = tls.Client(conn, &tls.Config{
-		InsecureSkipVerify: true, // the server's identity is not what is tested, and nothing is sent to it
+		InsecureSkipVerify: true, // the caller judges the certificates, and nothing is sent to the server
 		NextProtos:         []string{"h2", "http/1.1"},
+		VerifyConnection: func(state tls.ConnectionState) error {
+			chain = state.PeerCertificates
+			return nil
+		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			asked = true
 			return nil, errors.New("no certificate")
@@ -50,15 +57,15 @@ func tryHandshake(ctx context.Context, dial Dialer, address netip.AddrPort) Answ
 	}).HandshakeContext(attempt)
 	switch {
 	case asked:
-		return AsksForCertificate
+		return AsksForCertificate, chain
 	case err == nil:
-		return NoClientCertificate
+		return NoClientCertificate, nil
 	case len(conn.head) > 0 && !fromTLSServer(conn.head):
-		return Plaintext
+		return Plaintext, nil
 	case len(conn.head) == 0 && ctx.Err() == nil:
-		return NoAnswer
+		return NoAnswer, nil
 	}
-	return Inconclusive
+	return Inconclusive, nil
 }
 
 // The start of a TLS record (RFC 8446, section 5.1): a content type, the major version, and after

@@ -2,7 +2,9 @@ package policycheck
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/wait"
 )
 
 // Problem mtls-not-enforced (error, warning): A port that requires mTLS answers in plaintext or asks for no client certificate (error),
@@ -38,11 +41,22 @@ type Handshake struct {
 	ClusterPort
 	Address netip.AddrPort
 	Answer  Answer
+	// Certificate is zero unless something is wrong with that of the server.
+	Certificate Verdict
+
+	identities []string
+	// overdueAt is when its certificate should have been renewed.
+	overdueAt time.Time
+}
+
+func (h *Handshake) failed() bool {
+	return h.Answer != Inconclusive && h.Answer != AsksForCertificate || h.Certificate != Verdict{}
 }
 
 // sampleMTLSEndpoints picks healthy endpoints of the own region at random: one of every port that
 // requires mTLS, then a second one of each, and so on up to the limits.
-func sampleMTLSEndpoints(facts *feature.Facts) []Handshake {
+// An endpoint that has failed before comes first, so that its problem stays until it is fixed.
+func sampleMTLSEndpoints(facts *feature.Facts, isDue func(ClusterPort) bool, failed map[netip.Addr]bool) []Handshake {
 	var rounds [maxHandshakesPerPort][]Handshake
 	for _, s := range facts.Services {
 		policy := facts.Conditions.MTLS[s.Name.String()]
@@ -50,11 +64,15 @@ func sampleMTLSEndpoints(facts *feature.Facts) []Handshake {
 			if policy == nil || b.Region != facts.Region {
 				continue
 			}
-			picked := sampleHealthy(&b, maxHandshakesPerPort)
 			for _, p := range b.Set.Ports {
-				for i := 0; policy.Covers(p) && i < len(picked); i++ {
-					address := netip.AddrPortFrom(picked[i].Address, picked[i].PortNumber(p))
-					rounds[i] = append(rounds[i], Handshake{ClusterPort: ClusterPort{b.Set.SetKey, p.Number}, Address: address})
+				port := ClusterPort{b.Set.SetKey, p.Number}
+				if !policy.Covers(p) || !isDue(port) {
+					continue
+				}
+				identities := b.Set.SPIFFEIDs(facts.TrustDomain)
+				for i, e := range sampleHealthy(&b, failed) {
+					address := netip.AddrPortFrom(e.Address, e.PortNumber(p))
+					rounds[i] = append(rounds[i], Handshake{ClusterPort: port, Address: address, identities: identities})
 				}
 			}
 		}
@@ -66,40 +84,85 @@ func sampleMTLSEndpoints(facts *feature.Facts) []Handshake {
 	return all[:min(len(all), maxHandshakes)]
 }
 
-func sampleHealthy(b *catalog.Backend, n int) (picked []*catalog.Endpoint) {
+func sampleHealthy(b *catalog.Backend, failed map[netip.Addr]bool) []*catalog.Endpoint {
+	var first, others []*catalog.Endpoint
 	for _, i := range rand.Perm(len(b.Health)) {
-		if len(picked) < n && (feature.IsAvailable(b.Health[i]) || b.Health[i] == catalog.Unknown) {
-			picked = append(picked, &b.Set.Endpoints[i])
+		switch e := &b.Set.Endpoints[i]; {
+		case !feature.IsAvailable(b.Health[i]) && b.Health[i] != catalog.Unknown:
+		case failed[e.Address]:
+			first = append(first, e)
+		default:
+			others = append(others, e)
 		}
 	}
-	return picked
+	picked := append(first, others...)
+	return picked[:min(len(picked), maxHandshakesPerPort)]
 }
 
-// Probe tries a TLS handshake with a sample of the endpoints that require mTLS, and
-// keeps the results. It does nothing if dial is nil.
-func (ports *Ports) Probe(ctx context.Context, facts *feature.Facts, dial Dialer) {
+// Prober tries the handshakes of one replica, and remembers their results. The zero value is ready, and safe for concurrent use.
+type Prober struct {
+	mu     sync.Mutex
+	passed map[ClusterPort]pass
+	failed map[netip.Addr]bool
+}
+
+// pass is when the sample of a port showed nothing wrong, and when the first of its certificates should have been renewed.
+type pass struct{ at, overdueAt time.Time }
+
+// Probe tries a TLS handshake with a sample of the endpoints that require mTLS. It leaves out the ports that have passed
+// within the interval. It does nothing if dial is nil, and checks only the expiry of certificates if verifier is.
+func (p *Prober) Probe(ctx context.Context, facts *feature.Facts, dial Dialer, verifier Verifier, interval time.Duration) []Handshake {
 	if dial == nil {
-		return
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, allHandshakesTimeout)
+	p.mu.Lock()
+	maps.DeleteFunc(p.passed, func(_ ClusterPort, last pass) bool {
+		return facts.Now.Sub(last.at).Abs() >= interval || !last.overdueAt.IsZero() && facts.Now.After(last.overdueAt)
+	})
+	sample := sampleMTLSEndpoints(facts, func(port ClusterPort) bool { return p.passed[port].at.IsZero() }, p.failed)
+	p.mu.Unlock()
+
+	limited, cancel := context.WithTimeout(ctx, allHandshakesTimeout)
 	defer cancel()
-	sample := sampleMTLSEndpoints(facts)
 	slots := make(chan struct{}, handshakeWorkers)
 	var running sync.WaitGroup
-	for i := 0; i < len(sample) && ctx.Err() == nil; i++ {
+	tried := 0
+	for ; tried < len(sample) && limited.Err() == nil; tried++ {
+		h := &sample[tried]
 		slots <- struct{}{}
 		running.Go(func() {
-			sample[i].Answer = tryHandshake(ctx, dial, sample[i].Address)
+			var chain []*x509.Certificate
+			if h.Answer, chain = tryHandshake(limited, dial, h.Address); len(chain) > 0 {
+				h.Certificate = judgeCertificate(chain, h.identities, verifier, facts.Now)
+				h.overdueAt = feature.RenewalOverdueAt(chain[0])
+			}
 			<-slots
 		})
 	}
 	running.Wait()
-	ports.Handshakes = sample
+	if ctx.Err() == nil {
+		p.remember(sample[:tried], facts.Now)
+	}
+	return sample
 }
 
-// HandshakesPassed reports whether [Ports.Probe] tried endpoints, and found nothing wrong.
-func (ports *Ports) HandshakesPassed() bool {
-	return len(ports.Handshakes) > 0 && len(ports.checkHandshakes()) == 0
+func (p *Prober) remember(tried []Handshake, now time.Time) {
+	passed := map[ClusterPort]pass{}
+	failed := map[netip.Addr]bool{}
+	for _, h := range tried {
+		passed[h.ClusterPort] = pass{now, wait.Earliest(passed[h.ClusterPort].overdueAt, h.overdueAt)}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.Copy(passed, p.passed)
+	for _, h := range tried {
+		if h.failed() {
+			failed[h.Address.Addr()] = true
+			delete(passed, h.ClusterPort)
+		}
+	}
+	p.passed = passed
+	p.failed = failed
 }
 
 // checkHandshakes reports the ports that require mTLS and have an endpoint that does not enforce it.

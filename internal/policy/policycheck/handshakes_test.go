@@ -2,11 +2,14 @@ package policycheck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
@@ -33,12 +36,14 @@ func manyMTLSServices(services, endpoints int) *feature.Facts {
 	return v
 }
 
+func always(ClusterPort) bool { return true }
+
 func TestHandshakesCoverEveryServiceAndAreBounded(t *testing.T) {
-	if n := len(sampleMTLSEndpoints(manyMTLSServices(1, 100))); n != maxHandshakesPerPort {
+	if n := len(sampleMTLSEndpoints(manyMTLSServices(1, 100), always, nil)); n != maxHandshakesPerPort {
 		t.Errorf("one port: expected %d handshakes, found %d", maxHandshakesPerPort, n)
 	}
 	v, covered := manyMTLSServices(500, 20), map[catalog.SetKey]bool{}
-	sample := sampleMTLSEndpoints(v)
+	sample := sampleMTLSEndpoints(v, always, nil)
 	for _, e := range sample {
 		covered[e.Set] = true
 		if e.Set.Cluster != "here" || e.Address.Addr().As4()[3]%2 == 1 {
@@ -49,13 +54,12 @@ func TestHandshakesCoverEveryServiceAndAreBounded(t *testing.T) {
 		t.Errorf("expected %d handshakes with 500 services, found %d with %d", maxHandshakes, len(sample), len(covered))
 	}
 	synctest.Test(t, func(t *testing.T) {
-		var ports Ports
-		ports.Probe(t.Context(), v, func(context.Context, string, string) (net.Conn, error) {
+		handshakes := new(Prober).Probe(t.Context(), v, func(context.Context, string, string) (net.Conn, error) {
 			conn, _ := net.Pipe() // nobody ever answers
 			return conn, nil
-		})
+		}, nil, 0)
 		silent := 0
-		for _, e := range ports.Handshakes {
+		for _, e := range handshakes {
 			if e.Answer == NoAnswer {
 				silent++
 			}
@@ -64,4 +68,37 @@ func TestHandshakesCoverEveryServiceAndAreBounded(t *testing.T) {
 			t.Errorf("expected only the %d endpoints that had their full time to be called silent, found %d", handshakeWorkers, silent)
 		}
 	})
+}
+
+func TestOnlyPortsThatFailAreTriedAgainAtOnceAndWithTheFailedEndpoint(t *testing.T) {
+	facts := manyMTLSServices(1, 200)
+	facts.Now = time.Now()
+	var dials atomic.Int32
+	var broken atomic.Pointer[string]
+	dial := func(_ context.Context, _, address string) (net.Conn, error) {
+		dials.Add(1)
+		if broken.CompareAndSwap(nil, &address); *broken.Load() != address {
+			return nil, errors.New("connection refused")
+		}
+		conn, other := net.Pipe()
+		return conn, other.Close()
+	}
+	var prober Prober
+	for range 10 {
+		ports := Ports{Handshakes: prober.Probe(t.Context(), facts, dial, nil, time.Minute)}
+		if len(ports.checkHandshakes()) != 1 {
+			t.Fatal("the problem of one of 100 endpoints has gone by itself")
+		}
+	}
+	broken.Store(new(""))
+	for _, step := range []struct {
+		after time.Duration
+		want  int32
+	}{{0, maxHandshakesPerPort}, {time.Second, 0}, {time.Minute, maxHandshakesPerPort}} {
+		dials.Store(0)
+		facts.Now = facts.Now.Add(step.after)
+		if prober.Probe(t.Context(), facts, dial, nil, time.Minute); dials.Load() != step.want {
+			t.Errorf("after %s: expected %d handshakes, found %d", step.after, step.want, dials.Load())
+		}
+	}
 }

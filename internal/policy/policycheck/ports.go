@@ -39,13 +39,14 @@ type Ports struct {
 	Replicas []*pb.XDSServer
 	// Calls are those that xDS clients have reported recently.
 	Calls []Call
-	// Handshakes are the results of [Ports.Probe].
+	// Handshakes are the results of [Prober.Probe].
 	Handshakes []Handshake
 }
 
 // Examine implements [feature.Snapshot].
 func (ports *Ports) Examine(facts *feature.Facts) []feature.Examination {
-	problems := slices.Concat(checkIdentities(facts), ports.checkHandshakes(), checkSharedServers(facts), ports.checkAccess(facts))
+	problems := slices.Concat(checkIdentities(facts), ports.checkHandshakes(), ports.checkCertificates(),
+		checkSharedServers(facts), ports.checkAccess(facts))
 	return []feature.Examination{{Name: "services that require mTLS", Area: feature.Clients, Problems: problems}}
 }
 

@@ -1,0 +1,106 @@
+package xdsserver
+
+import (
+	"crypto/x509"
+	"maps"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/federation/internal/xdsclients"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/feature"
+)
+
+const (
+	// A client with an overdue certificate has to show it again rechecksPerLife times in its lifetime, but not more often than minRecheck.
+	rechecksPerLife = 48
+	minRecheck      = 10 * time.Second
+	// reconnectWithin is how long such a client stays listed after the replica has closed its connection.
+	reconnectWithin = 5 * time.Second
+	// minAlerts is how many handshakes an address must abort before it is listed.
+	minAlerts = 3
+)
+
+// certificates finds the clients whose certificate or trust bundle is no longer renewed. The zero value is ready.
+//
+// A connection outlives the certificate of its handshake, so that certificate says nothing later on. The replica therefore
+// closes a connection when its certificate should have been replaced, and judges the one with which the client returns. With the
+// usual lifetimes, a connection reaches its maximum age long before.
+type certificates struct {
+	mu      sync.Mutex
+	overdue map[*xdsclients.Overdue]time.Time // with the time until which each is listed
+	// identities has the workload that has last connected from an address.
+	identities map[netip.Addr]string
+	alerts     map[netip.Addr]attempts
+}
+
+// follow watches a new connection until release is called. closeConn must not block.
+func (c *certificates) follow(workload string, from netip.Addr, leaf *x509.Certificate, closeConn func()) (release func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.identities == nil || len(c.identities) >= 2*maxConnections {
+		c.identities = map[netip.Addr]string{}
+	}
+	c.identities[from] = workload
+	delete(c.alerts, from)
+
+	pause := time.Until(feature.RenewalOverdueAt(leaf))
+	var listed *xdsclients.Overdue
+	if pause < 0 {
+		pause = max(min(identity.Life(leaf)/rechecksPerLife, time.Until(leaf.NotAfter)), minRecheck)
+		listed = &xdsclients.Overdue{Identity: workload, Address: from, Expires: leaf.NotAfter}
+		if c.overdue == nil {
+			c.overdue = map[*xdsclients.Overdue]time.Time{}
+		}
+		c.overdue[listed] = time.Now().Add(pause + reconnectWithin)
+	}
+	timer := time.AfterFunc(pause+time.Second, closeConn)
+	return func() {
+		if timer.Stop() { // the client has left by itself
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			delete(c.overdue, listed)
+		}
+	}
+}
+
+// noteAlert records that a client has rejected the replica's certificate. It does so before it shows its own.
+func (c *certificates) noteAlert(from netip.Addr, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.alerts == nil {
+		c.alerts = map[netip.Addr]attempts{}
+	}
+	maps.DeleteFunc(c.alerts, func(_ netip.Addr, a attempts) bool { return a.isForgotten(now) })
+	if a, known := c.alerts[from]; known || len(c.alerts) < maxRejections {
+		c.alerts[from] = a.plus(now)
+	}
+}
+
+func (c *certificates) current(now time.Time) (out xdsclients.Certificates) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.overdue, func(_ *xdsclients.Overdue, until time.Time) bool { return now.After(until) })
+	for listed := range c.overdue {
+		out.Overdue = append(out.Overdue, *listed)
+	}
+	for from, a := range c.alerts {
+		if a.count >= minAlerts && a.goOn(now) {
+			out.Distrusting = append(out.Distrusting, xdsclients.Distrusting{Address: from, Identity: c.identities[from]})
+		}
+	}
+	return out
+}
+
+// Feature gives check the clients with outdated certificates.
+func (p *Server) Feature() feature.Feature {
+	return feature.Feature{Snapshot: func() feature.Snapshot { return lazySnapshot{p} }}
+}
+
+// lazySnapshot reads the clients only when it is examined, because the status does not need them.
+type lazySnapshot struct{ server *Server }
+
+func (l lazySnapshot) Examine(facts *feature.Facts) []feature.Examination {
+	return l.server.certificates.current(time.Now()).Examine(facts)
+}
