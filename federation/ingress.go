@@ -1,6 +1,8 @@
 package federation
 
 import (
+	"slices"
+
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/dns"
@@ -43,6 +45,16 @@ func (r *Replica) ingressFeatures() []feature.Feature {
 		Raft:    r.region,
 		Log:     r.log,
 	}
+	isDead := func(s catalog.Replica) bool { return s.Cluster == r.info.Replica.Cluster && !r.gossip.Alive(s.Name) }
+	envoys := &ingresscheck.EnvoyWatch{
+		Self:     r.info.Replica,
+		Catalog:  r.catalog,
+		Store:    r.ingress.Store,
+		Envoys:   r.publicZone.Replicas.Envoys,
+		AllAlive: func() bool { return !slices.ContainsFunc(r.members.Siblings(), isDead) },
+		Raft:     r.region,
+		Log:      r.log,
+	}
 	limits := ratelimit.New(ratelimit.Config{
 		Self:         r.info.Replica.Name,
 		Region:       ratelimit.Region{Siblings: r.members.Siblings, Dial: r.peers.Dial},
@@ -62,6 +74,7 @@ func (r *Replica) ingressFeatures() []feature.Feature {
 	keySets := ingresscheck.KeySetConfig{Gateway: r.ingress.Store.Gateway, Siblings: siblings, Caller: xds.CallerOf}
 	return []feature.Feature{
 		ingresscheck.Feature(gateways, expiries, r.ready.Loaded),
+		envoys.Feature(),
 		limits.Feature(),
 		ingresscheck.NewKeySetReports(keySets).Feature(),
 	}

@@ -329,6 +329,7 @@ func (r *Replica) openLeases(c *publisher.Config, once func(context.Context, pro
 		HasLeader: c.HaveLeader,
 		CatchUp:   r.follower.catchUp,
 		Probe:     once,
+		Raft:      r.region,
 		TTL:       time.Duration(*r.cfg.DNS.TTL),
 		Log:       r.log,
 	})

@@ -1,10 +1,8 @@
 package ingresscheck
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -13,7 +11,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
@@ -57,12 +54,8 @@ type ExpiryWatch struct {
 	Store   *compile.Store
 	// Envoys returns those that are connected to a replica of the cluster.
 	Envoys func(context.Context) []publicdns.Connection
-	Raft   interface {
-		Read(func(*state.State))
-		Meta() state.Meta
-		Propose(context.Context, state.Meta, state.Command) (state.Result, error)
-	}
-	Log *slog.Logger
+	Raft   feature.Raft
+	Log    *slog.Logger
 
 	readings map[publicdns.Envoy]reading
 }
@@ -79,7 +72,7 @@ func (w *ExpiryWatch) Run(ctx context.Context) error {
 	failures := feature.ErrorLog{Log: w.Log, Message: "could not record which certificates of gateways expire; trying again"}
 	feature.Loop(ctx, failures, func(ctx context.Context) (feature.Next, error) {
 		next := feature.Next{Poll: watchEvery}
-		if !w.Store.Ready() || !w.ownsHealth() {
+		if !w.Store.Ready() || !ownsHealth(w.Catalog, w.Self) {
 			w.readings = nil
 			return next, nil
 		}
@@ -88,9 +81,9 @@ func (w *ExpiryWatch) Run(ctx context.Context) error {
 	return nil
 }
 
-func (w *ExpiryWatch) ownsHealth() (owns bool) {
-	w.Catalog.Records(w.Self.Region, catalog.RecordCluster, func(r *catalog.Record) bool {
-		owns = r.Cluster.Name == w.Self.Cluster && r.Cluster.HealthOwner == w.Self.Name
+func ownsHealth(c *catalog.Catalog, self catalog.Replica) (owns bool) {
+	c.Records(self.Region, catalog.RecordCluster, func(r *catalog.Record) bool {
+		owns = r.Cluster.Name == self.Cluster && r.Cluster.HealthOwner == self.Name
 		return !owns
 	})
 	return owns
@@ -173,27 +166,10 @@ func (r reading) renewed(ctx context.Context, e publicdns.Envoy, certificates []
 }
 
 // store writes the cluster's object if it differs.
-func (w *ExpiryWatch) store(ctx context.Context, all []Expiring) (err error) {
-	put := &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: expiringKind, Name: w.Self.Cluster}, Deleted: len(all) == 0}
-	if !put.Deleted {
-		if put.Spec, err = json.Marshal(expiringSpec{all}); err != nil {
-			return err
-		}
+func (w *ExpiryWatch) store(ctx context.Context, all []Expiring) error {
+	key := catalog.ObjectKey{Kind: expiringKind, Name: w.Self.Cluster}
+	if len(all) == 0 {
+		return feature.WriteIfChanged(ctx, w.Raft, key, nil)
 	}
-	var stored *catalog.Object
-	var about state.About
-	w.Raft.Read(func(s *state.State) {
-		stored = s.Object(put.ObjectKey)
-		about = s.About()
-	})
-	stored = cmp.Or(stored, &catalog.Object{Deleted: true})
-	isCurrent := stored.Deleted == put.Deleted && (put.Deleted || bytes.Equal(stored.Spec, put.Spec))
-	if isCurrent || !feature.MayWrite(about) || ctx.Err() != nil {
-		return nil
-	}
-	put.Seen = &stored.Version
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	_, err = w.Raft.Propose(ctx, w.Raft.Meta(), put)
-	return err
+	return feature.WriteIfChanged(ctx, w.Raft, key, expiringSpec{all})
 }

@@ -123,13 +123,19 @@ func (c *Client) Set(registrations []Registration) error {
 	}
 	earlier = slices.DeleteFunc(earlier, func(k Key) bool { return wanted[k] })
 	next.Withdrawn = earlier[max(0, len(earlier)-MaxRegistrations):]
+	next.Failures = c.update.Failures
+	c.replace(next)
+	return nil
+}
+
+// replace makes an update the next one to send. The caller must hold the lock.
+func (c *Client) replace(next Update) {
 	next.Seq = c.update.Seq + 1
 	c.update = next
 	c.status.Published = false
 	c.status.Refused = nil
 	c.notify()
 	wait.Wake(c.dirty)
-	return nil
 }
 
 // Status returns the current status, and a channel that is closed when it may have changed.

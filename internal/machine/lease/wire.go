@@ -47,6 +47,8 @@ type Update struct {
 	// Withdrawn are earlier registrations whose withdrawal no replica has confirmed. A new health owner
 	// could not tell them from those of another process on the machine.
 	Withdrawn []Key `json:"withdrawn,omitempty"`
+	// Failures say why services have no registration.
+	Failures []Failure `json:"failures,omitempty"`
 }
 
 // Report is every message of a replica.

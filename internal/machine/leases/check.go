@@ -52,6 +52,7 @@ type Snapshot struct {
 	Cluster  string
 	Services []ServiceState
 	Refused  []lease.Refusal
+	Waiting  []Waiting
 }
 
 // ServiceState is the state of the leases of one service.
@@ -90,6 +91,7 @@ func (t *table) snapshot() Snapshot {
 	}
 	for c := range t.clients {
 		out.Refused = append(out.Refused, c.refused...)
+		out.Waiting = append(out.Waiting, c.waiting...)
 	}
 	return out
 }
@@ -116,7 +118,7 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 			})
 		}
 	}
-	e.Problems = append(e.Problems, s.refusals()...)
+	e.Problems = slices.Concat(e.Problems, s.refusals(), s.neverPassed(f), lostServices(f))
 	return []feature.Examination{e}
 }
 

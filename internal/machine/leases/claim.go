@@ -170,6 +170,7 @@ func (t *table) put(e *entry, now time.Time) {
 		s.ports = e.Ports
 	}
 	s.entries[e.endpoint] = e
+	delete(t.losses, s.name)
 	t.count(e, 1)
 	t.touch(e, now)
 }

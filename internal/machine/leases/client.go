@@ -33,6 +33,7 @@ type client struct {
 	// entries are the leases of its registrations, and leaving those whose end it waits for.
 	entries, leaving []*entry
 	refused          []lease.Refusal
+	waiting          []Waiting
 	// isHeld is true if any of its leases was held since its last renewal.
 	isHeld bool
 	// result is the last report about its update. greeted is when it last got the time of its next
@@ -171,6 +172,7 @@ func (t *table) apply(c *client, u lease.Update, now time.Time) {
 		}
 	}
 	t.register(c, now)
+	t.noteFailures(c, u.Failures, now)
 }
 
 // register gives a client the leases that it may have now. It is repeated while any is refused.

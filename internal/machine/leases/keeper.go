@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/machine/setmerge"
 	"github.com/federator/federator/internal/region/limits"
@@ -46,6 +47,8 @@ type Config struct {
 	// CatchUp waits until the catalog has all changes that the region has committed.
 	CatchUp func(context.Context) error
 	Probe   func(context.Context, probe.Target) error
+	// Raft stores which services have lost their last endpoint. It may be nil.
+	Raft feature.Raft
 	// TTL is that of the replica's DNS answers.
 	TTL time.Duration
 	Log *slog.Logger
@@ -89,7 +92,10 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 	prober := k.newProber(t)
 	start := sync.OnceFunc(func() {
 		running.Go(func() { _ = prober.Run(ctx) })
-		running.Go(func() { k.complete(ctx, t) })
+		running.Go(func() {
+			k.complete(ctx, t)
+			k.recordLosses(ctx, t)
+		})
 		running.Go(func() { k.followTokens(ctx, t) })
 	})
 	var sweep, paused <-chan time.Time

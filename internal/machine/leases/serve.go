@@ -1,6 +1,7 @@
 package leases
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -169,5 +170,5 @@ func validate(u *lease.Update) error {
 	if u.Seq == 0 || len(u.Withdrawn) > lease.MaxRegistrations {
 		return fmt.Errorf("expected an update with a sequence number, and with at most %d withdrawals", lease.MaxRegistrations)
 	}
-	return lease.ValidateAll(u.Registrations)
+	return cmp.Or(lease.ValidateAll(u.Registrations), lease.ValidateFailures(u.Failures))
 }

@@ -125,6 +125,7 @@ func (t *table) judgeOverdue(c *client, now time.Time) {
 			t.hold(e, now)
 		case end:
 			t.end(e, expired, now)
+			t.noteLoss(Loss{Service: e.Service, At: now, Machine: e.Address})
 		}
 	}
 	if known.isClosed && !undecided || known.silent >= dismissAfter {

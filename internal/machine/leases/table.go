@@ -24,6 +24,7 @@ type table struct {
 	processes map[process]*client
 	services  map[catalog.ServiceName]*service
 	tokens    map[string]*tokenUse
+	losses    map[catalog.ServiceName]Loss
 	// machines counts the clients by origin, and size the leases that have not ended.
 	machines map[string]int
 	size     int
@@ -54,6 +55,7 @@ func newTable(cluster string, published func(catalog.ServiceName) (catalog.Backe
 		processes:       map[process]*client{},
 		services:        map[catalog.ServiceName]*service{},
 		tokens:          map[string]*tokenUse{},
+		losses:          map[catalog.ServiceName]Loss{},
 		machines:        map[string]int{},
 		hasLeader:       true,
 		changedServices: map[*service]struct{}{},

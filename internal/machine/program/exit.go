@@ -2,6 +2,7 @@ package program
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -38,6 +39,18 @@ func (e Exit) Code() int {
 		return exitSignaled + int(e.Signal)
 	}
 	return e.Status
+}
+
+// Crash says how the program has failed. It is empty if it has succeeded, or was asked to stop.
+func (e Exit) Crash() string {
+	signal := syscall.Signal(e.Code() - exitSignaled) // a shell reports the signal of its child as a status
+	switch {
+	case e.Code() == 0 || IsStop(signal) || signal == syscall.SIGHUP:
+		return ""
+	case e.Signal != 0:
+		return fmt.Sprintf("signal %d: %s", e.Signal, e.Signal)
+	}
+	return fmt.Sprintf("exit status %d", e.Status)
 }
 
 // Repeat ends this process by the same signal, if it is one that service managers and shells treat as a clean

@@ -30,6 +30,7 @@ const addressInterval = time.Second
 // Leases is the part of a [lease.Client] that a registrar uses.
 type Leases interface {
 	Set([]lease.Registration) error
+	SetFailures([]lease.Failure)
 	Status() (lease.Status, <-chan struct{})
 }
 
@@ -251,9 +252,11 @@ func (r *Registrar) noteResult(e *endpoint, name catalog.ServiceName, result che
 	wait.Wake(r.wake)
 }
 
-// send gives the lease client the endpoints whose checks have passed at some time, if they have changed.
+// send gives the lease client the endpoints whose checks have passed at some time, if they have changed. It also
+// says why the other services have none.
 func (r *Registrar) send() (status Status) {
 	var registrations []lease.Registration
+	var failures []lease.Failure
 	r.mu.Lock()
 	for _, key := range slices.Sorted(maps.Keys(r.endpoints)) {
 		e := r.endpoints[key]
@@ -265,9 +268,17 @@ func (r *Registrar) send() (status Status) {
 				Service: e.Name, Address: e.address, Ports: e.Ports, Zone: e.Zone, Weight: e.Weight,
 				Sidecar: r.config.Sidecar, Health: e.result.Health,
 			})
+		} else {
+			failures = append(failures, lease.Failure{Service: e.Name, Reason: cmp.Or(e.result.Reason, "no result yet")})
+		}
+	}
+	for _, s := range r.services {
+		if err := r.problems[s.Key()]; err != nil {
+			failures = append(failures, lease.Failure{Service: s.Name, Reason: err.Error()})
 		}
 	}
 	r.mu.Unlock()
+	r.config.Leases.SetFailures(failures)
 	for _, key := range slices.Sorted(maps.Keys(r.problems)) {
 		status.Failing = append(status.Failing, fmt.Sprintf("%s (%v)", key, r.problems[key]))
 		if errors.Is(r.problems[key], machinetoken.ErrNotAllowed) {

@@ -59,6 +59,7 @@ func (f *runFlags) afterExit(ctx context.Context, s *session, p *program.Program
 	}
 	withdrawing, cancel := context.WithTimeout(ctx, crashPatience)
 	defer cancel()
+	s.crash = p.Exit().Crash()
 	s.withdraw(withdrawing, 0)
 	stopping, cancel := context.WithTimeout(ctx, f.stopTimeout)
 	defer cancel()

@@ -54,6 +54,9 @@ type session struct {
 	leases                 *lease.Client
 	registered             bool
 
+	// crash is set before withdraw is called, if the program has failed.
+	crash string
+
 	mu               sync.Mutex
 	status           registrar.Status
 	ready, published bool
@@ -235,7 +238,12 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	_ = s.manager.Stopping() // it is only shown
 	s.stopChecks()
 	defer s.stopLeases()
+	if s.leases == nil {
+		return
+	}
+	s.leases.SetFailures(s.crashes())
 	if !s.registered {
+		s.awaitCrashReport(ctx)
 		return
 	}
 	began := time.Now()
@@ -255,4 +263,25 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 		s.log.Info("withdrawn", "drain", drain)
 	}
 	wait.For(ctx, drain)
+}
+
+// crashes returns what to tell the replicas about the end of the program.
+func (s *session) crashes() (failures []lease.Failure) {
+	if s.crash == "" {
+		return nil
+	}
+	for _, service := range s.services {
+		failures = append(failures, lease.Failure{Service: service.Name, Reason: s.crash, Crashed: true})
+	}
+	return failures
+}
+
+// awaitCrashReport waits until the replicas know of a program that has crashed before it was registered, or until ctx ends.
+func (s *session) awaitCrashReport(ctx context.Context) {
+	if s.crash == "" {
+		return
+	}
+	if err := s.leases.Wait(ctx); err != nil {
+		s.log.Debug("could not tell the replicas that the program has crashed", "error", err)
+	}
 }
