@@ -37,7 +37,7 @@ func (r *Replica) injection() feature.Feature {
 		}
 		return server.Serve(ctx, l)
 	}
-	return feature.Feature{Run: []func(context.Context) error{serve, server.Follow}}
+	return feature.Feature{Run: []func(context.Context) error{serve, server.Follow}, Snapshot: r.kube.Local.Kills}
 }
 
 // plaintextSurveyor connects "federator mtls require" to the reports that sidecars send to the xDS port.

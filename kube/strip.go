@@ -39,8 +39,21 @@ func stripPod(p *corev1.Pod) *corev1.Pod {
 		InitContainers:     stripContainers(p.Spec.InitContainers),
 		Containers:         stripContainers(p.Spec.Containers),
 	}
-	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs}
+	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs, InitContainerStatuses: onlyKills(p.Status.InitContainerStatuses)}
 	return p
+}
+
+// onlyKills keeps when containers were killed for lack of memory.
+func onlyKills(statuses []corev1.ContainerStatus) (kept []corev1.ContainerStatus) {
+	for _, s := range statuses {
+		for _, ended := range []*corev1.ContainerStateTerminated{s.State.Terminated, s.LastTerminationState.Terminated} {
+			if ended != nil && ended.Reason == "OOMKilled" {
+				kill := &corev1.ContainerStateTerminated{Reason: ended.Reason, FinishedAt: ended.FinishedAt}
+				kept = append(kept, corev1.ContainerStatus{Name: s.Name, LastTerminationState: corev1.ContainerState{Terminated: kill}})
+			}
+		}
+	}
+	return kept
 }
 
 func stripContainers(containers []corev1.Container) []corev1.Container {

@@ -11,7 +11,11 @@ import (
 
 func TestASidecarThatDoesNotRunIsReported(t *testing.T) {
 	const crashLoop = "state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: "
+	const killed = "ready: true, lastState: {terminated: {reason: OOMKilled, finishedAt: "
 	for status, want := range map[string]string{
+		killed + "'2020-01-01T00:00:00Z'}}":                         "",
+		killed + time.Now().Format("'2006-01-02T15:04:05Z07:00'}}"): "warning sidecar: it was killed for lack of memory",
+
 		"image: envoy, state: {waiting: {reason: ImagePullBackOff}}":         "error sidecar: its image envoy cannot be pulled",
 		"state: {waiting: {reason: ErrImagePull}}":                           "with --image",
 		crashLoop + "{exitCode: 1}}":                                         "kubectl --context a -n shop logs web-1 -c federator --previous",

@@ -49,6 +49,9 @@ type envoy struct {
 	admin   *http.Client
 	starter *child.Starter
 
+	// outOfMemory is called before Envoy is started again, if the kernel has killed it.
+	outOfMemory func()
+
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 	messages messages
@@ -135,14 +138,20 @@ func (e *envoy) command(path string) *exec.Cmd {
 
 // watch returns when Envoy has ended, or when ctx has. It kills an Envoy that hangs.
 func (e *envoy) watch(ctx context.Context, p *child.Process) {
+	kills := newKillCounter()
 	for missed := 0; missed < maxMissed; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-p.Gone:
+			if kills.killed(p.Cmd.ProcessState) {
+				e.log.Error("the kernel has killed Envoy for lack of memory")
+				e.outOfMemory()
+			}
 			return
 		case <-time.After(askEvery):
 		}
+		kills.read()
 		missed++
 		if _, err := e.get(ctx, sidecar.ReadyPath); !errors.Is(err, errHangs) {
 			missed = 0

@@ -257,7 +257,8 @@ func (s *Sidecar) runEnvoy(ctx context.Context, at layout, to *replicas, node si
 	config := &bootstrap.Config{
 		TrustDomain: known.TrustDomain, Node: node.Pod, Locality: catalog.Locality{Region: known.Region, Zone: o.Zone}, SVID: at.svid(),
 	}
-	if err := at.writeBootstrap(config, config.MachineSidecar(node, at.adminSocket(), at.relaySocket(), o.Metrics)); err != nil {
+	document := config.MachineSidecar(node, at.adminSocket(), at.relaySocket(), o.Metrics)
+	if err := at.writeBootstrap(config, document); err != nil {
 		return fmt.Errorf("write Envoy's bootstrap: %w", err)
 	}
 	listener, err := at.listenForEnvoy()
@@ -267,6 +268,12 @@ func (s *Sidecar) runEnvoy(ctx context.Context, at layout, to *replicas, node si
 	s.loops.Go(func() { (&relay.Relay{Dial: to.dial, Log: o.Log}).Serve(s.ctx, listener) })
 
 	s.envoy = newEnvoy(path, o.Concurrency, at, s.envoyCgroup, o.Log)
+	s.envoy.outOfMemory = func() {
+		bootstrap.NoteOutOfMemory(document, time.Now())
+		if err := at.writeBootstrap(config, document); err != nil {
+			o.Log.Warn("could not tell the replicas that Envoy was killed", "error", err)
+		}
+	}
 	process, err := s.envoy.run()
 	if err != nil {
 		return err

@@ -45,6 +45,8 @@ type Source struct {
 	reading  sync.Mutex
 	services cache.Store
 	slices   cache.Indexer
+	// pods is nil without sidecars.
+	pods cache.Indexer
 
 	awaited    []awaited
 	hasObjects func()
@@ -73,7 +75,12 @@ func New(cluster *kube.Cluster, config localcatalog.Config, sidecars bool, log *
 	}
 	all := []followed{{"services", services, s.serviceHandler()}, {"endpointslices", endpointSlices, s.serviceHandler()}}
 	if sidecars {
-		all = append(all, followed{"pods", cluster.CoreInformers.Core().V1().Pods().Informer(), s.podHandler()})
+		pods := cluster.CoreInformers.Core().V1().Pods().Informer()
+		if err := pods.AddIndexers(cache.Indexers{withKill: indexKill}); err != nil {
+			return nil, err
+		}
+		s.pods = pods.GetIndexer()
+		all = append(all, followed{"pods", pods, s.podHandler()})
 	}
 	for _, one := range all {
 		registration, err := one.informer.AddEventHandler(one.handler)

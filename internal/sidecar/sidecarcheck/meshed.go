@@ -22,13 +22,15 @@ const (
 	sidecarLabel, sidecarName = "federator.dev/sidecar", "federator"
 	// sidecarStartup is how long a running sidecar may take to become ready.
 	sidecarStartup = time.Minute
+
+	howToRaiseMemory = "run the workload's mesh command again with a higher --sidecar-memory"
 )
 
 // brokenSidecar is the sidecars of one workload that fail for one reason.
 type brokenSidecar struct {
-	namespace     string
-	pods          []string
-	found, action string
+	namespace, severity string
+	pods                []string
+	found, action       string
 }
 
 // sidecarFacts are what is known of the sidecars in all namespaces.
@@ -57,6 +59,13 @@ func (s *sidecarFacts) add(at installed.Target, p *corev1.Pod, now time.Time) {
 		return
 	}
 	found, action := sidecarTrouble(at, p.Name, &p.Status.InitContainerStatuses[i], now)
+	severity := feature.Error
+	if ended := p.Status.InitContainerStatuses[i].LastTerminationState.Terminated; found == "" && ended != nil && ended.Reason == "OOMKilled" {
+		if kill, isRecent := feature.OutOfMemory(ended.FinishedAt.Time, now); isRecent {
+			severity = kill.Severity
+			found, action = kill.Found, howToRaiseMemory
+		}
+	}
 	if found == "" {
 		return
 	}
@@ -64,8 +73,8 @@ func (s *sidecarFacts) add(at installed.Target, p *corev1.Pod, now time.Time) {
 	if owner := metav1.GetControllerOf(p); owner != nil {
 		workload = p.Namespace + "/" + owner.Name
 	}
-	if s.broken[workload] == nil {
-		s.broken[workload] = &brokenSidecar{namespace: p.Namespace, found: found, action: action}
+	if known := s.broken[workload]; known == nil || known.severity != feature.Error && severity == feature.Error {
+		s.broken[workload] = &brokenSidecar{namespace: p.Namespace, severity: severity, found: found, action: action}
 	}
 	b := s.broken[workload]
 	b.pods = append(b.pods, p.Name)
@@ -82,7 +91,7 @@ func sidecarTrouble(at installed.Target, pod string, s *corev1.ContainerStatus, 
 	}
 	switch {
 	case ended != nil && ended.Reason == "OOMKilled":
-		return "it ran out of memory", "run the workload's mesh command again with a higher --sidecar-memory"
+		return "it ran out of memory", howToRaiseMemory
 	case ended != nil:
 		return fmt.Sprintf("it crashed with exit code %d, after %d restarts", ended.ExitCode, s.RestartCount), "see " + logs
 	case waiting != nil && strings.Contains(waiting.Reason, "Image"):
@@ -113,7 +122,7 @@ func (s *sidecarFacts) Examine(facts *installed.Facts) []feature.Examination {
 		if rest := len(workloads) - installed.MaxProblems; i == installed.MaxProblems-1 && rest > 0 {
 			is += fmt.Sprintf("; the sidecars of %d more workloads fail too", rest)
 		}
-		e.Note(feature.Error, "sidecar", "a running sidecar in pod "+brief.List(b.pods, 3)+" of namespace "+b.namespace, is, b.action)
+		e.Note(b.severity, "sidecar", "a running sidecar in pod "+brief.List(b.pods, 3)+" of namespace "+b.namespace, is, b.action)
 	}
 	if s.unseen != "" {
 		e.Note(feature.Info, "sidecars-unknown", "to check the sidecars in all namespaces", s.unseen,
