@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/machine/leases"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -63,7 +64,7 @@ var edgeGateway = traffic.Name{Namespace: "shop", Name: "edge"}
 // withGatewayEnvoys applies a Gateway. Each region in lost has had Envoys for it, and has lost them that long ago, or never.
 func withGatewayEnvoys(age time.Duration, lost map[string]time.Duration) func(*View) {
 	return func(v *View) {
-		key := catalog.ObjectKey{Kind: "gateway", Name: edgeGateway.String()}
+		key := catalog.ObjectKey{Kind: compile.StoredGateway, Name: edgeGateway.String()}
 		v.Objects = append(v.Objects, &catalog.Object{ObjectKey: key, Version: catalog.ObjectVersion{HLC: noon.Add(-age).UnixNano()}})
 		v.Features = append(v.Features, ingresscheck.Unserved{Gateways: func() []*ingress.Gateway { return []*ingress.Gateway{{Name: edgeGateway}} }})
 		for region, ago := range lost {

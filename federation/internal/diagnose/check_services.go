@@ -80,11 +80,9 @@ func checkEndpoints(s *catalog.Service) []feature.Problem {
 	counts := map[catalog.Health]int{}
 	total := 0
 	for _, b := range s.Backends {
+		total += len(b.Health)
 		for _, h := range b.Health {
 			counts[h]++
-			if h != catalog.Draining { // which stops on purpose
-				total++
-			}
 		}
 		if len(b.Health)+len(b.Withheld) == 0 {
 			out = append(out, feature.Problem{Severity: info, Code: "no-endpoints", Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
@@ -94,10 +92,10 @@ func checkEndpoints(s *catalog.Service) []feature.Problem {
 		}
 	}
 	switch {
-	case total == 0:
+	case total == counts[catalog.Draining]: // which stop on purpose
 	case counts[catalog.Healthy]+counts[catalog.Degraded] > 0:
 		out = append(out, deadRegions(s)...)
-	case counts[catalog.Unknown] == total:
+	case counts[catalog.Unknown]+counts[catalog.Draining] == total:
 		out = append(out, feature.Problem{Severity: warning, Code: "health-unknown", Subject: "service " + s.Name.String(),
 			Affects:  feature.OfService(s.Name),
 			Expected: "health check results for its endpoints",

@@ -37,10 +37,10 @@ type Distrusting struct {
 func (c Certificates) Examine(facts *feature.Facts) []feature.Examination {
 	e := feature.Examination{Name: "certificates of xDS clients", Area: feature.Clients, Skipped: len(facts.XDSClients) == 0}
 	workloads := feature.Workloads{Facts: facts}
-	slices.SortFunc(c.Overdue, func(a, b Overdue) int {
+	overdue := slices.SortedFunc(slices.Values(c.Overdue), func(a, b Overdue) int {
 		return cmp.Or(cmp.Compare(a.Identity, b.Identity), a.Address.Compare(b.Address), a.Expires.Compare(b.Expires))
 	})
-	for _, o := range slices.CompactFunc(c.Overdue, func(a, b Overdue) bool { return a.Identity == b.Identity && a.Address == b.Address }) {
+	for _, o := range slices.CompactFunc(overdue, func(a, b Overdue) bool { return a.Identity == b.Identity && a.Address == b.Address }) {
 		p := feature.OverdueCertificate("this xDS client", o.Expires)
 		p.Subject = workloadSubject(o.Identity, o.Address.String())
 		p.Affects = workloads.Scope(o.Identity, o.Address)

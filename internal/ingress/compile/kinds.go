@@ -58,7 +58,7 @@ func GatewayKind() *kinds.Kind {
 		Name:     string(Gateway),
 		Plural:   "gateways",
 		Aliases:  []string{"gtw"},
-		StoredAs: "ingressgateway", // "gateway" is that of the gateways between networks
+		StoredAs: StoredGateway,
 		Ingress:  kinds.IngressProvisions,
 	}
 	check := func(_ string, s *spec) gatewayapi.Problems {
@@ -204,3 +204,6 @@ func parentsCell(parents []gateway.ParentReference) string {
 func backendsCell(backends []gateway.BackendRef) string {
 	return cell(backends, func(b gateway.BackendRef) string { return referenceCell(b.Namespace, b.Name) })
 }
+
+// StoredGateway is the kind under which an operator's Gateway is stored. "gateway" is that of the gateways between networks.
+const StoredGateway = "ingressgateway"

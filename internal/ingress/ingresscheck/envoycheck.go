@@ -53,7 +53,7 @@ func (u Unserved) Examine(facts *feature.Facts) []feature.Examination {
 		}
 	}
 	written := map[string]time.Time{}
-	for _, o := range facts.Living(catalog.ObjectKind(compile.Gateway.StoredAs())) {
+	for _, o := range facts.Living(compile.StoredGateway) {
 		written[o.Name] = objectapi.MetaOf(o).GetWritten().AsTime()
 	}
 	gateways := u.Gateways()
