@@ -218,7 +218,7 @@ tests:
       - eval_time: 40m
         alertname: FederatorServiceErrorRateHigh
         exp_alerts:
-          - exp_labels: {severity: warning, destination_service: shop/cart}
+          - exp_labels: {severity: warning, destination_service: shop/cart, service: shop/cart}
             exp_annotations:
               summary: More than 5 % of the requests to shop/cart fail
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh
@@ -306,9 +306,9 @@ tests:
       - eval_time: 40m
         alertname: FederatorRequestsFailing
         exp_alerts:
-          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/cart}
+          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/cart, service: shop/cart}
             exp_annotations:
-              summary: More than 1 % of the requests to shop/cart (federated) fail
+              summary: More requests to shop/cart (federated) fail than its objective allows
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestsfailing
   # One failure in five minutes raises no alert.
   - interval: 1m
@@ -322,9 +322,9 @@ tests:
       - eval_time: 40m
         alertname: FederatorConnectionsFailing
         exp_alerts:
-          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/db}
+          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/db, service: shop/db}
             exp_annotations:
-              summary: More than 1 % of the TCP connections to shop/db (federated) fail
+              summary: More TCP connections to shop/db (federated) fail than its objective allows
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorconnectionsfailing
   # The default objective, beside a service with little traffic and one with its own objective.
   - interval: 1m
@@ -347,7 +347,7 @@ tests:
       - eval_time: 40m
         alertname: FederatorLatencyHigh
         exp_alerts:
-          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/cart}
+          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/cart, service: shop/cart}
             exp_annotations:
               summary: The 99th percentile of the latency of shop/cart (federated) is above its objective
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
@@ -369,7 +369,7 @@ tests:
       - eval_time: 40m
         alertname: FederatorLatencyHigh
         exp_alerts:
-          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/search}
+          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/search, service: shop/search}
             exp_annotations:
               summary: The 99th percentile of the latency of shop/search (federated) is above its objective
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
@@ -414,3 +414,124 @@ tests:
               summary: The circuit breaker of shop/cart (federated) refuses requests
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcircuitbreakeroverflowing
       - {eval_time: 40m, alertname: FederatorCircuitBreakerOverflowing}
+  # Two replicas report the same, and each alert fires once.
+  - interval: 1m
+    input_series:
+      - {series: 'federator_health_service{job="f",instance="a",service="shop/cart",level="unhealthy"}', values: _x20 1+0x20}
+      - {series: 'federator_health_service{job="f",instance="b",service="shop/cart",level="unhealthy"}', values: _x20 1+0x20}
+      - {series: 'federator_health_service{job="f",instance="a",service="shop/web",level="degraded"}', values: 1+0x40}
+      - {series: 'federator_health_service{job="f",instance="b",service="shop/web",level="degraded"}', values: 1+0x40}
+      - {series: 'federator_health_object{job="f",instance="a",object="gateway/shop/edge",level="unhealthy"}', values: _x20 1+0x20}
+      - {series: 'federator_health_object{job="f",instance="b",object="gateway/shop/edge",level="unhealthy"}', values: _x20 1+0x20}
+      - {series: 'federator_problems{job="f",instance="a",code="ingress-no-envoy",severity="error",impact="users",object="gateway/shop/edge"}', values: _x20 1+0x20}
+      - {series: 'federator_problems{job="f",instance="b",code="ingress-no-envoy",severity="error",impact="users",object="gateway/shop/edge"}', values: _x20 1+0x20}
+      - {series: 'federator_problems{job="f",instance="a",code="requests-failing",severity="warning",impact="users",service="shop/cart"}', values: _x20 1+0x20}
+      - {series: 'federator_problems{job="f",instance="b",code="requests-failing",severity="warning",impact="users",service="shop/cart"}', values: _x20 1+0x20}
+      - {series: 'federator_problems{job="f",instance="a",code="workload-certificate-expiring",severity="warning",impact="none",service="shop/db"}', values: _x20 1+0x20}
+      - {series: 'federator_problems{job="f",instance="b",code="workload-certificate-expiring",severity="warning",impact="none",service="shop/db"}', values: _x20 1+0x20}
+      - {series: 'federator_problems{job="f",instance="a",code="few-replicas",severity="warning",impact="none"}', values: 1+0x40}
+      - {series: 'federator_problems{job="f",instance="b",code="few-replicas",severity="warning",impact="none"}', values: 1+0x40}
+      - {series: 'federator_replica_info{job="f",instance="a",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_replica_info{job="f",instance="b",replica_region="west"}', values: 1+0x40}
+      - {series: 'federator_health_current{job="f",instance="a"}', values: 0+0x40}
+      - {series: 'federator_health_current{job="f",instance="b"}', values: 1+0x19 0+0x20}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: FederatorServiceUnhealthy}
+      - eval_time: 40m
+        alertname: FederatorServiceUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: critical, service: shop/cart}
+            exp_annotations:
+              summary: "Service shop/cart is unhealthy"
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceunhealthy
+      - {eval_time: 19m, alertname: FederatorObjectUnhealthy}
+      - eval_time: 40m
+        alertname: FederatorObjectUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: critical, object: gateway/shop/edge}
+            exp_annotations:
+              summary: "gateway/shop/edge is unhealthy"
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorobjectunhealthy
+      - {eval_time: 19m, alertname: FederatorUsersAffected}
+      - eval_time: 40m
+        alertname: FederatorUsersAffected
+        exp_alerts:
+          - exp_labels: {severity: warning, code: ingress-no-envoy, object: gateway/shop/edge}
+            exp_annotations:
+              summary: "Calls fail or are slow: ingress-no-envoy gateway/shop/edge"
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorusersaffected
+          - exp_labels: {severity: warning, code: requests-failing, service: shop/cart}
+            exp_annotations:
+              summary: "Calls fail or are slow: requests-failing shop/cart"
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorusersaffected
+      - {eval_time: 19m, alertname: FederatorWorkloadAtRisk}
+      - eval_time: 40m
+        alertname: FederatorWorkloadAtRisk
+        exp_alerts:
+          - exp_labels: {severity: warning, code: workload-certificate-expiring, service: shop/db}
+            exp_annotations:
+              summary: "A workload needs attention: workload-certificate-expiring shop/db"
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorworkloadatrisk
+      - {eval_time: 19m, alertname: FederatorHealthUnknown}
+      - eval_time: 40m
+        alertname: FederatorHealthUnknown
+        exp_alerts:
+          - exp_labels: {severity: warning, replica_region: west}
+            exp_annotations:
+              summary: "No replica of west finishes its checks"
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorhealthunknown
+  # The policy of shop/pay is stricter than the default, and that of shop/batch is looser.
+  - interval: 1m
+    input_series:
+      - {series: 'federator_objective_error_ratio{job="f",instance="a",destination_service="shop/pay"}', values: 0.001+0x40}
+      - {series: 'federator_objective_error_ratio{job="f",instance="b",destination_service="shop/pay"}', values: 0.001+0x40}
+      - {series: 'federator_objective_latency_seconds{job="f",instance="a",destination_service="shop/pay"}', values: 0.05+0x40}
+      - {series: 'federator_objective_latency_seconds{job="f",instance="b",destination_service="shop/pay"}', values: 0.05+0x40}
+      - {series: 'federator_traffic_requests_total{destination_kind="federated",destination_service="shop/pay"}', values: 0+600x40}
+      - {series: 'federator_traffic_errors_total{destination_kind="federated",destination_service="shop/pay"}', values: 0+0x19 3+3x20}
+      - {series: 'federator_traffic_tcp_connections_total{destination_kind="federated",destination_service="shop/pay"}', values: 0+600x40}
+      - {series: 'federator_traffic_tcp_failures_total{destination_kind="federated",destination_service="shop/pay"}', values: 0+0x19 3+3x20}
+      - {series: 'federator_load_requests_total{destination_kind="federated",destination_service="shop/pay"}', values: 0+600x40}
+      - {series: 'federator_load_errors_total{destination_kind="federated",destination_service="shop/pay"}', values: 0+0x19 3+3x20}
+      - {series: 'federator_traffic_request_duration_seconds_bucket{destination_kind="federated",destination_service="shop/pay",le="0.025"}', values: 0+600x19 11400+0x20}
+      - {series: 'federator_traffic_request_duration_seconds_bucket{destination_kind="federated",destination_service="shop/pay",le="0.1"}', values: 0+600x40}
+      - {series: 'federator_traffic_request_duration_seconds_bucket{destination_kind="federated",destination_service="shop/pay",le="+Inf"}', values: 0+600x40}
+      - {series: 'federator_objective_error_ratio{job="f",instance="a",destination_service="shop/batch"}', values: 0.2+0x40}
+      - {series: 'federator_objective_error_ratio{job="f",instance="b",destination_service="shop/batch"}', values: 0.2+0x40}
+      - {series: 'federator_objective_latency_seconds{job="f",instance="a",destination_service="shop/batch"}', values: 2+0x40}
+      - {series: 'federator_objective_latency_seconds{job="f",instance="b",destination_service="shop/batch"}', values: 2+0x40}
+      - {series: 'federator_traffic_requests_total{destination_kind="federated",destination_service="shop/batch"}', values: 0+600x40}
+      - {series: 'federator_traffic_errors_total{destination_kind="federated",destination_service="shop/batch"}', values: 0+60x40}
+      - {series: 'federator_traffic_tcp_connections_total{destination_kind="federated",destination_service="shop/batch"}', values: 0+600x40}
+      - {series: 'federator_traffic_tcp_failures_total{destination_kind="federated",destination_service="shop/batch"}', values: 0+60x40}
+      - {series: 'federator_load_requests_total{destination_kind="federated",destination_service="shop/batch"}', values: 0+600x40}
+      - {series: 'federator_load_errors_total{destination_kind="federated",destination_service="shop/batch"}', values: 0+60x40}
+      - {series: 'federator_traffic_request_duration_seconds_bucket{destination_kind="federated",destination_service="shop/batch",le="0.025"}', values: 0+0x40}
+      - {series: 'federator_traffic_request_duration_seconds_bucket{destination_kind="federated",destination_service="shop/batch",le="1"}', values: 0+600x40}
+      - {series: 'federator_traffic_request_duration_seconds_bucket{destination_kind="federated",destination_service="shop/batch",le="+Inf"}', values: 0+600x40}
+    alert_rule_test:
+      - {eval_time: 40m, alertname: FederatorServiceErrorRateHigh}
+      - {eval_time: 19m, alertname: FederatorRequestsFailing}
+      - eval_time: 40m
+        alertname: FederatorRequestsFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/pay, service: shop/pay}
+            exp_annotations:
+              summary: "More requests to shop/pay (federated) fail than its objective allows"
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestsfailing
+      - {eval_time: 19m, alertname: FederatorConnectionsFailing}
+      - eval_time: 40m
+        alertname: FederatorConnectionsFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/pay, service: shop/pay}
+            exp_annotations:
+              summary: "More TCP connections to shop/pay (federated) fail than its objective allows"
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorconnectionsfailing
+      - {eval_time: 19m, alertname: FederatorLatencyHigh}
+      - eval_time: 40m
+        alertname: FederatorLatencyHigh
+        exp_alerts:
+          - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/pay, service: shop/pay}
+            exp_annotations:
+              summary: "The 99th percentile of the latency of shop/pay (federated) is above its objective"
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh

@@ -29,6 +29,13 @@ groups:
         expr: >-
           histogram_quantile(0.99,
           sum by (destination_kind, destination_service, le) (rate(federator_traffic_request_duration_seconds_bucket[5m])))
+      - record: destination_service:federator_traffic_tcp_failures:ratio_rate5m
+        expr: >-
+          sum by (destination_kind, destination_service) (rate(federator_traffic_tcp_failures_total[5m]))
+          / sum by (destination_kind, destination_service) (rate(federator_traffic_tcp_connections_total[5m]))
+      - record: destination_service:federator_objective_error_ratio:max
+        expr: >-
+          max by (destination_service) (federator_objective_error_ratio)
   - name: federator.alerts
     rules:
       - alert: FederatorRegionHasNoLeader
@@ -193,44 +200,52 @@ groups:
         expr: >-
           destination_service:federator_load_errors:ratio_rate5m > 0.05
           and destination_service:federator_load_requests:rate5m > 1
+          unless destination_service:federator_load_errors:ratio_rate5m <= destination_service:federator_objective_error_ratio:max
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "More than 5 % of the requests to {{ $labels.destination_service }} fail"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh
       - alert: FederatorRequestsFailing
         expr: >-
-          destination_service:federator_traffic_errors:ratio_rate5m > 0.01
+          (
+          destination_service:federator_traffic_errors:ratio_rate5m > on (destination_service) group_left () destination_service:federator_objective_error_ratio:max
+          or (destination_service:federator_traffic_errors:ratio_rate5m unless on (destination_service) destination_service:federator_objective_error_ratio:max) > 0.01
+          )
           and destination_service:federator_traffic_requests:rate5m > 1
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
-          summary: "More than 1 % of the requests to {{ $labels.destination_service }} ({{ $labels.destination_kind }}) fail"
+          summary: "More requests to {{ $labels.destination_service }} ({{ $labels.destination_kind }}) fail than its objective allows"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestsfailing
       - alert: FederatorConnectionsFailing
         expr: >-
-          sum by (destination_kind, destination_service) (rate(federator_traffic_tcp_failures_total[5m]))
-          / sum by (destination_kind, destination_service) (rate(federator_traffic_tcp_connections_total[5m])) > 0.01
+          (
+          destination_service:federator_traffic_tcp_failures:ratio_rate5m > on (destination_service) group_left () destination_service:federator_objective_error_ratio:max
+          or (destination_service:federator_traffic_tcp_failures:ratio_rate5m unless on (destination_service) destination_service:federator_objective_error_ratio:max) > 0.01
+          )
           and sum by (destination_kind, destination_service) (increase(federator_traffic_tcp_failures_total[5m])) > 3
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
-          summary: "More than 1 % of the TCP connections to {{ $labels.destination_service }} ({{ $labels.destination_kind }}) fail"
+          summary: "More TCP connections to {{ $labels.destination_service }} ({{ $labels.destination_kind }}) fail than its objective allows"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorconnectionsfailing
-      # The objective is 0.2 seconds, unless a rule of your own records federator:latency_objective:seconds,
-      # either for one destination_service or without that label.
+      # The objective is that of a TrafficPolicy. Otherwise it is 0.2 seconds, unless a rule of your own records
+      # federator:latency_objective:seconds, either for one destination_service or without that label.
       - alert: FederatorLatencyHigh
         expr: >-
           (
           destination_service:federator_traffic_request_duration_seconds:p99_5m
-          > on (destination_service) group_left () max by (destination_service) (federator:latency_objective:seconds)
+          > on (destination_service) group_left ()
+          (max by (destination_service) (federator_objective_latency_seconds) or max by (destination_service) (federator:latency_objective:seconds))
           or
-          (destination_service:federator_traffic_request_duration_seconds:p99_5m unless on (destination_service) federator:latency_objective:seconds)
+          (destination_service:federator_traffic_request_duration_seconds:p99_5m unless on (destination_service) federator:latency_objective:seconds
+          unless on (destination_service) federator_objective_latency_seconds)
           > on () group_left () (max(federator:latency_objective:seconds{destination_service=""}) or vector(0.2))
           )
           and destination_service:federator_traffic_requests:rate5m > 1
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "The 99th percentile of the latency of {{ $labels.destination_service }} ({{ $labels.destination_kind }}) is above its objective"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
@@ -276,3 +291,47 @@ groups:
         annotations:
           summary: "Clients in {{ $labels.replica_region }} avoid {{ $labels.destination_service }} in {{ $labels.destination_region }}, because its requests fail"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorbreakeropen
+  # Every replica exports the health, so these rules drop the labels of replicas.
+  - name: federator.health
+    rules:
+      - alert: FederatorServiceUnhealthy
+        expr: >-
+          max by (service) (federator_health_service{level="unhealthy"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Service {{ $labels.service }} is unhealthy"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceunhealthy
+      - alert: FederatorObjectUnhealthy
+        expr: >-
+          max by (object) (federator_health_object{level="unhealthy"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.object }} is unhealthy"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorobjectunhealthy
+      - alert: FederatorUsersAffected
+        expr: >-
+          max by (code, service, object) (federator_problems{impact="users"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Calls fail or are slow: {{ $labels.code }} {{ $labels.service }}{{ $labels.object }}"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorusersaffected
+      - alert: FederatorWorkloadAtRisk
+        expr: >-
+          max by (code, service, object) (federator_problems{code=~"workload-certificate-expiring|sidecar-out-of-memory"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A workload needs attention: {{ $labels.code }} {{ $labels.service }}{{ $labels.object }}"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorworkloadatrisk
+      - alert: FederatorHealthUnknown
+        expr: >-
+          max by (replica_region) (federator_health_current
+          * on (job, instance) group_left (replica_region, replica) federator_replica_info) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No replica of {{ $labels.replica_region }} finishes its checks"
+          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorhealthunknown

@@ -15,7 +15,8 @@ metadata:
   namespace: {{ $.Release.Namespace | quote }}
 spec:
   endpoints:
-  - path: /metrics
+  - honorLabels: true
+    path: /metrics
     port: http
   selector:
     matchLabels:

@@ -13,3 +13,5 @@ spec:
   endpoints:
     - port: http
       path: /metrics
+      # The label service of a metric names a service of the mesh, and not the Service that is scraped.
+      honorLabels: true
