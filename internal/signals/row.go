@@ -65,6 +65,9 @@ type Key struct {
 	Route string
 }
 
+// NoRule is the Route of the requests that match no rule of a gateway.
+const NoRule = "no rule"
+
 // Compare orders keys by service, version, caller, client and destination.
 func (k Key) Compare(o Key) int {
 	return cmp.Or(
@@ -151,4 +154,7 @@ type Report struct {
 	Ignored int
 	// Dropped counts the requests and connections for which the Envoy itself had no series left.
 	Dropped uint64
+	// DroppedRoutes is that for the requests of an ingress gateway. Its Envoy does not say whether it lacked a series for
+	// the rule, which has the lower limit, or for the service.
+	DroppedRoutes uint64
 }

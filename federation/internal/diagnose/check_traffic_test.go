@@ -18,7 +18,20 @@ func refusing(cause signals.Cause) func(*View) {
 	return withTraffic(false, t)
 }
 
+// answering makes a gateway answer many requests with 404, and some more for a cause.
+func answering(cause signals.Cause, errors uint64) func(*View) {
+	outcomes := []health.Outcome{{Cause: signals.NoRoute, Count: 9000}, {Cause: cause, Count: 5}}
+	t := health.Traffic{Requests: 9005, Errors: errors}
+	t.Recent = &health.Recent{Traffic: t, Outcomes: outcomes}
+	return func(v *View) {
+		v.Traffic = map[health.Destination]health.Traffic{{Name: v.Services[0].Name, Gateway: true}: t}
+	}
+}
+
 var _ = provoke(
+	problemCase{"a gateway answers 500 among many 404s", answering(signals.MissingBackend, 5),
+		"warning requests-failing gateway shop/checkout", "it has failed 5 requests itself recently: the route's backend is missing"},
+	problemCase{"a gateway has only scanners", answering(signals.CallerLeft, 0), "", ""},
 	problemCase{"a caller is denied steadily", refusing(signals.Denied),
 		"warning calls-denied service shop/checkout", "40 recent requests from shop/web were denied by an access policy: the rule"},
 	problemCase{"a caller is limited steadily", refusing(signals.RateLimited),

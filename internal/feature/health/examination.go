@@ -26,6 +26,8 @@ type Examination struct {
 type Destination struct {
 	Name     catalog.ServiceName
 	External bool
+	// Gateway is true for the answers of an ingress gateway that belong to no service.
+	Gateway bool
 }
 
 // Traffic is what clients have reported about a destination.

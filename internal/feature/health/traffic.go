@@ -87,6 +87,10 @@ func (m measure) failingPeriod(whole Traffic) (Recent, bool) {
 func CheckTraffic(reported map[Destination]Traffic) (out []feature.Problem) {
 	all := measures(defaultFailurePercent)
 	for to, t := range reported {
+		if to.Gateway {
+			out = append(out, checkOwnAnswers(to, t)...)
+			continue
+		}
 		found := refusals(to, t.recent())
 		for _, m := range all {
 			period, fails := m.failingPeriod(t)

@@ -20,6 +20,8 @@ type selection struct {
 	plaintext bool
 	// loadOnly selects all load reports, and no golden signals. Only load reports know the zone of an endpoint.
 	loadOnly bool
+	// routes selects the figures of routes, in place of everything else.
+	routes bool
 	// others is what the other regions contribute. If it is nil, that is their summaries.
 	others *otherRegions
 	// saturation selects that too, and ownSaturation is true if all replicas of this region have it. byEndpoint is true
@@ -28,7 +30,7 @@ type selection struct {
 }
 
 func (s selection) acceptsGolden(k *signals.Key) bool {
-	return !s.loadOnly && (!s.plaintext || k.Encryption == signals.Plaintext) && s.accept(loadKeyOf(*k))
+	return !s.loadOnly && s.routes == (k.Route != "") && (!s.plaintext || k.Encryption == signals.Plaintext) && s.accept(loadKeyOf(*k))
 }
 
 // counted returns the part of load reports that no selected golden signal has too.
@@ -68,7 +70,7 @@ func (s *Store) collect(selected selection, window time.Duration, into func(Key)
 	own := selected.notingClients(into, selected.ownSaturation)
 	from, to, begin, end := s.period(s.settled(selected.service, goldenWindow(window)))
 	var counts signals.Counts
-	s.golden.each(selected.service, func(k goldenKey, one *series) {
+	s.golden.tableFor(selected).each(selected.service, func(k goldenKey, one *series) {
 		if one.last() < from || !selected.acceptsGolden(&k.Key) {
 			return
 		}
@@ -84,7 +86,7 @@ func (s *Store) collect(selected selection, window time.Duration, into func(Key)
 }
 
 func (s *Store) collectLoad(selected selection, window time.Duration, into func(Key) *Rates) {
-	if selected.plaintext {
+	if selected.plaintext || selected.routes {
 		return
 	}
 	add := func(into func(Key) *Rates, k Key, c Counts, period time.Duration) {
@@ -124,7 +126,7 @@ func (s *Store) goldenHistory(selected selection, points []Point) []Rates {
 	step, from := seconds(HistoryStep), s.second(points[0].Time)
 	// Only the protocol, the encryption and the cause of a key affect rates, so the series are added up by those first.
 	sums := map[signals.Key][]signals.Counts{}
-	s.golden.each(selected.service, func(k goldenKey, one *series) {
+	s.golden.tableFor(selected).each(selected.service, func(k goldenKey, one *series) {
 		if !selected.acceptsGolden(&k.Key) {
 			return
 		}

@@ -34,6 +34,10 @@ func (x *Exchange) explainEmpty(r *loadpb.TopRequest, selected selection, window
 	service := selected.service
 	covered := shortDuration(min(window, answer.GetPeriods()[0].GetCovered().AsDuration()))
 	byZone := selected.loadOnly
+	if selected.routes {
+		return empty("no-route", "No matching request has met a rule of an HTTPRoute or a GRPCRoute in the last %s. "+
+			"Only Envoys count by route. Leave it out of --by to see all traffic.", covered)
+	}
 	selected.loadOnly = true
 	if len(groupRates(x.Store, selected, window, func(Key) bool { return true })) > 0 {
 		return empty("no-signals", "Envoys have reported matching tries, but no golden signals for them. "+

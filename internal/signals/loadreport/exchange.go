@@ -118,7 +118,9 @@ func (x *Exchange) Receive(rows Rows, invalid int) {
 // strings of the keys, but no other memory of the report. It may change the report's rows.
 func (x *Exchange) ReceiveGolden(report signals.Report) {
 	now := time.Now()
+	ofRoutes := x.Store.golden.prepareRoutes(&report)
 	rows, entries := prepare(report)
+	entries = append(entries, ofRoutes...)
 	x.Store.admitGolden(now, entries)
 	x.goldenJournal.add(now, entries)
 	x.goldenMetrics.count(now, report.Caller, rows, report.Ignored+len(report.Rows)-len(rows))

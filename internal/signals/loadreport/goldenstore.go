@@ -37,8 +37,9 @@ func (k goldenKey) service() catalog.ServiceName { return k.Service }
 // from delaying the decisions that rest on load reports.
 type goldenStore struct {
 	*table[goldenKey]
-	run uint64
-	own cached[*loadpb.GoldenSummary]
+	routes *table[goldenKey]
+	run    uint64
+	own    cached[*loadpb.GoldenSummary]
 
 	// The table's lock guards these. unreported counts the requests and connections that found no room in their Envoy.
 	arrivedAt  time.Time
@@ -51,6 +52,7 @@ type goldenStore struct {
 func newGoldenStore(lost *losses) *goldenStore {
 	return &goldenStore{
 		table:     newTable[goldenKey](MaxGoldenSeries, MaxGoldenBytes, &goldenFormat{}, lost),
+		routes:    newTable[goldenKey](maxRouteSeries, maxRouteBytes, &goldenFormat{}, newLosses()),
 		run:       rand.Uint64(),
 		summaries: map[string]goldenSummary{},
 	}
@@ -105,10 +107,11 @@ func (s *Store) admitGolden(at time.Time, entries []entry[goldenKey, packed]) {
 	for _, e := range entries {
 		if e.key == droppedByEnvoy {
 			g.unreported += g.lose(when, e.counts)
-		} else {
+		} else if !isOfRoute(e) {
 			g.add(e.key, when, e.counts)
 		}
 	}
+	g.admitRoutes(s.second(now), when, entries)
 }
 
 // GoldenUsage is like [Usage].

@@ -34,16 +34,25 @@ type goldenSummary struct {
 	saturation []entry[Key, packed]
 }
 
-// summarizeGolden returns the summary of this region. If it is too long, it keeps the rows with the
-// most callers, and counts the others as dropped.
+// summarizeGolden returns the summary of this region.
 func (s *Store) summarizeGolden(service catalog.ServiceName, window time.Duration) *loadpb.GoldenSummary {
+	from, to, begin, end := s.period(s.settled(service, window))
+	out := &loadpb.GoldenSummary{Version: s.golden.run + uint64(to), Window: durationpb.New(end.Sub(begin))}
+	out.Saturation = s.summarizeSaturation(service, from, to)
+	out.Rows, out.Dropped = summaryRows(s.golden.table, service, from, to, MaxSummaryRows, maxGoldenSummaryBytes)
+	out.Dropped += s.lost.sum(from, to)
+	out.RouteRows, _ = summaryRows(s.golden.routes, service, from, to, maxRouteSummaryRows, maxRouteSummaryBytes)
+	return out
+}
+
+// summaryRows sums a table without its callers. At a limit it keeps the rows with the most callers, and counts the others as dropped.
+func summaryRows(t *table[goldenKey], service catalog.ServiceName, from, to second, maxRows, maxBytes int) ([]*loadpb.GoldenRow, uint64) {
 	type sum struct {
 		signals.Row
 		callers int
 	}
-	from, to, begin, end := s.period(s.settled(service, window))
 	sums := map[signals.Key]*sum{}
-	s.golden.each(service, func(k goldenKey, one *series) {
+	t.each(service, func(k goldenKey, one *series) {
 		if one.last() < from {
 			return
 		}
@@ -62,20 +71,21 @@ func (s *Store) summarizeGolden(service catalog.ServiceName, window time.Duratio
 		}
 		return cmp.Or(cmp.Compare(volume(&b.Counts), volume(&a.Counts)), a.Service.Compare(b.Service))
 	}
-	out := &loadpb.GoldenSummary{Version: s.golden.run + uint64(to), Window: durationpb.New(end.Sub(begin)), Dropped: s.lost.sum(from, to)}
-	out.Saturation = s.summarizeSaturation(service, from, to)
+	var rows []*loadpb.GoldenRow
+	var dropped uint64
 	bytes := 0
 	for _, all := range slices.SortedFunc(maps.Values(sums), mostCallers) {
 		switch {
 		case all.IsZero():
-		case len(out.Rows) >= MaxSummaryRows || bytes+signals.MaxPackedBytes > maxGoldenSummaryBytes:
-			out.Dropped += volume(&all.Counts)
+		case len(rows) >= maxRows || bytes+signals.MaxPackedBytes > maxBytes:
+			dropped += volume(&all.Counts)
 		default:
 			row := encodeGoldenRow(goldenKey{all.Key}, all.AppendPacked(nil))
-			out.Rows, bytes = append(out.Rows, row), bytes+len(row.GetCounts())
+			rows = append(rows, row)
+			bytes += len(row.GetCounts())
 		}
 	}
-	return out
+	return rows, dropped
 }
 
 // goldenSummarySince answers another region that has a version of the summary.
@@ -85,6 +95,7 @@ func (s *Store) goldenSummarySince(version uint64) *loadpb.GoldenSummary {
 	if version != own.GetVersion() {
 		out.Window, out.Rows, out.Dropped = own.GetWindow(), own.GetRows(), own.GetDropped()
 		out.Saturation = own.GetSaturation()
+		out.RouteRows = own.GetRouteRows()
 	}
 	return out
 }

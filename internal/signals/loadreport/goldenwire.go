@@ -1,6 +1,7 @@
 package loadreport
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -91,7 +92,7 @@ func decodeGoldenRow(r *loadpb.GoldenRow, c *signals.Counts) (e entry[goldenKey,
 		Route:        k.GetRoute(),
 	}
 	c.Reset()
-	validKey := serviceErr == nil && versionErr == nil && e.key.valid() || e.key == droppedByEnvoy
+	validKey := serviceErr == nil && versionErr == nil && e.key.valid() || e.key == droppedByEnvoy || e.key == droppedRoutes
 	if !validKey || c.AddPacked(e.counts) != nil {
 		return e, false
 	}
@@ -100,9 +101,13 @@ func decodeGoldenRow(r *loadpb.GoldenRow, c *signals.Counts) (e entry[goldenKey,
 
 func encodeGoldenBatches(batches []batch[goldenKey, packed], now time.Time) (out []*loadpb.GoldenBatch) {
 	for _, b := range batches {
-		encoded := &loadpb.GoldenBatch{Age: durationpb.New(now.Sub(b.at)), Rows: make([]*loadpb.GoldenRow, len(b.entries))}
-		for i, e := range b.entries {
-			encoded.Rows[i] = encodeGoldenRow(e.key, e.counts)
+		encoded := &loadpb.GoldenBatch{Age: durationpb.New(now.Sub(b.at)), Rows: make([]*loadpb.GoldenRow, 0, len(b.entries))}
+		for _, e := range b.entries {
+			if row := encodeGoldenRow(e.key, e.counts); isOfRoute(e) { // an earlier release would add it to its service
+				encoded.RouteRows = append(encoded.RouteRows, row)
+			} else {
+				encoded.Rows = append(encoded.Rows, row)
+			}
 		}
 		out = append(out, encoded)
 	}
@@ -117,8 +122,8 @@ func (s *Store) addGoldenBatches(batches []*loadpb.GoldenBatch, now time.Time) {
 		if at.Before(s.epoch) { // it would inflate the first second
 			continue
 		}
-		entries := make([]entry[goldenKey, packed], 0, len(b.GetRows()))
-		for _, encoded := range b.GetRows() {
+		entries := make([]entry[goldenKey, packed], 0, len(b.GetRows())+len(b.GetRouteRows()))
+		for _, encoded := range slices.Concat(b.GetRows(), b.GetRouteRows()) {
 			if e, valid := decodeGoldenRow(encoded, &working); valid {
 				entries = append(entries, e)
 			}
@@ -137,9 +142,11 @@ func decodeGoldenSummary(encoded *loadpb.GoldenSummary, region string) goldenSum
 	}
 	var working signals.Counts
 	bytes := 0
-	for _, r := range encoded.GetRows()[:min(len(encoded.GetRows()), MaxSummaryRows)] {
+	rows := encoded.GetRows()[:min(len(encoded.GetRows()), MaxSummaryRows)]
+	routes := encoded.GetRouteRows()[:min(len(encoded.GetRouteRows()), maxRouteSummaryRows)]
+	for _, r := range slices.Concat(rows, routes) {
 		bytes += len(r.GetCounts())
-		if e, valid := decodeGoldenRow(r, &working); valid && e.key != droppedByEnvoy && bytes <= maxGoldenSummaryBytes {
+		if e, valid := decodeGoldenRow(r, &working); valid && e.key.valid() && bytes <= maxGoldenSummaryBytes+maxRouteSummaryBytes {
 			e.key.Caller = ""
 			out.rows = append(out.rows, entry[signals.Key, packed]{e.key.Key, e.counts})
 		}

@@ -14,10 +14,7 @@ import (
 func (s *Store) Traffic() map[health.Destination]health.Traffic {
 	merged := map[health.Destination]*Rates{}
 	for to, rates := range s.Totals() {
-		if to.Kind == signals.Gateway {
-			continue
-		}
-		key := health.Destination{Name: to.Service, External: to.Kind == signals.External}
+		key := health.Destination{Name: to.Service, External: to.Kind == signals.External, Gateway: to.Kind == signals.Gateway}
 		if other := merged[key]; other != nil {
 			sum := &Rates{} // the totals are shared
 			sum.Add(other)

@@ -58,12 +58,12 @@ func (x *Exchange) selectionOf(f *loadpb.Key) (selection, error) {
 	}
 	caller, _ := catalog.SPIFFEID(x.TrustDomain, f.GetCaller())
 	accept := func(k Key) bool {
-		return matches(destination, k.Kind.destination()) &&
+		return matches(destination, k.Kind.destination()) && matches(f.GetRoute(), k.Route) &&
 			matches(service, k.Service) && (!wholeNamespace || k.Service.Namespace == namespace) && matches(version, k.Version) &&
 			(f.GetCaller() == "" || k.Caller == caller) && matches(f.GetClientKind(), string(k.Kind)) && matches(f.GetClientRegion(), k.ClientRegion) &&
 			matches(f.GetRegion(), k.Locality.Region) && matches(f.GetZone(), k.Locality.Zone) && matches(f.GetCluster(), k.Cluster)
 	}
-	return selection{service: service, accept: accept, loadOnly: f.GetZone() != ""}, nil
+	return selection{service: service, accept: accept, loadOnly: f.GetZone() != "", routes: f.GetRoute() != ""}, nil
 }
 
 func matches[T comparable](wanted, found T) bool {
@@ -92,6 +92,10 @@ func (x *Exchange) Top(ctx context.Context, r *loadpb.TopRequest) (*loadpb.TopRe
 		return nil, apierror.Invalid("window %s: expected 2s to 1h", window)
 	}
 	selected.loadOnly = selected.loadOnly || slices.Contains(r.GetBy(), "zone")
+	selected.routes = selected.routes || slices.Contains(r.GetBy(), "route")
+	if selected.routes && selected.loadOnly {
+		return nil, apierror.Invalid("only load reports know the zone, and they do not know the route; group by one of the two")
+	}
 	selected.others = x.askRegions(ctx, selected.service, window)
 	x.selectSaturation(&selected, r)
 	groups := groupRates(x.Store, selected, window, groupOf)
@@ -107,6 +111,9 @@ func (x *Exchange) Top(ctx context.Context, r *loadpb.TopRequest) (*loadpb.TopRe
 		Dropped:         x.Store.dropped(x.Region, window, selected.others),
 		Periods:         x.periods(window, selected.others),
 		Saturated:       x.Store.saturated(selected, window),
+	}
+	if selected.routes {
+		out.Dropped = x.Store.droppedOfRoutes(x.Region, window)
 	}
 	order := fullestFirst
 	if !r.GetSaturation() {
