@@ -2,6 +2,7 @@ package federation
 
 import (
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -17,4 +18,19 @@ func (r *Replica) objectives() map[catalog.ServiceName]*traffic.Objective {
 		}
 	}
 	return all
+}
+
+// traffic returns the recent traffic to each destination, with what its policies expect.
+func (r *Replica) traffic() map[health.Destination]health.Traffic {
+	return r.load.Store.TrafficAgainst(func(name catalog.ServiceName) (expected health.Expectation) {
+		if s := r.catalog.Service(name); s != nil {
+			expected = health.ExpectationOf(s.Traffic)
+		}
+		if local := r.kube.Directory(); local != nil && expected.Objective == nil {
+			if s := local.Service(name, ""); s != nil {
+				expected.Objective = s.Traffic.ServiceObjective()
+			}
+		}
+		return expected
+	})
 }

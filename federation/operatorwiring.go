@@ -37,7 +37,7 @@ func (r *Replica) operatorServer() *operator.Server {
 		Diagnostics: &diagnose.Diagnostics{Members: r.members, Peers: r.peers, Alive: r.gossip.Alive, Publisher: r.publisher, Panics: &r.panics, Features: r.features},
 
 		Health:   r.health,
-		Traffic:  r.load.Store.Traffic,
+		Traffic:  r.traffic,
 		Rollouts: r.rollouts,
 		Sidecars: r.plaintextSurveyor(),
 		Ingress:  &ingresscheck.Gateways{Follower: r.ingress, Local: r.kube.Directory(), Faults: r.xds.IngressFaults},

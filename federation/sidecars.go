@@ -43,6 +43,7 @@ func (r *Replica) injection() feature.Feature {
 // plaintextSurveyor connects "federator mtls require" to the reports that sidecars send to the xDS port.
 func (r *Replica) plaintextSurveyor() *strictmtls.Surveyor {
 	s := &strictmtls.Surveyor{Members: r.members, Catalog: r.catalog, Connect: r.peers.Client, Log: &r.xds.Plaintext.Table}
+	s.Unknown = r.load.Store.UnknownEncryption
 	if r.xds.Local != nil {
 		s.Cluster = &strictmtls.Cluster{
 			Directory: r.xds.Local,

@@ -29,6 +29,8 @@ type client struct {
 	issuer string // the region whose CA has signed its certificate
 	// ingress repeats the role of an ingress gateway, so that listing those, twice a second, locks no other client.
 	ingress atomic.Pointer[ingressRole]
+	// bootstrap is nil unless check has something to say about it.
+	bootstrap atomic.Pointer[Bootstrap]
 	// runtime is its subscription to the layer of taps.
 	runtime runtimeLayer
 
@@ -132,6 +134,7 @@ func (c *client) readNode(node *corev3.Node) error {
 	if err != nil {
 		return err
 	}
+	c.bootstrap.Store(c.notableBootstrap(node))
 	c.role = role
 	c.translator = translator
 	c.traits = translator.Traits()

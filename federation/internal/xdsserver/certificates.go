@@ -93,7 +93,7 @@ func (c *certificates) current(now time.Time) (out xdsclients.Certificates) {
 	return out
 }
 
-// Feature gives check the clients with outdated certificates.
+// Feature gives check the clients with outdated certificates or bootstraps.
 func (p *Server) Feature() feature.Feature {
 	return feature.Feature{Snapshot: func() feature.Snapshot { return lazySnapshot{p} }}
 }
@@ -102,5 +102,6 @@ func (p *Server) Feature() feature.Feature {
 type lazySnapshot struct{ server *Server }
 
 func (l lazySnapshot) Examine(facts *feature.Facts) []feature.Examination {
-	return l.server.certificates.current(time.Now()).Examine(facts)
+	bootstraps := xdsclients.Bootstraps(l.server.NotableBootstraps())
+	return append(l.server.certificates.current(time.Now()).Examine(facts), bootstraps.Examine(facts)...)
 }

@@ -1,13 +1,28 @@
 package xdsserver
 
 import (
+	"context"
+	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
 	"net/netip"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/region/membership"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/peertest"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/peering/port"
 )
 
 var from = netip.MustParseAddr("10.0.0.7")
@@ -68,4 +83,66 @@ func TestAClientThatRejectsTheReplicaIsListedWhileItKeepsTrying(t *testing.T) {
 			t.Errorf("after its last attempt: found %v", found)
 		}
 	}
+}
+
+func TestThePortNamesTheClientsWithOutdatedFiles(t *testing.T) {
+	d := peertest.New(t)
+	replica := d.Replica("r", "a", time.Now())
+	self, known := catalog.Replica{Name: "a", Region: "r"}, catalog.New("r", "r")
+	config := xds.Config{Self: self, TrustDomain: peertest.TrustDomain, Catalog: known, Log: slog.New(slog.DiscardHandler)}
+	config.Metrics = prometheus.NewRegistry()
+	p := &Server{Server: xds.New(config), Members: &membership.Members{Self: self, Catalog: known}, Host: "127.0.0.1"}
+	p.TLS = replica.TLS()
+	p.TLS.Now = func() time.Time { return time.Now().Add(20 * time.Second) } // the CA is too new to sign an expired certificate
+	p.Guard = replica.Guard
+	open := p.listen()
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	running.Go(func() { _ = open.Run(ctx) })
+	running.Go(func() { _ = p.Serve(ctx, gatedListener{open.Listener(port.GRPC), &p.gate, &p.certificates}) })
+
+	// connect has a certificate for five minutes, with so much of it left.
+	connect := func(left time.Duration, trusts bool) (*tls.Conn, error) {
+		key, err := identity.NewKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		request := identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: key.Public(), TTL: 5 * time.Minute}
+		chain, err := d.Region("r").SignWorkload(request, time.Now().Add(left-request.TTL))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return tls.Dial("tcp", open.Addr().String(), &tls.Config{
+			NextProtos: []string{port.GRPC}, InsecureSkipVerify: trusts, Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}},
+		})
+	}
+	expect := func(want string) {
+		t.Helper()
+		await.Until(t, 20*time.Second, want, func() error {
+			found := fmt.Sprintf("%+v %v", p.certificates.current(time.Now()), p.rejections.current(nil, time.Now()))
+			if !strings.Contains(found, want) {
+				return errors.New(found)
+			}
+			return nil
+		})
+	}
+	const web = "Identity:spiffe://" + peertest.TrustDomain + "/ns/shop/sa/web"
+	conn, err := connect(time.Minute, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	expect("Overdue:[{" + web)
+	if expired, err := connect(15*time.Second, true); err == nil {
+		defer expired.Close()
+	}
+	expect("it expired")
+	for range minAlerts {
+		if _, err := connect(time.Minute, false); err == nil {
+			t.Fatal("expected the client to reject the replica")
+		}
+	}
+	expect("Distrusting:[{Address:127.0.0.1 " + web)
 }

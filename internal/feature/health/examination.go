@@ -41,8 +41,11 @@ type Traffic struct {
 	Refused, RefusedConnections, Abandoned uint64
 	// ProxylessRequests and ProxylessErrors are the part of gRPC clients, whose errors include routine ones such as NOT_FOUND.
 	ProxylessRequests, ProxylessErrors uint64
+	// Tries and FailedTries are the part of Envoys with an old bootstrap, which count each retry.
+	Tries, FailedTries uint64
 	// The percentiles of the latency are zero if none was measured.
 	P50, P95, P99 time.Duration
-	// Recent is nil if all traffic of the period got an ordinary answer.
-	Recent *Recent
+	// Recent is nil if all traffic of the period got an ordinary answer in time.
+	Recent   *Recent
+	Expected Expectation
 }

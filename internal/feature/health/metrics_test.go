@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -177,5 +178,14 @@ func TestProblemsThatHurtUsersComeFirst(t *testing.T) {
 	slices.Reverse(found)
 	if slices.SortFunc(found, CompareProblems); !slices.Equal(found, want) {
 		t.Errorf("found %v", found)
+	}
+}
+
+func TestEveryCodeThatHurtsUsersExists(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/problems.md")
+	for code := range hurtsFrom {
+		if !strings.Contains(string(page), "`"+code+"`") {
+			t.Errorf("docs/problems.md does not list %s (%v)", code, err)
+		}
 	}
 }

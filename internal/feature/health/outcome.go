@@ -11,6 +11,7 @@ import (
 type Recent struct {
 	Traffic
 	Outcomes []Outcome
+	Votes    Votes
 }
 
 // Outcome counts the requests or connections that had one cause, at one place.

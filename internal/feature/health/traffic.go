@@ -9,16 +9,18 @@ import (
 	"github.com/federator/federator/internal/signals"
 )
 
-// Problems requests-failing, connections-failing (warning): Clients report that [more than 1 % of the requests, or of the TCP
-// connections](observe.md#health), to a service or an external service fail. The message has the leading [cause](observe.md#causes).
+// Problems requests-failing, connections-failing (warning or error): Clients report that more requests or TCP connections to
+// a service fail than [its objective](observe.md#objectives) allows. It is an error if nearly all do.
+// The message has the leading [cause](observe.md#causes).
 
 // The minimums keep a single failure of a service with little traffic from being reported.
 const (
-	defaultFailurePercent = 1
-	minAttempts           = 10
-	minFailures           = 3
+	minAttempts = 10
+	minFailures = 3
 	// mostPercent applies where some failures are routine.
 	mostPercent = 50
+	// Where each try counts, so many can fail although every request succeeds: gRPC retries at most four times, and Envoy ten.
+	retriedGRPCPercent, retriedEnvoyPercent = 80, 91
 )
 
 // measure is one way in which the traffic to a destination can fail.
@@ -26,36 +28,47 @@ type measure struct {
 	code, what string
 	// percent is the share of the attempts that may fail.
 	percent float64
-	count   func(Recent) (failures, attempts uint64)
+	// mayBeTotal is true if the failures can make the destination unhealthy.
+	mayBeTotal bool
+	count      func(Recent) (failures, attempts uint64)
 	// includes selects the outcomes that are among those failures.
 	includes func(Outcome) bool
 }
 
-// measures returns the measures for a share of failures that is allowed. Of those with one code, the first that fails is reported.
+// measures returns the measures for a destination. Of those with one code, the first that fails is reported.
 //
 // The errors of proxyless clients count only if most of their requests fail, as in rollouts. So do the callers that leave
 // early. An overflowing circuit breaker has a problem of its own.
-func measures(percent float64) []measure {
+func measures(expected Expectation) []measure {
+	percent := expected.Objective.ErrorPercent()
+	proxylessPercent := max(percent, mostPercent)
+	if expected.Retried {
+		proxylessPercent = max(percent, retriedGRPCPercent)
+	}
 	isError := func(o Outcome) bool { return o.Cause.IsError() && o.Cause != signals.CircuitBreaker }
 	overflows := func(t Recent, tcp bool) uint64 {
 		return total(t.where(func(o Outcome) bool { return o.Cause == signals.CircuitBreaker && o.TCP == tcp }))
 	}
 	return []measure{{
-		code: "requests-failing", what: "requests", percent: percent,
+		code: "requests-failing", what: "requests", percent: percent, mayBeTotal: true,
 		count: func(t Recent) (uint64, uint64) {
-			return minus(t.Errors, t.ProxylessErrors+overflows(t, false)), minus(t.Requests, t.ProxylessRequests)
+			return minus(t.Errors, t.ProxylessErrors+t.FailedTries+overflows(t, false)), minus(t.Requests, t.ProxylessRequests+t.Tries)
 		},
 		includes: func(o Outcome) bool { return !o.TCP && !o.Proxyless && isError(o) },
 	}, {
-		code: "requests-failing", what: "calls from proxyless gRPC clients", percent: max(percent, mostPercent),
+		code: "requests-failing", what: "calls from proxyless gRPC clients", percent: proxylessPercent, mayBeTotal: true,
 		count:    func(t Recent) (uint64, uint64) { return t.ProxylessErrors, t.ProxylessRequests },
 		includes: func(o Outcome) bool { return o.Proxyless && o.Cause == signals.GRPCError },
+	}, {
+		code: "requests-failing", what: "tries from Envoys with an old bootstrap", percent: max(percent, retriedEnvoyPercent), mayBeTotal: true,
+		count:    func(t Recent) (uint64, uint64) { return t.FailedTries, t.Tries },
+		includes: func(Outcome) bool { return false },
 	}, {
 		code: "requests-failing", what: "requests", percent: max(percent, mostPercent),
 		count:    func(t Recent) (uint64, uint64) { return t.Abandoned, t.Requests },
 		includes: func(o Outcome) bool { return o.Cause == signals.CallerLeft },
 	}, {
-		code: "connections-failing", what: "TCP connections", percent: percent,
+		code: "connections-failing", what: "TCP connections", percent: percent, mayBeTotal: true,
 		count:    func(t Recent) (uint64, uint64) { return minus(t.Failures, overflows(t, true)), t.Connections },
 		includes: func(o Outcome) bool { return o.TCP && isError(o) },
 	}}
@@ -78,24 +91,28 @@ func (m measure) failingPeriod(whole Traffic) (Recent, bool) {
 	if fails(recent) {
 		return recent, true
 	}
-	period := Recent{whole, recent.Outcomes}
+	period := Recent{Traffic: whole, Outcomes: recent.Outcomes}
 	return period, exceeds(recent) && fails(period)
 }
 
-// CheckTraffic reports the destinations whose requests or connections fail, or are refused. These are never errors, because any
-// workload can lie in its reports.
+// CheckTraffic reports the destinations whose requests or connections fail, are refused, or are slow. Only a total failure
+// is an error, because any workload can lie in its reports.
 func CheckTraffic(reported map[Destination]Traffic) (out []feature.Problem) {
-	all := measures(defaultFailurePercent)
 	for to, t := range reported {
 		if to.Gateway {
 			out = append(out, checkOwnAnswers(to, t)...)
 			continue
 		}
-		found := refusals(to, t.recent())
-		for _, m := range all {
+		found := append(refusals(to, t.recent()), checkLatency(to, t)...)
+		for _, m := range measures(t.Expected) {
 			period, fails := m.failingPeriod(t)
 			if fails && !slices.ContainsFunc(found, func(p feature.Problem) bool { return p.Code == m.code }) {
-				found = append(found, m.problem(to, period, t.recent().where(m.includes)))
+				p := m.problem(to, period, t.recent().where(m.includes))
+				if votes := t.recent().Votes; m.failsTotally(t.recent()) {
+					p.Severity = feature.Error
+					p.Found += fmt.Sprintf("; nearly all calls fail for %d of its %d callers", votes.Failing, votes.Callers)
+				}
+				found = append(found, p)
 			}
 		}
 		out = append(out, found...)

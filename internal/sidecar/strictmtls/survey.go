@@ -40,6 +40,8 @@ type Surveyor struct {
 	Connect func(catalog.Replica) (*grpc.ClientConn, error)
 	// Log has the reports of the sidecars of pods and of machines.
 	Log *plaintext.Table
+	// Unknown says which of a service's callers do not report their encryption. It may be nil.
+	Unknown func(catalog.ServiceName) []string
 	// Cluster is nil unless the replica serves the sidecars of pods.
 	Cluster *Cluster
 }
@@ -94,7 +96,11 @@ func (s *Surveyor) askAll(ctx context.Context, exported *catalog.Service, r *pla
 		})
 	}
 	asking.Wait()
-	return newReport(replies, clustersWithSidecars(exported), r.GetWindow().AsDuration())
+	report := newReport(replies, clustersWithSidecars(exported), r.GetWindow().AsDuration())
+	if exported != nil && s.Unknown != nil {
+		report.Gaps = append(report.Gaps, s.Unknown(exported.Name)...)
+	}
+	return report
 }
 
 func (s *Surveyor) ask(ctx context.Context, replica catalog.Replica, r *plaintextpb.SurveyRequest) (*plaintextpb.SurveyResponse, error) {

@@ -3,6 +3,7 @@ package loadreport
 import (
 	"time"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/feature/health"
@@ -12,6 +13,11 @@ import (
 // Traffic returns the recent traffic to each destination. The calls to a service's cluster IP and to
 // its clusterset name count together.
 func (s *Store) Traffic() map[health.Destination]health.Traffic {
+	return s.TrafficAgainst(func(catalog.ServiceName) health.Expectation { return health.Expectation{} })
+}
+
+// TrafficAgainst is [Store.Traffic] with what the policies of each service expect.
+func (s *Store) TrafficAgainst(expected func(catalog.ServiceName) health.Expectation) map[health.Destination]health.Traffic {
 	merged := map[health.Destination]*Rates{}
 	for to, rates := range s.Totals() {
 		key := health.Destination{Name: to.Service, External: to.Kind == signals.External, Gateway: to.Kind == signals.Gateway}
@@ -26,7 +32,10 @@ func (s *Store) Traffic() map[health.Destination]health.Traffic {
 	all := make(map[health.Destination]health.Traffic, len(merged))
 	for to, rates := range merged {
 		t := trafficOf(rates)
-		if t.Errors+t.Refused+t.Abandoned+t.Failures+t.RefusedConnections > 0 {
+		if !to.External && !to.Gateway {
+			t.Expected = expected(to.Name)
+		}
+		if t.Errors+t.Refused+t.Abandoned+t.Failures+t.RefusedConnections > 0 || t.IsSlow() {
 			t.Recent = s.recentTraffic(to)
 		}
 		all[to] = t
@@ -47,6 +56,8 @@ func trafficOf(rates *Rates) health.Traffic {
 		RefusedConnections: c.refusedConnections,
 		ProxylessRequests:  c.proxylessRequests,
 		ProxylessErrors:    c.proxylessErrors,
+		Tries:              c.tries,
+		FailedTries:        c.failedTries,
 	}
 	if rates.Counted > 0 { // the periods of regions differ
 		t.Period = time.Duration(float64(rates.Counted) / (rates.Requests + rates.Connections) * float64(time.Second))
@@ -79,5 +90,5 @@ func (x *Exchange) PlaintextCalls() (calls []*livepb.PlaintextCall, gaps []strin
 		}
 		gaps = append(gaps, "the calls that "+source+" has seen are missing: "+gap.GetReason())
 	}
-	return calls, gaps
+	return calls, append(gaps, x.Store.UnknownEncryption(allServices)...)
 }

@@ -42,7 +42,38 @@ func (s *Store) recentTraffic(to health.Destination) *health.Recent {
 			outcomes = append(outcomes, o)
 		}
 	}
-	return &health.Recent{Traffic: trafficOf(&sum), Outcomes: outcomes}
+	recent := &health.Recent{Traffic: trafficOf(&sum), Outcomes: outcomes}
+	if sum.counts.errors+sum.counts.failures > 0 {
+		recent.Votes = s.votes(selected)
+	}
+	return recent
+}
+
+// votes counts the callers for which nearly all calls fail. The summary of another region does not say which workloads
+// have reported its counts. So it only adds to the votes of this region's callers, and decides nothing by itself.
+func (s *Store) votes(selected selection) health.Votes {
+	var own, others health.Votes
+	for k, rates := range groupRates(s, selected, troubleWindow, voterOf) {
+		c := rates.counts
+		voters := &own
+		if k.Caller == "" {
+			voters = &others
+		}
+		admitted := c.requests + c.connections
+		voters.Add(c.errors+c.failures, admitted-min(admitted, c.refused+c.abandoned+c.refusedConnections))
+	}
+	if own.Failing == 0 {
+		return own
+	}
+	return health.Votes{Callers: own.Callers + others.Callers, Failing: own.Failing + others.Failing}
+}
+
+// voterOf leaves out the region of a workload, which it can choose.
+func voterOf(k Key) Key {
+	if k.Caller != "" {
+		return Key{Caller: k.Caller}
+	}
+	return Key{ClientRegion: k.ClientRegion}
 }
 
 // outcomesOf returns the outcomes of the requests and of the connections of a key, if they have a cause.

@@ -10,6 +10,8 @@ type tally struct {
 	requests, errors, refused, abandoned      uint64
 	connections, failures, refusedConnections uint64
 	proxylessRequests, proxylessErrors        uint64
+	// tries and failedTries are the part of Envoys without golden signals.
+	tries, failedTries uint64
 }
 
 func (t *tally) addLoad(kind ClientKind, c Counts) {
@@ -18,6 +20,9 @@ func (t *tally) addLoad(kind ClientKind, c Counts) {
 	if kind == GRPC {
 		t.proxylessRequests += c.Requests
 		t.proxylessErrors += c.Errors
+	} else {
+		t.tries += c.Requests
+		t.failedTries += c.Errors
 	}
 }
 
@@ -45,6 +50,8 @@ func (t *tally) add(o tally) {
 	t.refusedConnections += o.refusedConnections
 	t.proxylessRequests += o.proxylessRequests
 	t.proxylessErrors += o.proxylessErrors
+	t.tries += o.tries
+	t.failedTries += o.failedTries
 }
 
 func (t *tally) encode() *loadpb.Counted {

@@ -5,6 +5,9 @@ import corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 // BootstrapMetadataKey has the version of an Envoy's bootstrap in the metadata of its node.
 const BootstrapMetadataKey = "federator.bootstrap"
 
+// OutOfMemoryKey has the time at which the previous Envoy of a machine's sidecar was killed for lack of memory.
+const OutOfMemoryKey = "federator.out_of_memory"
+
 // The versions of bootstraps, by what they were the first to send. Earlier ones have version 0.
 const (
 	SignalsBootstrap    = 1

@@ -1,0 +1,61 @@
+package xdsclients
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/xds/ir"
+)
+
+// Problem old-bootstrap (info): An Envoy runs with the bootstrap of an earlier release, and so [does not report
+// everything](observe.md#old-bootstraps).
+
+// Bootstraps are the notable ones among the Envoys of one replica.
+type Bootstraps []xds.Bootstrap
+
+// Examine implements [feature.Snapshot].
+func (all Bootstraps) Examine(facts *feature.Facts) []feature.Examination {
+	e := feature.Examination{Name: "bootstraps and memory of Envoys", Area: feature.Clients, Skipped: len(facts.XDSClients) == 0}
+	workloads := feature.Workloads{Facts: facts}
+	old := map[string][]xds.Bootstrap{}
+	for _, b := range all {
+		if b.Version < ir.BootstrapVersion {
+			old[b.Identity] = append(old[b.Identity], b)
+		}
+		if p, isRecent := feature.OutOfMemory(b.OutOfMemory, facts.Now); isRecent {
+			p.Subject = fmt.Sprintf("sidecar of %s on machine %q", workloadSubject(b.Identity, b.Address.String()), b.Node)
+			p.Action = "give that machine, or the unit or container that runs the program, more memory; the kernel's log has the details"
+			p.Affects = workloads.Scope(b.Identity, b.Address)
+			e.Problems = append(e.Problems, p)
+		}
+	}
+	for _, identity := range slices.Sorted(maps.Keys(old)) {
+		e.Problems = append(e.Problems, oldBootstrap(old[identity]))
+	}
+	return []feature.Examination{e}
+}
+
+// oldBootstrap describes the Envoys of one workload.
+func oldBootstrap(envoys []xds.Bootstrap) feature.Problem {
+	lacks := "retries, ejected endpoints and queues are unknown"
+	var names []string
+	for _, b := range envoys {
+		names = append(names, fmt.Sprintf("%q at %s", b.Node, b.Address))
+		if b.Version < ir.SignalsBootstrap {
+			lacks = "latency, causes and plaintext calls are unknown, and failed requests cannot be told from retried ones"
+		}
+	}
+	return feature.Problem{
+		Severity: feature.Info,
+		Code:     "old-bootstrap",
+		Subject:  "Envoys of workload " + envoys[0].Identity,
+		Expected: "the bootstrap of this release",
+		Found:    fmt.Sprintf("an earlier one in %s, so %s", brief.List(names, feature.MaxListed), lacks),
+		Action: "when all replicas are upgraded, restart its pod or its command with this release; " +
+			"print the bootstrap of an explicit Envoy or a gateway again first",
+	}
+}
