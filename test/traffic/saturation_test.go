@@ -79,9 +79,11 @@ func aQueueFillsAndOverflows(c *policyCase) {
 	server := c.serve("west", "west")[0]
 	client := c.http()
 	client.await(request{}, "an answer", served)
-	_, release := c.holdRequests(server)
+	held, release := c.holdRequests(server)
 	defer release()
-	c.hold(client, 8, 0)
+	c.hold(client, 1, 0)
+	c.awaitCount("held request", held, 1)
+	c.hold(client, 7, 0)
 	c.awaitProblem("refused 5 requests", true)
 	c.awaitSaturation("west", `$NS/client +west +\S+ +\S+ +\S+ +2\.0 +1\.0 +100% +maxPendingRequests=2 +\S+ +0\.0 +0`)
 }
