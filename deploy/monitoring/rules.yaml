@@ -196,10 +196,19 @@ groups:
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} has xDS clients that reject updates"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorxdsupdatesrejected
+      # A short burst stays in a window of five minutes for longer than these alerts wait. So each also requires that it
+      # has not ended three minutes ago. Load reports count retried tries and callers who leave as errors, so those of
+      # Envoys count only for a service without golden signals.
       - alert: FederatorServiceErrorRateHigh
         expr: >-
           destination_service:federator_load_errors:ratio_rate5m > 0.05
           and destination_service:federator_load_requests:rate5m > 1
+          and (
+          sum by (destination_service) (rate(federator_load_errors_total{client_kind="grpc"}[3m]))
+          / sum by (destination_service) (rate(federator_load_requests_total{client_kind="grpc"}[3m])) > 0.05
+          or sum by (destination_service) (rate(federator_load_errors_total[3m])) > 0
+          unless on (destination_service) destination_service:federator_traffic_requests:rate5m > 0
+          )
           unless destination_service:federator_load_errors:ratio_rate5m <= destination_service:federator_objective_error_ratio:max
         for: 5m
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
@@ -213,6 +222,7 @@ groups:
           or (destination_service:federator_traffic_errors:ratio_rate5m unless on (destination_service) destination_service:federator_objective_error_ratio:max) > 0.01
           )
           and destination_service:federator_traffic_requests:rate5m > 1
+          and sum by (destination_kind, destination_service) (rate(federator_traffic_errors_total[3m])) > 0
         for: 5m
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
@@ -225,6 +235,7 @@ groups:
           or (destination_service:federator_traffic_tcp_failures:ratio_rate5m unless on (destination_service) destination_service:federator_objective_error_ratio:max) > 0.01
           )
           and sum by (destination_kind, destination_service) (increase(federator_traffic_tcp_failures_total[5m])) > 3
+          and sum by (destination_kind, destination_service) (rate(federator_traffic_tcp_failures_total[3m])) > 0
         for: 5m
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
@@ -243,6 +254,9 @@ groups:
           unless on (destination_service) federator_objective_latency_seconds)
           > on () group_left () (max(federator:latency_objective:seconds{destination_service=""}) or vector(0.2))
           )
+          and histogram_quantile(0.99,
+          sum by (destination_kind, destination_service, le) (rate(federator_traffic_request_duration_seconds_bucket[3m])))
+          > destination_service:federator_traffic_request_duration_seconds:p99_5m / 2
           and destination_service:federator_traffic_requests:rate5m > 1
         for: 5m
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
@@ -278,7 +292,7 @@ groups:
           max by (replica_region, destination_service) (federator_rollout_holding{reason!~"interval|other-regions|paused"}
           * on (job, instance) group_left (replica_region, replica) federator_replica_info) > 0
         for: 1h
-        labels: {severity: warning}
+        labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "Region {{ $labels.replica_region }} has held the rollout of {{ $labels.destination_service }} for an hour"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrolloutstuck
@@ -287,7 +301,7 @@ groups:
           max by (replica_region, destination_service, destination_region) (federator_error_failover_breakers{state!="probing"}
           * on (job, instance) group_left (replica_region, replica) federator_replica_info) > 0
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "Clients in {{ $labels.replica_region }} avoid {{ $labels.destination_service }} in {{ $labels.destination_region }}, because its requests fail"
           runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorbreakeropen

@@ -233,7 +233,7 @@ tests:
       - eval_time: 70m
         alertname: FederatorRolloutStuck
         exp_alerts:
-          - exp_labels: {severity: warning, replica_region: west, destination_service: shop/cart}
+          - exp_labels: {severity: warning, replica_region: west, destination_service: shop/cart, service: shop/cart}
             exp_annotations:
               summary: Region west has held the rollout of shop/cart for an hour
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrolloutstuck
@@ -248,7 +248,7 @@ tests:
       - eval_time: 6m
         alertname: FederatorBreakerOpen
         exp_alerts:
-          - exp_labels: {severity: warning, replica_region: west, destination_service: shop/cart, destination_region: west}
+          - exp_labels: {severity: warning, replica_region: west, destination_service: shop/cart, service: shop/cart, destination_region: west}
             exp_annotations:
               summary: Clients in west avoid shop/cart in west, because its requests fail
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorbreakeropen
@@ -535,3 +535,34 @@ tests:
             exp_annotations:
               summary: "The 99th percentile of the latency of shop/pay (federated) is above its objective"
               runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
+  # A canary of shop/cart fails for two minutes, and is rolled back. A tenth of the visitors of shop/web leave early.
+  - interval: 1m
+    input_series:
+      - {series: 'federator_traffic_requests_total{destination_kind="federated",destination_service="shop/cart"}', values: 0+600x21}
+      - {series: 'federator_traffic_tcp_connections_total{destination_kind="federated",destination_service="shop/cart"}', values: 0+600x21}
+      - {series: 'federator_traffic_errors_total{destination_kind="federated",destination_service="shop/cart"}', values: 0+0x9 300 600+0x10}
+      - {series: 'federator_traffic_tcp_failures_total{destination_kind="federated",destination_service="shop/cart"}', values: 0+0x9 300 600+0x10}
+      - {series: 'federator_traffic_request_duration_seconds_bucket{destination_kind="federated",destination_service="shop/cart",le="0.1"}', values: 0+600x9 5700 6000+600x10}
+      - {series: 'federator_traffic_request_duration_seconds_bucket{destination_kind="federated",destination_service="shop/cart",le="1"}', values: 0+600x21}
+      - {series: 'federator_traffic_request_duration_seconds_bucket{destination_kind="federated",destination_service="shop/cart",le="+Inf"}', values: 0+600x21}
+      - {series: 'federator_load_requests_total{client_kind="grpc",destination_service="shop/cart"}', values: 0+600x21}
+      - {series: 'federator_load_errors_total{client_kind="grpc",destination_service="shop/cart"}', values: 0+0x9 300 600+0x10}
+      - {series: 'federator_traffic_requests_total{destination_kind="federated",destination_service="shop/web"}', values: 0+600x21}
+      - {series: 'federator_load_requests_total{client_kind="envoy",destination_service="shop/web"}', values: 0+600x21}
+      - {series: 'federator_load_errors_total{client_kind="envoy",destination_service="shop/web"}', values: 0+60x21}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[20m])', eval_time: 20m, exp_samples: []}
+  # Proxyless clients fail beside Envoys that do not.
+  - interval: 1m
+    input_series:
+      - {series: 'federator_traffic_requests_total{destination_kind="federated",destination_service="shop/cart"}', values: 0+600x21}
+      - {series: 'federator_load_requests_total{client_kind="grpc",destination_service="shop/cart"}', values: 0+600x21}
+      - {series: 'federator_load_errors_total{client_kind="grpc",destination_service="shop/cart"}', values: 0+60x21}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: FederatorServiceErrorRateHigh
+        exp_alerts:
+          - exp_labels: {severity: warning, destination_service: shop/cart, service: shop/cart}
+            exp_annotations:
+              summary: More than 5 % of the requests to shop/cart fail
+              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh
