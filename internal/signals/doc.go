@@ -7,6 +7,7 @@
 // This package has the golden signals as plain values: request counts by status class, latency histograms, and the
 // connections and bytes of TCP.
 //
-// All values are sums, so those of different clients, periods and regions can be added. Percentiles
-// are read from the sum of the histograms, and are never averaged.
+// All their values are sums, so those of different clients, periods and regions can be added. Percentiles
+// are read from the sum of the histograms, and are never averaged. [Saturation] also has maxima, because each
+// client has a circuit breaker of its own.
 package signals

@@ -10,7 +10,8 @@
 // still sends load reports, which count each retry. Those are marked as [Counts.Covered], and
 // [Rates] leave them out, so that no request counts twice.
 //
-// Both are time series in a table (table.go), which limits their memory. They differ only in the format of their counts.
+// Saturation, which is what clients have in progress, takes the same way too (saturationstore.go). All three are time
+// series in a table (table.go), which limits their memory. They differ only in the format of their counts.
 //
 // Any workload can send reports. Decisions must therefore use [EqualWeight], and never plain sums.
 // Silence is not success: requests that reach no endpoint are missing from the reports.

@@ -47,7 +47,9 @@ func (x *Exchange) lend(from source, client loadpb.LoadExchangeClient) (takeBack
 	return func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		delete(x.connected, from)
+		if x.connected[from] == client { // otherwise the source has left and returned, and has a new poller
+			delete(x.connected, from)
+		}
 	}
 }
 

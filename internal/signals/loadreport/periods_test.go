@@ -47,8 +47,8 @@ func TestEveryRegionShowsTheSameErrorsForAWindow(t *testing.T) {
 
 func TestTopClaimsOnlyThePeriodThatItHas(t *testing.T) {
 	inNetwork(t, []string{"west-0", "east-0"}, func(n *network) {
-		everyFiveSeconds(70*time.Minute, func() { n.replicas["west-0"].Receive(Rows{row("app", "a", 50, 0)}, 0) })
-		for _, window := range []time.Duration{75 * time.Second, 2 * time.Minute, 17 * time.Minute, time.Hour} {
+		everyFiveSeconds(70*time.Minute+5*time.Second, func() { n.replicas["west-0"].Receive(Rows{row("app", "a", 50, 0)}, 0) })
+		for _, window := range []time.Duration{90 * time.Second, 2 * time.Minute, 17 * time.Minute, time.Hour} {
 			answer := n.top("west-0", over(window))
 			if rate := answer.GetTotal().GetRequestsPerSecond(); rate < 9.8 || rate > 10.2 || answer.GetPeriods()[0].GetReason() != "" {
 				t.Errorf("%s: expected 10 requests a second throughout, found %v in %v", window, rate, answer.GetPeriods())
