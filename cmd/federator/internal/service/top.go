@@ -146,6 +146,9 @@ func (a *app) askTop(ctx context.Context, conn grpc.ClientConnInterface, request
 	if status.Code(err) == codes.Unimplemented {
 		return nil, errors.New("the agent runs a release without load reports; upgrade it, or connect to another replica")
 	}
+	if err == nil && request.GetSaturation() && len(r.GetPeriods()) == 0 {
+		return nil, errors.New("the agent runs a release without saturation; upgrade it, or connect to another replica")
+	}
 	return r, err
 }
 
