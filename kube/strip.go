@@ -39,7 +39,8 @@ func stripPod(p *corev1.Pod) *corev1.Pod {
 		InitContainers:     stripContainers(p.Spec.InitContainers),
 		Containers:         stripContainers(p.Spec.Containers),
 	}
-	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs, InitContainerStatuses: onlyKills(p.Status.InitContainerStatuses)}
+	kills := onlyKills(p.Status.InitContainerStatuses)
+	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs, InitContainerStatuses: kills}
 	return p
 }
 

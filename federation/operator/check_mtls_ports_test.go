@@ -53,7 +53,8 @@ func (w *world) mtlsServer(ca *identity.Intermediate, account string, age time.D
 	chain, err := ca.SignWorkload(request, time.Now())
 	w.must(err)
 	w.server.Now = func() time.Time { return time.Now().Add(age) }
-	return tlsServer(w.t, &tls.Config{ClientAuth: tls.RequireAnyClientCert, Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}})
+	return tlsServer(w.t, &tls.Config{ClientAuth: tls.RequireAnyClientCert,
+		Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}})
 }
 
 func TestCheckJudgesTheCertificatesOfServers(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 // HowToRenew is the advice for a workload that needs another certificate.
 const HowToRenew = "give it a new certificate: restart its pod, or on a machine the command that writes its certificate, with --renew; " +
-	"to see why a renewal fails, read that log, or run: federator svid check DIR"
+	"to see why a renewal fails, read that log, or run: federator svid check --svid DIR"
 
 // RenewalOverdueAt is when a workload has had a quarter of its certificate's lifetime to renew and load it.
 func RenewalOverdueAt(leaf *x509.Certificate) time.Time {

@@ -13,8 +13,8 @@ import (
 type Bootstrap struct {
 	Identity, Node string
 	Address        netip.Addr
-	// Version is that of [ir.BootstrapVersionOf].
-	Version int
+	// IsOld is true for that of an earlier release, and NoSignals if it also sends no golden signals.
+	IsOld, NoSignals bool
 	// OutOfMemory is when its predecessor was killed for lack of memory, or zero.
 	OutOfMemory time.Time
 }
@@ -25,9 +25,10 @@ func (c *client) notableBootstrap(node *corev3.Node) *Bootstrap {
 	if node.GetUserAgentName() != "envoy" || c.Identity == c.server.GatewayIdentity() {
 		return nil
 	}
-	b := &Bootstrap{Identity: c.Identity, Node: c.node, Address: c.Address, Version: ir.BootstrapVersionOf(node)}
+	b := &Bootstrap{Identity: c.Identity, Node: c.node, Address: c.Address, NoSignals: !c.Signals}
+	b.IsOld = ir.BootstrapVersionOf(node) < ir.BootstrapVersion
 	b.OutOfMemory, _ = time.Parse(time.RFC3339, node.GetMetadata().GetFields()[ir.OutOfMemoryKey].GetStringValue()) // usually absent
-	if b.Version >= ir.BootstrapVersion && b.OutOfMemory.IsZero() {
+	if !b.IsOld && b.OutOfMemory.IsZero() {
 		return nil
 	}
 	return b

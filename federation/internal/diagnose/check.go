@@ -60,7 +60,9 @@ func abridged(found []feature.Problem) []feature.Problem {
 		out = append(out, alike[:min(len(alike), maxPerCode)]...)
 		if rest := len(alike) - maxPerCode; rest > 0 {
 			more := alike[maxPerCode]
-			more.Subject, more.Found, more.Since = fmt.Sprint(rest, health.MoreSuffix), "the same problem in "+more.Subject+" and others", time.Time{}
+			more.Found = "the same problem in " + more.Subject + " and others"
+			more.Subject = fmt.Sprint(rest, health.MoreSuffix)
+			more.Since = time.Time{}
 			more.Affects = combinedScope(alike[maxPerCode:])
 			out = append(out, more)
 		}

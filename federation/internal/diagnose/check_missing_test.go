@@ -16,7 +16,8 @@ import (
 // addRecord stores a record of the first cluster of a region.
 func (v *View) addRecord(kind catalog.ObjectKind, region string, entries ...any) *catalog.Object {
 	spec, _ := json.Marshal(map[string]any{"entries": entries})
-	o := &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: region + "-0"}, Version: catalog.ObjectVersion{Region: region}, Spec: spec}
+	o := &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: region + "-0"},
+		Version: catalog.ObjectVersion{Region: region}, Spec: spec}
 	v.Conditions.ClusterRegion = map[string]string{"us-west-0": "us-west", "eu-central-0": "eu-central"}
 	v.Objects = append(v.Objects, o)
 	return o
@@ -53,7 +54,8 @@ var _ = provoke([]problemCase{
 		v.Objects[0].Version.Region = "eu-central"
 	}, "", ""},
 	{"the only program starts", withWaiting("cart", 10*time.Second), "", ""},
-	{"its check never passes", withWaiting("cart", time.Minute), "error check-never-passed service shop/cart in cluster west-1", "status 404"},
+	{"its check never passes", withWaiting("cart", time.Minute),
+		"error check-never-passed service shop/cart in cluster west-1", "status 404"},
 	{"a program of a rolling restart is slow", withWaiting("checkout", 2*time.Minute), "", ""},
 	{"one of several never passes", withWaiting("checkout", 10*time.Minute),
 		"warning check-never-passed service shop/checkout in cluster west-1", "status 404"},
@@ -66,7 +68,8 @@ func withGatewayEnvoys(age time.Duration, lost map[string]time.Duration) func(*V
 	return func(v *View) {
 		key := catalog.ObjectKey{Kind: compile.StoredGateway, Name: edgeGateway.String()}
 		v.Objects = append(v.Objects, &catalog.Object{ObjectKey: key, Version: catalog.ObjectVersion{HLC: noon.Add(-age).UnixNano()}})
-		v.Features = append(v.Features, ingresscheck.Unserved{Gateways: func() []*ingress.Gateway { return []*ingress.Gateway{{Name: edgeGateway}} }})
+		gateways := func() []*ingress.Gateway { return []*ingress.Gateway{{Name: edgeGateway}} }
+		v.Features = append(v.Features, ingresscheck.Unserved{Gateways: gateways})
 		for region, ago := range lost {
 			p := ingresscheck.Presence{Gateway: edgeGateway}
 			if ago > 0 {

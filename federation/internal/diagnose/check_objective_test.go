@@ -42,9 +42,11 @@ var _ = provoke([]problemCase{
 		t.Recent = &health.Recent{Traffic: t, Votes: health.Votes{Callers: 1, Failing: 1}}
 		withTraffic(false, t)(v)
 	}, "error connections-failing service shop/checkout", "1 of its 1 callers"},
-	{"one of two callers claims a flood of errors", withVotes(999, health.Votes{Callers: 2, Failing: 1}), "warning" + requestsFailing, "99.9%"},
+	{"one of two callers claims a flood of errors",
+		withVotes(999, health.Votes{Callers: 2, Failing: 1}), "warning" + requestsFailing, "99.9%"},
 	{"small callers claim errors", withVotes(100, health.Votes{Callers: 3, Failing: 2}), "warning" + requestsFailing, "10.0%"},
-	{"an old bootstrap retries each request", withTraffic(false, health.Traffic{Requests: 60, Errors: 30, Tries: 60, FailedTries: 30}), "", ""},
+	{"an old bootstrap retries each request",
+		withTraffic(false, health.Traffic{Requests: 60, Errors: 30, Tries: 60, FailedTries: 30}), "", ""},
 	{"all its tries fail", withTraffic(false, health.Traffic{Requests: 60, Errors: 60, Tries: 60, FailedTries: 60}),
 		"warning" + requestsFailing, "100.0% of its tries from Envoys with an old bootstrap"},
 	{"gRPC clients retry each request twice", withTraffic(false, health.Traffic{

@@ -85,7 +85,8 @@ func checkEndpoints(s *catalog.Service) []feature.Problem {
 			counts[h]++
 		}
 		if len(b.Health)+len(b.Withheld) == 0 {
-			out = append(out, feature.Problem{Severity: info, Code: "no-endpoints", Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
+			out = append(out, feature.Problem{Severity: info, Code: "no-endpoints",
+				Subject:  "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
 				Affects:  feature.OfService(s.Name),
 				Expected: "at least one endpoint", Found: "the service is exported without any endpoints",
 				Action: "ignore this if it is scaled to zero; otherwise add endpoints, or stop exporting the service from that cluster"})

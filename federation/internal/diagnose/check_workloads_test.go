@@ -7,7 +7,6 @@ import (
 	"github.com/federator/federator/federation/internal/xdsclients"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/policycheck"
-	"github.com/federator/federator/internal/xds/ir"
 )
 
 const webID = "spiffe://acme.example/ns/shop/sa/web"
@@ -28,7 +27,7 @@ func withServerCertificate(verdict policycheck.Verdict) func(*View) {
 }
 
 func withKill(ago time.Duration) func(*View) {
-	return withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "m", Address: machine, Version: ir.BootstrapVersion, OutOfMemory: noon.Add(-ago)}})
+	return withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "m", Address: machine, OutOfMemory: noon.Add(-ago)}})
 }
 
 var _ = provoke([]problemCase{
@@ -39,9 +38,11 @@ var _ = provoke([]problemCase{
 	{"a client has not renewed", withSnapshot(xdsclients.Certificates{Overdue: []xdsclients.Overdue{
 		{Identity: webID, Address: machine, Expires: noon}, {Identity: webID, Address: machine, Expires: noon},
 	}}), "warning workload-certificate-expiring workload " + webID + " at 10.0.0.7", "has not been renewed"},
-	{"a sidecar has an old root", withSnapshot(xdsclients.Certificates{Distrusting: []xdsclients.Distrusting{{Address: machine, Identity: webID}}}),
+	{"a sidecar has an old root",
+		withSnapshot(xdsclients.Certificates{Distrusting: []xdsclients.Distrusting{{Address: machine, Identity: webID}}}),
 		"error xds-root-untrusted xDS client at 10.0.0.7", webID},
-	{"an Envoy has a bootstrap without signals", withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "edge", Address: machine}}),
+	{"an Envoy has a bootstrap without signals",
+		withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "edge", Address: machine, IsOld: true, NoSignals: true}}),
 		"info old-bootstrap Envoys of workload " + webID, `"edge" at 10.0.0.7, so latency, causes and plaintext calls are unknown`},
 	{"a sidecar was killed", withKill(time.Minute),
 		"warning sidecar-out-of-memory sidecar of workload " + webID + ` at 10.0.0.7 on machine "m"`, "lack of memory"},

@@ -3,27 +3,37 @@ package xdsclients
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/xds"
-	"github.com/federator/federator/internal/xds/ir"
 )
 
 // Problem old-bootstrap (info): An Envoy runs with the bootstrap of an earlier release, and so [does not report
 // everything](observe.md#old-bootstraps).
 
+// Bootstrap is what the bootstrap of an Envoy says about it.
+type Bootstrap struct {
+	Identity, Node string
+	Address        netip.Addr
+	// IsOld is true for that of an earlier release, and NoSignals if it also sends no golden signals.
+	IsOld, NoSignals bool
+	// OutOfMemory is when the Envoy's predecessor was killed for lack of memory, or zero.
+	OutOfMemory time.Time
+}
+
 // Bootstraps are the notable ones among the Envoys of one replica.
-type Bootstraps []xds.Bootstrap
+type Bootstraps []Bootstrap
 
 // Examine implements [feature.Snapshot].
 func (all Bootstraps) Examine(facts *feature.Facts) []feature.Examination {
 	e := feature.Examination{Name: "bootstraps and memory of Envoys", Area: feature.Clients, Skipped: len(facts.XDSClients) == 0}
 	workloads := feature.Workloads{Facts: facts}
-	old := map[string][]xds.Bootstrap{}
+	old := map[string][]Bootstrap{}
 	for _, b := range all {
-		if b.Version < ir.BootstrapVersion {
+		if b.IsOld {
 			old[b.Identity] = append(old[b.Identity], b)
 		}
 		if p, isRecent := feature.OutOfMemory(b.OutOfMemory, facts.Now); isRecent {
@@ -40,12 +50,12 @@ func (all Bootstraps) Examine(facts *feature.Facts) []feature.Examination {
 }
 
 // oldBootstrap describes the Envoys of one workload.
-func oldBootstrap(envoys []xds.Bootstrap) feature.Problem {
+func oldBootstrap(envoys []Bootstrap) feature.Problem {
 	lacks := "retries, ejected endpoints and queues are unknown"
 	var names []string
 	for _, b := range envoys {
 		names = append(names, fmt.Sprintf("%q at %s", b.Node, b.Address))
-		if b.Version < ir.SignalsBootstrap {
+		if b.NoSignals {
 			lacks = "latency, causes and plaintext calls are unknown, and failed requests cannot be told from retried ones"
 		}
 	}

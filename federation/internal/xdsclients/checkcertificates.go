@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/internal/feature"
 )
 
-// Problem xds-root-untrusted (error, info): A client rejects the certificate of the replicas, usually because its trust bundle has only [a root
-// that is no longer trusted](ca.md#what-to-do-after-a-taint). It is information if no workload is known at that address.
+// Problem xds-root-untrusted (error, info): A client rejects the certificate of the replicas, usually because its trust bundle has only
+// [a root that is no longer trusted](ca.md#what-to-do-after-a-taint). It is information if no workload is known at that address.
 
 // Certificates are the clients of one replica whose files are outdated.
 type Certificates struct {

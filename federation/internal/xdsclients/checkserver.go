@@ -59,7 +59,8 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 			Subject:  workloadSubject(r.GetIdentity(), r.GetAddress()),
 			Affects:  scope,
 			Expected: "a certificate that the replicas accept",
-			Found:    fmt.Sprintf("its handshake failed, so it keeps its last endpoints and policies, and its mTLS fails: %q", r.GetReason()),
+			Found: fmt.Sprintf("its handshake failed, so it keeps its last endpoints and policies, and its mTLS fails: %q",
+				r.GetReason()),
 			Action: feature.HowToRenew + ". " +
 				"The workloads of a region that was removed and added again all need one. " +
 				"This report ends at most three minutes after the last attempt"})

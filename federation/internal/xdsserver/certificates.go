@@ -102,6 +102,9 @@ func (p *Server) Feature() feature.Feature {
 type lazySnapshot struct{ server *Server }
 
 func (l lazySnapshot) Examine(facts *feature.Facts) []feature.Examination {
-	bootstraps := xdsclients.Bootstraps(l.server.NotableBootstraps())
+	var bootstraps xdsclients.Bootstraps
+	for _, b := range l.server.NotableBootstraps() {
+		bootstraps = append(bootstraps, xdsclients.Bootstrap(b))
+	}
 	return append(l.server.certificates.current(time.Now()).Examine(facts), bootstraps.Examine(facts)...)
 }

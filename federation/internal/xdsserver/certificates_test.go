@@ -115,7 +115,8 @@ func TestThePortNamesTheClientsWithOutdatedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		return tls.Dial("tcp", open.Addr().String(), &tls.Config{
-			NextProtos: []string{port.GRPC}, InsecureSkipVerify: trusts, Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}},
+			NextProtos: []string{port.GRPC}, InsecureSkipVerify: trusts,
+			Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}},
 		})
 	}
 	expect := func(want string) {

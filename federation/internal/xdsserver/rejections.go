@@ -98,7 +98,8 @@ func (r *rejections) current(clients []*pb.XDSClient, now time.Time) []*pb.XDSRe
 	var out []*pb.XDSRejection
 	for key, one := range r.latest {
 		if one.goOn(now) {
-			out = append(out, &pb.XDSRejection{Identity: key.identity, Address: key.address, Reason: one.reason, Time: timestamppb.New(one.last)})
+			out = append(out, &pb.XDSRejection{Identity: key.identity, Address: key.address,
+				Reason: one.reason, Time: timestamppb.New(one.last)})
 		}
 	}
 	return slices.SortedFunc(slices.Values(out), func(a, b *pb.XDSRejection) int {

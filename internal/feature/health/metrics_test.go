@@ -119,12 +119,14 @@ func TestTheSeriesOfHealthAreBounded(t *testing.T) {
 		var problems []*pb.Problem
 		for i := range 2 * maxNamedSeries {
 			name := fmt.Sprint("shop/s", i)
-			problems = append(problems, &pb.Problem{Severity: "warning", Code: "a", Subject: name, Services: []string{name}, Objects: []string{name}})
+			problems = append(problems, &pb.Problem{Severity: "warning", Code: "a", Subject: name,
+				Services: []string{name}, Objects: []string{name}})
 		}
 		c.find(append(problems, &pb.Problem{Severity: "error", Code: "no-healthy-endpoint", Services: []string{"shop/z"}})...)
 		time.Sleep(time.Minute)
 		found := scraped(t, m)
-		for _, want := range []string{"health_service unhealthy shop/z", "problems no-healthy-endpoint users shop/z error", "problems a none warning"} {
+		for _, want := range []string{"health_service unhealthy shop/z",
+			"problems no-healthy-endpoint users shop/z error", "problems a none warning"} {
 			if !slices.Contains(found, want) {
 				t.Errorf("%q is missing", want)
 			}
@@ -152,7 +154,8 @@ func TestTheHistoryHasWhatHappenedWhileNobodyAsked(t *testing.T) {
 		}
 		var lines []string
 		for _, e := range m.History() {
-			lines = append(lines, fmt.Sprint(e.Problem.GetSeverity(), " ", int(e.Opened.Sub(start).Minutes()), max(0, int(e.Cleared.Sub(start).Minutes()))))
+			lines = append(lines, fmt.Sprint(e.Problem.GetSeverity(), " ", int(e.Opened.Sub(start).Minutes()),
+				max(0, int(e.Cleared.Sub(start).Minutes()))))
 		}
 		if want := []string{"warning 4 0", "error 0 3"}; !slices.Equal(lines, want) {
 			t.Errorf("expected %q, found %q", want, lines)

@@ -60,7 +60,8 @@ func measures(expected Expectation) []measure {
 		count:    func(t Recent) (uint64, uint64) { return t.ProxylessErrors, t.ProxylessRequests },
 		includes: func(o Outcome) bool { return o.Proxyless && o.Cause == signals.GRPCError },
 	}, {
-		code: "requests-failing", what: "tries from Envoys with an old bootstrap", percent: max(percent, retriedEnvoyPercent), mayBeTotal: true,
+		code: "requests-failing", what: "tries from Envoys with an old bootstrap",
+		percent: max(percent, retriedEnvoyPercent), mayBeTotal: true,
 		count:    func(t Recent) (uint64, uint64) { return t.FailedTries, t.Tries },
 		includes: func(Outcome) bool { return false },
 	}, {

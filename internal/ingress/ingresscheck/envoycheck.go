@@ -113,7 +113,8 @@ func lostOnMachines(presences []presenceIn, complete bool, facts *feature.Facts)
 		if isServed {
 			problem.Severity = feature.Warning
 			problem.Found += " there, while other clusters still serve it"
-			problem.Action = "start that Envoy again, and read its log. If it was stopped on purpose, do nothing; this report ends after an hour"
+			problem.Action = "start that Envoy again, and read its log. " +
+				"If it was stopped on purpose, do nothing; this report ends after an hour"
 		}
 		problems = append(problems, problem)
 	}

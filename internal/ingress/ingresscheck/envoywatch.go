@@ -91,7 +91,9 @@ func (w *EnvoyWatch) run(ctx context.Context) error {
 }
 
 // observe returns the next record, with the losses first.
-func (w *EnvoyWatch) observe(stored []Presence, gateways []*ingress.Gateway, envoys []publicdns.Connection, now time.Time) (all []Presence) {
+func (w *EnvoyWatch) observe(
+	stored []Presence, gateways []*ingress.Gateway, envoys []publicdns.Connection, now time.Time,
+) (all []Presence) {
 	known := map[traffic.Name]sighting{}
 	for _, p := range stored {
 		known[p.Gateway] = sighting{last: p.Last, missing: p.Lost}

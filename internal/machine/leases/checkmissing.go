@@ -88,7 +88,7 @@ func lostService(l Loss, cluster string) feature.Problem {
 	}
 	if l.Crash == "" {
 		p.Found = fmt.Sprintf("its last endpoint, on the machine at %s, is gone: the machine has died, is cut off, "+
-			"or its federator command was killed", l.Machine)
+			"or the process that registers it was killed", l.Machine)
 		p.Action = "check that machine and its network, and start the program again" + ending
 	}
 	return p

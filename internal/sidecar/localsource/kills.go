@@ -58,8 +58,8 @@ func (k kills) Examine(facts *feature.Facts) []feature.Examination {
 			address, _ = netip.ParseAddr(pod.Status.PodIPs[0].IP) // without one, no service is affected
 		}
 		p.Subject = "container " + container + " of pod " + pod.Namespace + "/" + pod.Name
-		p.Action = "raise the annotation federator.dev/" + strings.TrimPrefix(container, "federator-") + "-memory in its template; see the limit with: " +
-			"kubectl -n " + pod.Namespace + " describe pod " + pod.Name
+		p.Action = "raise the annotation federator.dev/" + strings.TrimPrefix(container, "federator-") + "-memory in its template; " +
+			"see the limit with: kubectl -n " + pod.Namespace + " describe pod " + pod.Name
 		p.Affects = workloads.Scope(identity.WorkloadID(facts.TrustDomain, pod.Namespace, pod.Spec.ServiceAccountName).String(), address)
 		e.Problems = append(e.Problems, p)
 	}

@@ -24,7 +24,8 @@ func TestOnlyARecentKillOfASidecarForMemoryIsReported(t *testing.T) {
 		{"other", "migrate", "OOMKilled", time.Minute},
 	} {
 		status := corev1.ContainerStatus{Name: c.container}
-		status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{Reason: c.reason, FinishedAt: metav1.NewTime(now.Add(-c.age))}
+		ended := metav1.NewTime(now.Add(-c.age))
+		status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{Reason: c.reason, FinishedAt: ended}
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: c.pod}}
 		pod.Spec.ServiceAccountName = "web"
 		pod.Status.InitContainerStatuses = []corev1.ContainerStatus{status}
@@ -33,7 +34,8 @@ func TestOnlyARecentKillOfASidecarForMemoryIsReported(t *testing.T) {
 		}
 	}
 	found := kills{pods}.Examine(&feature.Facts{Now: now, TrustDomain: "acme.example"})[0].Problems
-	if len(found) != 1 || found[0].Subject != "container federator-proxy of pod shop/killed" || found[0].Affects.Objects[0] != "workload/shop/web" {
+	if len(found) != 1 || found[0].Subject != "container federator-proxy of pod shop/killed" ||
+		found[0].Affects.Objects[0] != "workload/shop/web" {
 		t.Errorf("found %+v", found)
 	}
 }

@@ -60,7 +60,8 @@ func (s *sidecarFacts) add(at installed.Target, p *corev1.Pod, now time.Time) {
 	}
 	found, action := sidecarTrouble(at, p.Name, &p.Status.InitContainerStatuses[i], now)
 	severity := feature.Error
-	if ended := p.Status.InitContainerStatuses[i].LastTerminationState.Terminated; found == "" && ended != nil && ended.Reason == "OOMKilled" {
+	ended := p.Status.InitContainerStatuses[i].LastTerminationState.Terminated
+	if found == "" && ended != nil && ended.Reason == "OOMKilled" {
 		if kill, isRecent := feature.OutOfMemory(ended.FinishedAt.Time, now); isRecent {
 			severity = kill.Severity
 			found, action = kill.Found, howToRaiseMemory

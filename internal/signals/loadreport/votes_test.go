@@ -75,7 +75,8 @@ func TestTheRetriesOfAnOldBootstrapAreNoFailuresAndItsEncryptionIsUnknown(t *tes
 		})
 		for name, x := range n.replicas {
 			_, gaps := x.PlaintextCalls()
-			if found := findings(x, health.Expectation{}); found != "" || !strings.Contains(strings.Join(gaps, ""), shop.String()+" are unknown") {
+			found := findings(x, health.Expectation{})
+			if found != "" || !strings.Contains(strings.Join(gaps, ""), shop.String()+" are unknown") {
 				t.Errorf("%s: found %q and the gaps %q", name, found, gaps)
 			}
 		}
